@@ -1,4 +1,4 @@
-// Allowed dependencies between layers: plugins -> cluster -> access, eventstore, messaging, consensus -> peers -> storage, wire
+// Allowed dependencies between layers: plugins -> activation -> cluster -> access, eventstore, messaging, consensus -> peers -> storage, wire
 // -> kernel. The consensus core imports nothing. A violation fails the build.
 const area = name => `^src/${name}/`
 const forbid = (from, to, comment) => ({
@@ -8,7 +8,7 @@ const forbid = (from, to, comment) => ({
   from: { path: area(from) },
   to: { path: to.map(area) }
 })
-const upper = ['cluster', 'cli', 'access']
+const upper = ['activation', 'cluster', 'cli', 'access']
 const middle = ['eventstore', 'messaging', 'consensus']
 // The layers of src/cluster, lowest first. The top-level files of src/cluster assemble them and may import any of them.
 const clusterLayers = [
@@ -104,7 +104,7 @@ module.exports = {
     ),
     forbid(
       'access',
-      ['cluster', 'cli', ...middle, 'peers', 'storage'],
+      ['activation', 'cluster', 'cli', ...middle, 'peers', 'storage'],
       'authorization decisions involve no disk or network I/O'
     ),
     forbid(
@@ -112,7 +112,11 @@ module.exports = {
       [...upper, ...middle, 'peers', 'storage'],
       'the query language evaluates the events it is given and never reads the store'
     ),
-    forbid('cluster', ['cli'], 'the cluster is independent of the command line'),
+    forbid(
+      'cluster',
+      ['cli', 'activation'],
+      'the cluster is independent of the command line and of what plugins do'
+    ),
     {
       name: 'src-imports-no-plugins',
       severity: 'error',

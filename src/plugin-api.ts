@@ -1,6 +1,14 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
 
 export { type AuthenticationRequest, Authenticator, type Principal } from './access/authenticator.js'
+export {
+  ContextConfig,
+  ContextInfo,
+  definePlugin,
+  type PerContext,
+  PluginState,
+  PluginStates
+} from './activation/per-context.js'
 export type { Infer } from './api/infer.js'
 export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
@@ -14,13 +22,12 @@ export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } f
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
 export { type Measurement, MetricsSource } from './kernel/observability.js'
-export {
-  type CheckContext,
-  definePlugin,
-  type Findings,
-  type OwnedProperties,
-  type Plugin,
-  type PropertyDeclaration
+export type {
+  CheckContext,
+  Findings,
+  OwnedProperties,
+  Plugin,
+  PropertyDeclaration
 } from './kernel/plugin.js'
 export { PluginSettings as Settings } from './kernel/settings.js'
 export { FileSystem, type OpenFile } from './storage/file-system.js'
@@ -34,6 +41,7 @@ export { FileNotFoundError } from './storage/storage-errors.js'
 export { AccessGate, type Credentials, type Identity, type RevocableCall } from './wire/access/access-gate.js'
 export type { CallRights } from './wire/access/call-rights.js'
 export type { Operation } from './wire/access/operation.js'
+export type { Role } from './wire/access/role.js'
 export type { ErrorCode } from './wire/error-codes.js'
 export {
   type CallMetadata,
@@ -63,10 +71,19 @@ export type {
   RouteDescription
 } from './wire/http/route-description.js'
 export {
+  type EventKind,
+  type Hooks,
+  type InterceptedCommand,
+  type InterceptedEvent,
   type InterceptedEventHead,
   type InterceptedMessage,
+  type InterceptedQuery,
+  type InterceptedResponse,
+  type InterceptedResponseHead,
   Interceptor,
-  type Payload
+  type Payload,
+  type ReadonlyMessage,
+  type RequestScope
 } from './wire/intercept/interceptor.js'
 export type { ScannedCommand, ScannedQuery } from './wire/scan/request-scan.js'
 export { ServerError } from './wire/server-error.js'

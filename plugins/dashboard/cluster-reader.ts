@@ -1,5 +1,13 @@
 import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../src/peers/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import type { RouteResolver } from '../../src/wire/grpc/index.js'
+import {
+  type AccessGate,
+  type CallRights,
+  encodeCaller,
+  forwardedRights,
+  type Interception,
+  ServerError
+} from '../../src/wire/index.js'
 import { type PageRequest, readPage } from './event-pages.js'
 import { createNodeStatsReader, type EventPosition, type NodeStats, type StatsSources } from './node-stats.js'
 import type { EventPage } from './state.js'
@@ -7,7 +15,15 @@ import type { EventPage } from './state.js'
 const STATS = defineRpc<readonly EventPosition[], NodeStats>('/myelin.Dashboard/Figures', {
   timeoutMs: 900
 })
-const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { timeoutMs: 10_000 })
+const EVENTS = defineRpc<PageRequest & { readonly caller?: string }, EventPage>('/myelin.Dashboard/Events', {
+  timeoutMs: 10_000
+})
+
+export interface ClusterReaderSources extends StatsSources {
+  readonly routes: RouteResolver
+  readonly interception: Interception
+  readonly access: AccessGate | undefined
+}
 
 /** Reads stats and events from the nodes that hold them, and serves this node's stats and events to other nodes. */
 export class ClusterReader implements NodeService {
@@ -16,14 +32,17 @@ export class ClusterReader implements NodeService {
   readonly #localStats: ReturnType<typeof createNodeStatsReader>
 
   constructor(
-    private readonly sources: StatsSources,
+    private readonly sources: ClusterReaderSources,
     calls: NodeCalls
   ) {
     this.#rpc = new RpcClient(calls, sources.clock)
     this.#localStats = createNodeStatsReader(sources)
     this.methods = [
       rpcHandler(STATS, positions => this.#localStats(positions)),
-      rpcHandler(EVENTS, request => this.#localEvents(request))
+      rpcHandler(EVENTS, ({ caller, ...request }) => {
+        const authorized = { operation: 'LIST_EVENTS', context: request.context } as const
+        return this.#localEvents(request, forwardedRights(caller || undefined, authorized, sources.access))
+      })
     ]
   }
 
@@ -41,19 +60,20 @@ export class ClusterReader implements NodeService {
     return new Map([[administration.node, own], ...responses])
   }
 
-  /** Reads a page of events. If this node does not store the context, reads from the leader. Throws AXONIQ-1302 for an unknown context. */
-  async events(request: PageRequest): Promise<EventPage> {
-    const { administration, eventStore } = this.sources
+  /** Reads a page of events for a caller, from a node that serves the context's reads. Throws AXONIQ-1302 for an unknown context. */
+  async events(request: PageRequest, rights: CallRights): Promise<EventPage> {
+    const { administration, routes } = this.sources
     const { context } = request
-    const found = administration.contexts().find(listed => listed.context === context)
-    if (found === undefined) throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
-    const { leader } = found
-    if (eventStore.has(context) || leader === null || leader === administration.node)
-      return this.#localEvents(request)
-    return this.#rpc.call(leader, EVENTS, request)
+    if (!administration.contexts().some(listed => listed.context === context))
+      throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
+    const node = routes.nodeFor(context, 'store') ?? routes.node
+    if (node === routes.node) return this.#localEvents(request, rights)
+    return this.#rpc.call(node, EVENTS, { ...request, caller: encodeCaller({ rights, context }) })
   }
 
-  #localEvents(request: PageRequest): Promise<EventPage> {
-    return readPage(this.sources.eventStore.get(request.context), request)
+  #localEvents(request: PageRequest, rights: CallRights): Promise<EventPage> {
+    const { eventStore, interception } = this.sources
+    const { context } = request
+    return readPage(eventStore.get(context), request, interception.begin({ context, rights }))
   }
 }

@@ -1,5 +1,5 @@
-import { aggregateFeature, type ContextStore, dcbFeature } from '../../src/eventstore/index.js'
-import { ENTRIES_MAX, readEventContent, scanEvent } from '../../src/wire/index.js'
+import { aggregateFeature, type ContextStore, dcbFeature, STORED_EVENT } from '../../src/eventstore/index.js'
+import { ENTRIES_MAX, type InterceptedCall, readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
@@ -21,10 +21,14 @@ export interface PageRequest {
 }
 
 /** Reads a page of events with raw payloads. `/v1/events` and `/v1/search` are unsuitable: their text payloads mangle binary data. */
-export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
+export async function readPage(
+  store: ContextStore,
+  request: PageRequest,
+  reader: InterceptedCall
+): Promise<EventPage> {
   const { aggregate, count } = request
   if (aggregate !== undefined && store.feature(dcbFeature).isActive)
-    return readTaggedPage(store, aggregate, request)
+    return readTaggedPage(store, aggregate, request, reader)
   const firstPosition =
     aggregate === undefined
       ? store.firstToken()
@@ -46,7 +50,7 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
           allowSnapshots: false
         })
   for await (const batch of batches) {
-    for (const bytes of batch) {
+    for (const bytes of await reader.edit('read', STORED_EVENT, batch)) {
       const event = await describe(store, { token: from + events.length, stored: bytes }, count === 1)
       const position = aggregate === undefined ? from + events.length : event.sequence
       if (position <= to) events.push({ position, ...event })
@@ -62,7 +66,8 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
 async function readTaggedPage(
   store: ContextStore,
   aggregate: string,
-  { from, count }: PageRequest
+  { from, count }: PageRequest,
+  reader: InterceptedCall
 ): Promise<EventPage> {
   const before: { token: number; position: number }[] = []
   const after: typeof before = []
@@ -80,7 +85,7 @@ async function readTaggedPage(
   }
   const events: StoredEvent[] = []
   for (const { token, position } of from === undefined ? before.splice(-count) : after.splice(0, count)) {
-    const [stored] = await readRun(store, token, 1)
+    const [stored] = await reader.edit('read', STORED_EVENT, await readRun(store, token, 1))
     events.push({ position, ...(await describe(store, { token, stored: stored! }, count === 1)) })
   }
   return {

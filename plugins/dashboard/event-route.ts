@@ -40,10 +40,16 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
       }
     },
     errors: ['AXONIQ-1302', 'AXONIQ-1500', 'AXONIQ-6000', 'AXONIQ-9000'],
-    handle: async ({ context, memory, signal, query: { aggregate, from, since, count = COUNT_MAX } }) => ({
+    handle: async ({
+      context,
+      rights,
+      memory,
+      signal,
+      query: { aggregate, from, since, count = COUNT_MAX }
+    }) => ({
       headers: { 'Cache-Control': 'no-store' },
       json: await whileBorrowing(memory, signal, () =>
-        reader.events({ context, aggregate: aggregate || undefined, from, sinceMs: since, count })
+        reader.events({ context, aggregate: aggregate || undefined, from, sinceMs: since, count }, rights)
       )
     })
   })

@@ -15,7 +15,8 @@ import {
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
-import { BrowserPages, HttpRoutes } from '../../src/wire/index.js'
+import { RouteResolver } from '../../src/wire/grpc/index.js'
+import { AccessGate, BrowserPages, HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
 import { ClusterReader } from './cluster-reader.js'
 import { dashboardPages } from './documents.js'
 import { eventRoute } from './event-route.js'
@@ -30,6 +31,9 @@ const READER = {
   streams: StreamStatistics,
   transformations: TransformationStatistics,
   calls: NodeCalls,
+  routes: RouteResolver,
+  interception: InterceptionToken,
+  access: optional(AccessGate),
   checks: lazy(all(HealthCheck)),
   info: KernelInfo,
   clock: Clock

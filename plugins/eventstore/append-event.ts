@@ -6,7 +6,7 @@ import {
 } from '../../src/eventstore/index.js'
 import type { Reservation } from '../../src/kernel/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
-import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
+import { encodeInt64Fields, type ServerError, WRITTEN, wrapMessage } from '../../src/wire/index.js'
 import type { EventServiceOptions } from './service-options.js'
 import type { IncomingTransaction } from './transaction-call.js'
 
@@ -31,8 +31,7 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
     private readonly options: EventServiceOptions
   ) {}
 
-  add(received: Buffer): ServerError | undefined {
-    const event = this.options.interception?.event?.(received, this.call) ?? received
+  add(event: Buffer): ServerError | undefined {
     checkDeliverableSize('classicEvent', event, this.options.messageBytesMax)
     this.#events.push(event)
     this.#bytes += event.length
@@ -41,11 +40,16 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
   }
 
   commit(memory: Reservation): Promise<number | undefined> {
-    const { store } = this
-    return store.stats.appends.measure(
-      () => store.feature(aggregateFeature).append(this.#events, this.call, memory),
-      () => this.#events.length
-    )
+    const { store, call } = this
+    const { interception, messageBytesMax } = this.options
+    return interception.write(call, WRITTEN.event, this.#events, (events, key) => {
+      if (events !== this.#events)
+        for (const event of events) checkDeliverableSize('classicEvent', event, messageBytesMax)
+      return store.stats.appends.measure(
+        () => store.feature(aggregateFeature).append(events, call, memory, key),
+        () => events.length
+      )
+    })
   }
 
   encodeResponse(marker: number | undefined): Buffer {

@@ -14,11 +14,11 @@ import {
   TrackingToken
 } from '../../src/wire/generated/event.js'
 import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
-import { encodeMessage, requestDecoder } from '../../src/wire/index.js'
+import { encodeMessage, READ, requestDecoder, WRITTEN } from '../../src/wire/index.js'
 import { aggregateSnapshots } from './aggregate-snapshots.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
 import { decodeGetEventsRequest, ListEventsCall } from './list-events.js'
-import { flowControlledMethod, leaderMethod, replicaMethod } from './methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from './methods.js'
 import type { EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
@@ -37,6 +37,7 @@ const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 /** Creates the gRPC service `io.axoniq.axonserver.grpc.event.EventStore`. */
 export function eventService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
+  const { interception } = options
   const methods: GrpcMethod[] = [
     {
       path: `${SERVICE}/AppendEvent`,
@@ -47,23 +48,34 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       open: call => new TransactionCall(call, new AggregateTransaction(store(call), call, options))
     },
     leaderMethod(`${SERVICE}/AppendSnapshot`, 'APPEND_SNAPSHOT', async (request, call) => {
-      const snapshot = options.interception?.snapshot?.(request, call) ?? request
-      checkDeliverableSize('snapshot', snapshot, options.messageBytesMax)
-      const { stats } = store(call)
-      await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot, call))
+      await interception.write(call, WRITTEN.snapshot, [request], ([snapshot], key) => {
+        checkDeliverableSize('snapshot', snapshot!, options.messageBytesMax)
+        const target = store(call)
+        return target.stats.snapshotAppends.measure(() =>
+          target.feature(snapshotFeature).append(snapshot!, call, key)
+        )
+      })
       return SUCCESS_CONFIRMATION
     }),
-    flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
-      aggregateEvents(store(call), request, call)
+    withReadHooks(
+      interception,
+      READ.eventOrSnapshot,
+      flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
+        aggregateEvents(store(call), request, call)
+      )
     ),
-    flowControlledMethod(
-      `${SERVICE}/ListAggregateSnapshots`,
-      'LIST_SNAPSHOTS',
-      { ...options, snapshotsIn: 'everyBatch' },
-      (request, call) =>
-        store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
+    withReadHooks(
+      interception,
+      READ.snapshot,
+      flowControlledMethod(
+        `${SERVICE}/ListAggregateSnapshots`,
+        'LIST_SNAPSHOTS',
+        { ...options, snapshotsIn: 'everyBatch' },
+        (request, call) =>
+          store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
+      )
     ),
-    {
+    withReadHooks(interception, READ.eventWithToken, {
       path: `${SERVICE}/ListEvents`,
       operation: 'LIST_EVENTS',
       kind: 'bidiStream',
@@ -71,7 +83,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       place: 'store',
       placeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call))
-    },
+    }),
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeReadHighestSequenceNrRequest(request)
       const startedMs = options.clock.monotonicMs()

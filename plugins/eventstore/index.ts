@@ -23,7 +23,6 @@ import {
   Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
-import { InterceptorRejections } from '../../src/wire/index.js'
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
@@ -53,8 +52,6 @@ export default definePlugin({
   kernel: '*',
   services: [
     provide(EventStoreToken, EVENT_STORE, createEventStore),
-    provide(InterceptorRejections, {}, () => new InterceptorRejections()),
-    contribute(MetricsSource, InterceptorRejections),
     contributeService(eventService),
     contributeService(schedulerService),
     ...DCB_BINDINGS,

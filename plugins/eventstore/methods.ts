@@ -1,5 +1,11 @@
-import { type GrpcMethod, listStreamMethod, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
-import type { Operation } from '../../src/wire/index.js'
+import {
+  type GrpcMethod,
+  listStreamMethod,
+  type ServerCall,
+  type StreamMethod,
+  unaryMethod
+} from '../../src/wire/grpc/index.js'
+import { type Envelope, InterceptedStream, type Interception, type Operation } from '../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from './flow-controlled-stream.js'
 
 type Handler<Result> = (request: Buffer, call: ServerCall) => Result
@@ -42,7 +48,7 @@ export function flowControlledMethod(
   operation: Operation,
   options: FlowControlOptions,
   respond: Handler<AsyncIterable<Buffer[]>>
-): GrpcMethod {
+): StreamMethod {
   return {
     path,
     operation,
@@ -50,4 +56,14 @@ export function flowControlledMethod(
     place: 'store',
     open: call => new FlowControlledStream(call, options, request => respond(request, call))
   }
+}
+
+/** Passes the events or snapshots in a method's responses through the read hooks. Every method that streams them must use this. */
+export function withReadHooks(
+  interception: Interception,
+  envelope: Envelope,
+  method: StreamMethod
+): StreamMethod {
+  const options = { interception, hook: 'read', envelope } as const
+  return { ...method, open: call => new InterceptedStream(call, options).serve(method.open) }
 }

@@ -9,7 +9,8 @@ import {
   messageSchema,
   requestDecoder,
   ServerError,
-  validateMessage
+  validateMessage,
+  WRITTEN
 } from '../../src/wire/index.js'
 import { leaderMethod } from './methods.js'
 import type { EventServiceOptions } from './service-options.js'
@@ -49,16 +50,23 @@ export function schedulerService(
   { messageBytesMax, interception }: Pick<EventServiceOptions, 'messageBytesMax' | 'interception'>
 ): GrpcService {
   const schedules = (call: ServerCall) => eventStore.get(call.context).feature(scheduleFeature)
-  const accepted = (received: Buffer | undefined, kind: 'event' | 'dcbEvent', call: ServerCall): Buffer => {
-    if (received === undefined)
+  const put = (
+    kind: 'classicEvent' | 'dcbEvent',
+    { dueMs, event, replaces }: ScheduleRequest,
+    call: ServerCall
+  ) => {
+    if (event === undefined)
       throw new ServerError('AXONIQ-0001', 'The schedule request contains no event. Set the "event" field')
-    const event = interception?.[kind]?.(received, call) ?? received
-    checkDeliverableSize(
-      kind === 'event' ? 'classicEvent' : kind,
-      event,
-      messageBytesMax - PUBLICATION_TIME_BYTES
+    const isDcb = kind === 'dcbEvent'
+    return interception.write(
+      call,
+      isDcb ? WRITTEN.dcbScheduled : WRITTEN.scheduled,
+      [event],
+      ([edited], key) => {
+        checkDeliverableSize(kind, edited!, messageBytesMax - PUBLICATION_TIME_BYTES)
+        return schedules(call)[isDcb ? 'scheduleDcbEvent' : 'schedule'](dueMs, edited!, replaces, key)
+      }
     )
-    return event
   }
   const methodsOf = (
     service: string,
@@ -78,13 +86,13 @@ export function schedulerService(
   ]
   return {
     methods: [
-      ...methodsOf(`${PACKAGE}.EventScheduler`, CLASSIC_SCHEMAS, ({ dueMs, event, replaces }, call) =>
-        schedules(call).schedule(dueMs, accepted(event, 'event', call), replaces)
+      ...methodsOf(`${PACKAGE}.EventScheduler`, CLASSIC_SCHEMAS, (request, call) =>
+        put('classicEvent', request, call)
       ),
-      ...methodsOf(`${PACKAGE}.dcb.DcbEventScheduler`, DCB_SCHEMAS, ({ dueMs, event, replaces }, call) =>
-        event === undefined && replaces !== ''
-          ? schedules(call).move(dueMs, replaces)
-          : schedules(call).scheduleDcbEvent(dueMs, accepted(event, 'dcbEvent', call), replaces)
+      ...methodsOf(`${PACKAGE}.dcb.DcbEventScheduler`, DCB_SCHEMAS, (request, call) =>
+        request.event === undefined && request.replaces !== ''
+          ? schedules(call).move(request.dueMs, request.replaces)
+          : put('dcbEvent', request, call)
       )
     ]
   }

@@ -6,18 +6,14 @@ import {
 } from '../../src/eventstore/index.js'
 import {
   type Binding,
-  type Clock,
+  Clock,
   contribute,
   type Measurement,
   MetricsSource,
-  type Settings
+  Settings
 } from '../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
-import {
-  createInterceptorChains,
-  INTERCEPTION_DEPENDENCIES,
-  type InterceptorChains
-} from '../../src/wire/index.js'
+import { type Interception, InterceptionToken } from '../../src/wire/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 
@@ -29,20 +25,25 @@ export interface EventServiceOptions {
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */
   readonly messageBytesMax: number
-  readonly interception?: InterceptorChains
+  readonly interception: Interception
 }
 
 /** Contributes a gRPC service of the event store. */
 export function contributeService(
   create: (eventStore: EventStore, options: EventServiceOptions, settings: Settings) => GrpcService
 ): Binding {
-  return contribute(GrpcService, { ...INTERCEPTION_DEPENDENCIES, eventStore: EventStoreToken }, injected => {
-    const { eventStore, settings, clock } = injected
+  const dependencies = {
+    eventStore: EventStoreToken,
+    interception: InterceptionToken,
+    settings: Settings,
+    clock: Clock
+  }
+  return contribute(GrpcService, dependencies, ({ eventStore, interception, settings, clock }) => {
     const options = {
       clock,
       stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
       limits: readAppendLimits(settings),
-      interception: createInterceptorChains(injected),
+      interception,
       messageBytesMax: messageBytesMax(settings)
     }
     return create(eventStore, options, settings)

@@ -43,23 +43,25 @@ export class TransactionCall<Result> implements StreamListener {
   onHalfClose(): void {
     const { transaction } = this
     this.transaction = undefined
-    transaction?.commit(this.#memory).then(
-      result => {
-        this.#memory.close()
-        this.call.write(transaction.encodeResponse(result))
-        this.call.end()
-      },
-      (error: unknown) => {
-        this.#memory.close()
-        this.call.fail(error)
-      }
-    )
+    if (transaction !== undefined) void this.#commit(transaction)
   }
 
   onCancel(): void {
     if (this.transaction === undefined) return
     this.transaction = undefined
     this.#memory.close()
+  }
+
+  async #commit(transaction: IncomingTransaction<Result>): Promise<void> {
+    try {
+      const result = await transaction.commit(this.#memory)
+      this.#memory.close()
+      this.call.write(transaction.encodeResponse(result))
+      this.call.end()
+    } catch (error) {
+      this.#memory.close()
+      this.call.fail(error)
+    }
   }
 
   #reserve(bytes: number): ServerError | undefined {

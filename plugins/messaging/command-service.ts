@@ -1,9 +1,15 @@
 import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
-import type { GrpcService } from '../../src/wire/grpc/index.js'
-import { decodeMessage, type InterceptorChains, messageSchema } from '../../src/wire/index.js'
+import type { GrpcService, UnaryCall } from '../../src/wire/grpc/index.js'
+import {
+  decodeMessage,
+  type InterceptedCall,
+  type Interception,
+  messageSchema,
+  ROUTED
+} from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
-import { RequestIntake } from './request-intake.js'
+import { compensateIfFailed, RequestIntake, replaceWithError } from './request-intake.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** The command-specific details of the handler protocol. Field numbers are from `CommandProviderOutbound` in command.proto. */
@@ -20,9 +26,13 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
 export function commandService(
   commands: CommandRouter,
   options: ServeHandlerOptions,
-  interception: InterceptorChains = {}
+  interception: Interception
 ): GrpcService {
-  const intake = new RequestIntake('command', commands, interception.command)
+  const intake = new RequestIntake('command', commands, interception)
+  const dispatch = (call: UnaryCall, command: Buffer, reply: (response: Buffer) => void) => {
+    const pending = commands.dispatch(call.context, command, reply)
+    if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
+  }
   return {
     methods: [
       {
@@ -37,13 +47,33 @@ export function commandService(
         kind: 'unary',
         operation: 'DISPATCH_COMMAND',
         handle: (received, call) => {
-          const refusal = intake.submit(received, call, command => {
-            const pending = commands.dispatch(call.context, command, response => call.reply(response))
-            if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
-          })
-          if (refusal !== undefined) call.reply(refusal)
+          const intercepted = interception.applies(call.context, 'command')
+            ? interception.begin(call)
+            : undefined
+          const reply = (response: Buffer) => {
+            if (interception.applies(call.context, 'command'))
+              void interceptReply(call, intercepted ?? interception.begin(call), response)
+            else call.reply(response)
+          }
+          intake.submit(received, call, intercepted, command => dispatch(call, command, reply), reply)
         }
       }
     ]
+  }
+}
+
+/** Passes the response through its hooks. If one fails, the caller gets that error as the response. */
+async function interceptReply(
+  call: UnaryCall,
+  intercepted: InterceptedCall,
+  response: Buffer
+): Promise<void> {
+  try {
+    const [edited] = await intercepted.edit('commandResponse', ROUTED.commandResponse, [response])
+    compensateIfFailed(intercepted, edited!)
+    call.reply(edited!)
+  } catch (error) {
+    intercepted.compensate(error)
+    call.reply(replaceWithError(response, error))
   }
 }

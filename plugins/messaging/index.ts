@@ -16,12 +16,7 @@ import {
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcEndpoint, GrpcService } from '../../src/wire/grpc/index.js'
-import {
-  createInterceptorChains,
-  HttpRoutes,
-  INTERCEPTION_DEPENDENCIES,
-  InterceptorRejections
-} from '../../src/wire/index.js'
+import { HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -47,7 +42,7 @@ const MESSAGING = {
   clock: Clock,
   log: Logger
 }
-const SERVICE = { messaging: MessagingToken, interception: INTERCEPTION_DEPENDENCIES, log: Logger }
+const SERVICE = { messaging: MessagingToken, interception: InterceptionToken, log: Logger }
 const MONITORING = { messaging: MessagingToken, settings: Settings, clock: Clock }
 
 /** Provides the gRPC services, HTTP routes, health checks and metrics for commands, queries, platform streams and event processors. */
@@ -57,16 +52,15 @@ export default definePlugin({
   kernel: '*',
   services: [
     provide(MessagingToken, MESSAGING, createMessaging),
-    provide(InterceptorRejections, {}, () => new InterceptorRejections()),
     contribute(GrpcService, MessagingToken, connectedApplicationsService),
     contribute(GrpcService, SERVICE, ({ messaging, interception, log }) =>
-      commandService(messaging.commands, serveOptions(messaging, log), createInterceptorChains(interception))
+      commandService(messaging.commands, serveOptions(messaging, log), interception)
     ),
     contribute(GrpcService, SERVICE, ({ messaging, log }) =>
       platformService(messaging, serveOptions(messaging, log).log)
     ),
     contribute(GrpcService, SERVICE, ({ messaging, interception, log }) =>
-      queryService(messaging.queries, serveOptions(messaging, log), createInterceptorChains(interception))
+      queryService(messaging.queries, serveOptions(messaging, log), interception)
     ),
     contribute(GrpcService, MessagingToken, processorAdminService),
     contribute(HttpRoutes, MessagingToken, messaging => ({
@@ -80,7 +74,6 @@ export default definePlugin({
     contribute(HealthCheck, MONITORING, ({ messaging, clock }) =>
       routerHealth('query', messaging.queries, clock)
     ),
-    contribute(MetricsSource, InterceptorRejections),
     contribute(MetricsSource, MONITORING, ({ messaging, settings }) =>
       commandMetrics(messaging.commands, withLegacyNames(settings))
     ),

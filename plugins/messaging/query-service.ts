@@ -1,13 +1,9 @@
-import type { LocalCallerQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
+import type { QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
-import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import {
-  decodeMessage,
-  type InterceptorChains,
-  messageSchema,
-  peekEnvelopeField
-} from '../../src/wire/index.js'
+import type { GrpcService } from '../../src/wire/grpc/index.js'
+import { decodeMessage, type Interception, messageSchema, peekEnvelopeField } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeHandlerOptions, serveHandler } from './handler-protocol.js'
+import { openQueryCall, openSubscriptionCall } from './query-calls.js'
 import { RequestIntake } from './request-intake.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
@@ -36,14 +32,10 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
 export function queryService(
   queries: QueryRouter,
   options: ServeHandlerOptions,
-  interception: InterceptorChains = {}
+  interception: Interception
 ): GrpcService {
-  const queryIntake = new RequestIntake('query', queries, interception.query)
-  const subscriptionIntake = new RequestIntake(
-    'subscription_query',
-    queries,
-    interception.subscriptionRequest
-  )
+  const queryIntake = new RequestIntake('query', queries, interception)
+  const subscriptionIntake = new RequestIntake('subscription_query', queries, interception)
   return {
     methods: [
       {
@@ -58,58 +50,15 @@ export function queryService(
         kind: 'serverStream',
         operation: 'DISPATCH_QUERY',
         chargesRequest: true,
-        open: call => new QueryCall(call, queries, queryIntake)
+        open: call => openQueryCall(call, { queries, interception, intake: queryIntake })
       },
       {
         path: `${SERVICE}/Subscription`,
         kind: 'bidiStream',
         isEndless: true,
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
-        open: call =>
-          subscriptionIntake.wrap(queries.openSubscription(call.context, call, clientIdOf(call)), call)
+        open: call => openSubscriptionCall(call, { queries, interception, intake: subscriptionIntake })
       }
     ]
-  }
-}
-
-/**
- * Reads the client id from the call's metadata. Java connectors released since 2026 send it with every call. With older connectors, a query
- * has a client id only if the application sets one.
- */
-function clientIdOf({ metadata }: StreamCall): string {
-  return metadata.get('axoniq-clientid') ?? ''
-}
-
-/** A caller's `Query` call. */
-class QueryCall implements StreamListener {
-  #query: LocalCallerQuery | undefined
-
-  constructor(
-    private readonly call: StreamCall,
-    private readonly queries: QueryRouter,
-    private readonly intake: RequestIntake
-  ) {}
-
-  onMessage(received: Buffer): void {
-    try {
-      const refusal = this.intake.submit(received, this.call, request => {
-        this.#query = this.queries.query(this.call.context, request, this.call, clientIdOf(this.call))
-      })
-      if (refusal === undefined) return
-      this.call.write(refusal)
-      this.call.end()
-    } catch (error) {
-      this.call.fail(error)
-    }
-  }
-
-  onHalfClose(): void {}
-
-  onCancel(): void {
-    this.#query?.cancel()
-  }
-
-  onDrain(): void {
-    this.#query?.resume()
   }
 }

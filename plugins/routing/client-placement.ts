@@ -23,6 +23,7 @@ export class ClientPlacement implements ServingNodesProvider {
   start(): void {
     this.#disconnectUnservedClients()
     this.cluster.onMetadataChange(() => this.#disconnectUnservedClients())
+    this.cluster.reports.plugins.onChange(() => this.#disconnectUnservedClients())
     this.messaging.follow(this)
   }
 
@@ -46,6 +47,7 @@ export class ClientPlacement implements ServingNodesProvider {
 
   onChange(listener: () => void): void {
     this.cluster.onChange(listener)
+    this.cluster.reports.plugins.onChange(listener)
   }
 
   /** Disconnects the clients of contexts that this node no longer serves, so that they reconnect to other nodes. */

@@ -1,3 +1,4 @@
+import { PluginHostToken } from '../../src/activation/index.js'
 import { ClusterToken, ContextRouter } from '../../src/cluster/index.js'
 import { definePlugin, provide, Settings } from '../../src/kernel/index.js'
 import { ContextGate, RouteResolver } from '../../src/wire/grpc/index.js'
@@ -18,6 +19,7 @@ export default definePlugin({
     provide(ContextGate, ContextRouter),
     provide(RouteResolver, ContextRouter)
   ],
-  inject: ClientPlacement,
-  start: placement => placement.start()
+  // A node may serve a context only once it knows which plugins the context requires.
+  inject: { placement: ClientPlacement, host: PluginHostToken },
+  start: ({ placement }) => placement.start()
 })

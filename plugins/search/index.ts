@@ -9,6 +9,7 @@ import {
   Settings
 } from '../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { type Interception, InterceptionToken } from '../../src/wire/index.js'
 import { MemoryMonitor } from './memory-monitor.js'
 import { PooledEventSelector } from './pooled-event-selector.js'
 import { decodeSearchRequest, SearchCall } from './search-call.js'
@@ -37,8 +38,8 @@ export default definePlugin({
     ),
     contribute(
       GrpcService,
-      { eventStore: EventStoreToken, searches: SearchManager },
-      ({ eventStore, searches }) => searchService(eventStore, searches)
+      { eventStore: EventStoreToken, searches: SearchManager, interception: InterceptionToken },
+      ({ eventStore, searches, interception }) => searchService(eventStore, searches, interception)
     ),
     contribute(EventSelector, PooledEventSelector),
     contribute(MetricsSource, SearchManager),
@@ -48,7 +49,11 @@ export default definePlugin({
   stop: selector => selector.stop()
 })
 
-function searchService(eventStore: EventStore, searches: SearchManager): GrpcService {
+function searchService(
+  eventStore: EventStore,
+  searches: SearchManager,
+  interception: Interception
+): GrpcService {
   return {
     methods: [
       {
@@ -61,7 +66,7 @@ function searchService(eventStore: EventStore, searches: SearchManager): GrpcSer
         place: 'store',
         placeOf: first => (decodeSearchRequest(first).forceReadFromLeader ? 'leader' : 'store'),
         contextOf: first => decodeSearchRequest(first).contextName,
-        open: call => new SearchCall(call, eventStore.get(call.context), searches)
+        open: call => new SearchCall(call, eventStore.get(call.context), searches, interception)
       }
     ],
     drain: () => searches.stop()

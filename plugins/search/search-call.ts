@@ -1,8 +1,17 @@
-import type { ContextStore } from '../../src/eventstore/index.js'
+import { type ContextStore, STORED_EVENT } from '../../src/eventstore/index.js'
 import type { Owner, Timer } from '../../src/kernel/index.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
-import { admit, encodeMessage, overloadError, requestDecoder, ServerError } from '../../src/wire/index.js'
+import {
+  admit,
+  type Envelope,
+  encodeMessage,
+  type Interception,
+  overloadError,
+  READ,
+  requestDecoder,
+  ServerError
+} from '../../src/wire/index.js'
 import type { Evaluator } from './evaluator.js'
 import { type EvaluatorBacklog, transitBytes } from './evaluator-steps.js'
 import type { SearchManager } from './search-manager.js'
@@ -37,7 +46,8 @@ export class SearchCall implements StreamListener {
   constructor(
     private readonly call: StreamCall,
     private readonly store: ContextStore,
-    private readonly searches: SearchManager
+    private readonly searches: SearchManager,
+    private readonly interception: Interception
   ) {}
 
   get owner(): Owner {
@@ -116,15 +126,22 @@ export class SearchCall implements StreamListener {
     })
     this.#send({ $case: 'columns', value: { column: [...columns] } })
     this.#flushedAtMs = clock.monotonicMs()
-    await this.#read(querySnapshots ? snapshotSource(store, scope) : eventSource(store, scope), liveEvents)
+    await this.#read(
+      querySnapshots ? snapshotSource(store, scope) : eventSource(store, scope),
+      liveEvents,
+      querySnapshots ? READ.snapshot : STORED_EVENT
+    )
     await this.#sendAll()
   }
 
-  async #read(source: SearchSource, isLive: boolean): Promise<void> {
+  async #read(source: SearchSource, isLive: boolean, envelope: Envelope): Promise<void> {
+    const intercepted = this.interception.begin(this.call)
     let isComplete = false
     for await (const batch of source) {
-      if (batch !== 'caughtUp') await this.#add(batch)
-      else if (isComplete) {
+      if (batch !== 'caughtUp') {
+        // The hooks run before the query, which could otherwise reveal what they hide.
+        await this.#add({ ...batch, events: await intercepted.edit('read', envelope, batch.events) })
+      } else if (isComplete) {
         await this.#flush()
         await this.#wait()
       } else {

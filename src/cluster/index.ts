@@ -30,9 +30,11 @@ export { NODE_ROLES } from './metadata/members.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName, isValidName } from './metadata/names.js'
 export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
 export {
+  type ContextRecord,
   type NodeAndRole,
   type NodeDescription,
   type RecoveryRecord,
+  storesEvents,
   toNodeInfo
 } from './metadata/records.js'
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
@@ -43,4 +45,4 @@ export { LastBackup } from './repair/last-backup.js'
 export type { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
 export { ContextRouter } from './routing/context-router.js'
 export { LAG_THRESHOLD_MS } from './routing/node-reports.js'
-export type { ReplicaSummary } from './rpc/protocol.js'
+export type { ContextPluginReport, LoadedPluginReport, ReplicaSummary } from './rpc/protocol.js'

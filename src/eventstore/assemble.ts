@@ -5,6 +5,7 @@ import { aggregateFeature as aggregates } from './features/aggregates/aggregate-
 import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
 import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapshots/keyed-snapshot-feature.js'
+import { pluginFeature as plugins } from './features/plugins/plugin-feature.js'
 import { retentionFeature as retention } from './features/retention/retention-feature.js'
 import { scheduleFeature as schedules } from './features/schedules/schedule-feature.js'
 import { snapshotFeature as snapshots } from './features/snapshots/snapshot-feature.js'
@@ -31,7 +32,8 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
     configureFeature(transformations, { dcb }),
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
     configureFeature(retention, { transformations, dcb }),
-    configureFeature(keyedSnapshots, { dcb })
+    configureFeature(keyedSnapshots, { dcb }),
+    configureFeature(plugins, {})
   ]
 }
 

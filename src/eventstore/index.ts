@@ -3,7 +3,7 @@ export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkTransactionSize } from './core/append/append-limits.js'
 export { checkDeliverableSize } from './core/append/deliverable-size.js'
 export { asDcbEvent } from './core/append/event-views.js'
-export { withDcbEvent, withoutTags } from './core/append/stored-event.js'
+export { inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'
 export type { PinnedContext, PinnedSegment, PinnedState } from './core/backup/pinned-state.js'
 export { findInvalidKeys, StateImport } from './core/backup/state-import.js'
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpoint/checkpointer.js'
@@ -17,6 +17,13 @@ export { findPlaceholderTokens } from './core/integrity/placeholders.js'
 export type { RecoverableEvents, RepairDirectory } from './core/integrity/repair-directories.js'
 export type { RepairSources } from './core/integrity/repairable-files.js'
 export { formatRanges, mergeRanges, subtractRanges } from './core/integrity/token-ranges.js'
+export {
+  type ContextPlugins,
+  interceptorKey,
+  NO_PLUGINS,
+  type PluginRecord,
+  requiredPlugins
+} from './core/plugin-records.js'
 export { Sequencer } from './core/ports.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './core/preserved/preserved-state.js'
 export type { LastEvent } from './core/preserved/preserved-stores.js'
@@ -36,6 +43,8 @@ export { dcbFeature } from './features/dcb/dcb-feature.js'
 export type { DcbOptions } from './features/dcb/tag-limits.js'
 export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
+export { pluginFeature } from './features/plugins/plugin-feature.js'
+export type { ValueChange } from './features/plugins/plugin-state.js'
 export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {
   firstTokenOfCheckpoint,

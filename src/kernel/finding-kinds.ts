@@ -196,6 +196,24 @@ export const PROBLEM_KINDS = {
     remedy:
       '[Delete old events](../how-to/delete-old-events.md), or raise `storage.quota` with `myelin update-context`.'
   },
+  interceptorFailing: {
+    meaning:
+      "A hook of a plugin threw an error or timed out within the last minute, so some of the context's calls were rejected.",
+    remedy:
+      "See the node's log for the error. Fix the plugin or its configuration, or [pause it](../how-to/activate-a-plugin.md#pause-a-plugin)."
+  },
+  pluginUnavailable: {
+    meaning:
+      'A plugin is active in a context, but cannot run on a node, or its work on the leader keeps failing. If the plugin has interceptors, that node does not serve the context, and if no primary can run it, this is critical.',
+    remedy:
+      'Install the plugin or its secret on that node, fix its configuration, or [pause it](../how-to/activate-a-plugin.md#pause-a-plugin).'
+  },
+  pluginsDiffer: {
+    meaning:
+      'A node-wide plugin is missing on some nodes, or has different versions. What it does then depends on the node that serves a call.',
+    remedy:
+      '[Install](../how-to/install-a-plugin.md) the same version on all nodes. If the difference is intended, list the plugin in `myelin.node-local-plugins`.'
+  },
   upgradeUnfinished: {
     meaning:
       'The nodes run different releases. Features of the newer release stay unavailable until all nodes run it.',

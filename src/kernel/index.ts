@@ -38,9 +38,10 @@ export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { findMtlsBypasses } from './config/security/exposures.js'
 export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
 export { type TrustedProxies, trustedProxies } from './config/security/trusted-proxies.js'
+export { ContextPlugin, type ServiceInstance } from './context-plugin.js'
 export { type Binding, contribute, provide } from './di/binding.js'
-export { all, lazy, optional, type Resolved } from './di/dependency.js'
-export { extensionPoint, token } from './di/token.js'
+export { all, type Dependency, lazy, optional, type Resolved } from './di/dependency.js'
+export { extensionPoint, perContextToken, token } from './di/token.js'
 export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
@@ -65,8 +66,14 @@ export {
   type Measurement,
   MetricsSource
 } from './observability.js'
-export { type CheckContext, definePlugin, type Findings, type Plugin } from './plugin.js'
+export {
+  type CheckContext,
+  definePlugin,
+  type Findings,
+  type Plugin,
+  type PropertyDeclaration
+} from './plugin.js'
 export { readBundledFile, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
-export { Settings } from './settings.js'
+export { type PluginSettings, Settings } from './settings.js'
 export { shellQuote } from './shell-quote.js'

@@ -9,6 +9,11 @@ export interface PluginInfo {
   readonly version: string
   /** Where the plugin was loaded from: `built-in`, a directory or a file. */
   readonly origin: string
+  /** Whether it is one of the built-in plugins that are loaded by default. */
+  readonly isDefault: boolean
+  /** Whether it does anything without being activated in a context. */
+  readonly isNodeWide: boolean
+  readonly isPerContext: boolean
 }
 
 /** Information about the running server. */

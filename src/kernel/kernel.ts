@@ -1,14 +1,15 @@
 import { Admission, AdmissionControl, readAdmissionOptions } from './admission/admission.js'
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
+import { declaredSettings } from './config/declared-settings.js'
 import { ConfigurationReport } from './config/effective.js'
 import { type ProcessEnvironment, readFinalConfiguration, readInitialConfiguration } from './configure.js'
+import { ContextPlugin, type ServiceInstance } from './context-plugin.js'
 import { Container } from './di/container.js'
-import type { Token } from './di/token.js'
 import { createProcessFatal, Fatal } from './fatal.js'
 import { HealthCheck } from './health.js'
 import { KernelError } from './kernel-error.js'
-import { BUILT_IN_ORIGIN, KernelInfo, type KernelPhase } from './kernel-info.js'
+import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
 import { PluginRunner, type RegisteredPlugin } from './lifecycle/plugin-runner.js'
 import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
@@ -33,12 +34,6 @@ export interface KernelOptions extends ProcessEnvironment {
   readonly cancel?: AbortSignal
 }
 
-/** An existing instance to bind to a service token. */
-export interface ServiceInstance {
-  readonly token: Token<unknown>
-  readonly instance: unknown
-}
-
 const PLUGIN_LOGGER = 'io.axoniq.axonserver.plugin'
 
 /** A server instance: its configuration, its logger, and the plugins that provide everything else. */
@@ -61,11 +56,7 @@ export class Kernel {
   ) {
     this.log = logging.logger.child({ logger: PLUGIN_LOGGER })
     this.#bindKernelServices()
-    this.#plugins = selection.plugins.map(plugin => {
-      const log = logging.logger.child({ logger: `${PLUGIN_LOGGER}.${plugin.name}` })
-      const isProvider = (token: Token<unknown>) => selection.providers.get(token) === plugin
-      return { plugin, resolve: this.#container.addPlugin(plugin, log, isProvider) }
-    })
+    this.#plugins = selection.plugins.map(plugin => this.#register(plugin))
     this.#runner = new PluginRunner({ settings: this.settings, clock: this.resolve(Clock), timing })
   }
 
@@ -155,6 +146,24 @@ export class Kernel {
     } else this.log.error({ error }, 'startup failed')
   }
 
+  #register(plugin: Plugin): RegisteredPlugin {
+    const { name, version, perContext } = plugin
+    const log = this.logging.logger.child({ logger: `${PLUGIN_LOGGER}.${name}` })
+    const scope = this.#container.addPlugin(
+      plugin,
+      log,
+      token => this.selection.providers.get(token) === plugin
+    )
+    if (perContext !== undefined)
+      this.#container.addInstance(ContextPlugin, {
+        manifest: { name, version, perContext },
+        log,
+        configure: values => declaredSettings(perContext.config ?? [], values, this.options.cwd),
+        inject: services => scope.child(services)(perContext.inject ?? {})
+      })
+    return { plugin, resolve: scope.resolve }
+  }
+
   #bindKernelServices(): void {
     const container = this.#container
     const { logger } = this.logging
@@ -202,10 +211,10 @@ export class Kernel {
     const { replaced, infos } = this.selection
     for (const { name } of replaced)
       this.log.info({ plugin: name }, 'skipping plugin because another plugin replaces it')
-    const builtIn = infos.filter(({ origin }) => origin === BUILT_IN_ORIGIN)
+    const builtIn = infos.filter(({ isDefault }) => isDefault)
     if (builtIn.length > 0)
       this.log.info({ plugins: builtIn.map(({ name }) => name).join(',') }, 'loaded built-in plugins')
-    for (const { name, version, origin } of infos)
-      if (origin !== BUILT_IN_ORIGIN) this.log.info({ plugin: name, version, origin }, 'loaded plugin')
+    for (const { name, version, origin, isDefault } of infos)
+      if (!isDefault) this.log.info({ plugin: name, version, origin }, 'loaded plugin')
   }
 }

@@ -45,6 +45,8 @@ export interface Plugin<State = unknown, Injected extends Dependency = Dependenc
   readonly services?: readonly Binding[]
   /** What `start` and `stop` receive. It is resolved once, after its providers have started. */
   readonly inject?: Injected
+  /** The part of the plugin that is activated per context. `src/activation/per-context.ts` describes its other members. */
+  readonly perContext?: { readonly config?: readonly PropertyDeclaration[]; readonly inject?: Dependency }
   /** Timeout for `start`. Defaults to 30 s. */
   readonly startDeadlineMs?: number
   /** Timeout for `stop`. Defaults to 10 s. */

@@ -9,6 +9,7 @@ export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RejectedCall } from './calls/rejected-call.js'
 export { CallForwarder } from './forwarding/call-forwarder.js'
+export { isLeadershipError, noRouteError } from './forwarding/forwarding-errors.js'
 export type { ForwardingOptions } from './forwarding/forwarding-state.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
 export * from './frames/index.js'

@@ -50,14 +50,24 @@ export type {
 } from './http/route-description.js'
 export { findSchemaViolation } from './http/schema-validation.js'
 export { InputCharge } from './input-charge.js'
+export { type Envelope, READ, ROUTED, WRITTEN } from './intercept/envelopes.js'
 export {
-  createInterceptorChains,
-  INTERCEPTION_DEPENDENCIES,
-  type InterceptorChain,
-  type InterceptorChains
-} from './intercept/interception.js'
-export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
-export { InterceptorRejections } from './intercept/interceptor-rejections.js'
+  andThen,
+  type InterceptedCall,
+  type MaybePromise,
+  type MessageOrigin
+} from './intercept/intercepted-call.js'
+export { InterceptedStream } from './intercept/intercepted-stream.js'
+export { Interception, InterceptionToken } from './intercept/interception.js'
+export {
+  type Hooks,
+  type InterceptedEvent,
+  type InterceptedMessage,
+  Interceptor,
+  type RequestScope
+} from './intercept/interceptor.js'
+export { checkHooks, type NamedHooks } from './intercept/interceptor-chain.js'
+export { InterceptorStats } from './intercept/interceptor-stats.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
 export { requestDecoder } from './request-decoder.js'

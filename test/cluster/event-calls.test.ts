@@ -11,6 +11,7 @@ import type { GrpcMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Caller } from '../peers/caller.js'
+import { NO_INTERCEPTION } from '../support/interception.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { createNodes, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
@@ -28,6 +29,7 @@ class EventPort {
   ) {
     const { router } = node
     const service = eventService(node.eventStore, {
+      interception: NO_INTERCEPTION,
       clock: virtualTime,
       stallTimeoutMs: 30_000,
       limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },

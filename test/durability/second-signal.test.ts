@@ -4,7 +4,8 @@ import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
-const BUILT_IN = 'grpc,tls,journal,peers,raft,rocksdb,eventstore,messaging,cluster,routing,rest'
+const BUILT_IN =
+  'grpc,tls,journal,peers,raft,rocksdb,interceptors,eventstore,messaging,cluster,context-plugins,routing,rest'
 
 for (const [first, second, exitCode] of [
   ['SIGTERM', 'SIGINT', 130],

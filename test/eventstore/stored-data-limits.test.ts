@@ -11,7 +11,6 @@ import {
   scheduleFeature,
   snapshotFeature
 } from '../../src/eventstore/index.js'
-import { systemClock } from '../../src/kernel/index.js'
 import { Event as DcbEvent } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { StreamRequest } from '../../src/wire/generated/persistent-streams.js'
@@ -20,16 +19,15 @@ import {
   ENTRIES_MAX,
   encodeEventSignal,
   encodeMessage,
-  InterceptorRejections,
   readEventContent,
   toClassicEvent,
   toDcbEvent,
   withInt64,
   wrapMessage
 } from '../../src/wire/index.js'
-import { chainInterceptors } from '../../src/wire/intercept/interception.js'
 import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
+import { interceptionWith, NO_INTERCEPTION } from '../support/interception.js'
 import { append, commit, dcbDisk } from './dcb/dcb-fixture.js'
 import { runPendingWork, StreamFixture } from './streams/stream-fixture.js'
 import { Member } from './transfer-fixture.js'
@@ -82,25 +80,14 @@ t.test('nothing is stored that a reader could not decode or afford', async t => 
 })
 
 t.test('both the input and the output of an interceptor are validated', async t => {
-  const { eventStore, store } = await Member.open(dcbDisk(undefined, LARGE_STORE))
+  const { eventStore } = await Member.open(dcbDisk(undefined, LARGE_STORE))
   let calls = 0
-  const interception = chainInterceptors(
-    [
-      {
-        name: 'audit',
-        event: message => {
-          message.setMetaData('user', 'someone')
-          calls++
-        }
-      }
-    ],
-    {
-      messageBytesMax: MiB,
-      clock: systemClock,
-      log: store.options.log,
-      rejections: new InterceptorRejections()
+  const interception = interceptionWith({
+    append: ([event]) => {
+      event!.setMetaData('user', 'someone')
+      calls++
     }
-  )
+  })
   const port = new DcbPort(dcbServiceOf(eventStore, { interception }))
   const scheduler = new DcbPort(schedulerService(eventStore, { interception, messageBytesMax: MiB }))
   await t.rejects(
@@ -169,7 +156,9 @@ t.test('translation omits the metadata entries beyond twice the limit, and count
 t.test('unknown and repeated fields are rejected before anything translates or parses them', async t => {
   const { eventStore, store } = await Member.open(dcbDisk(undefined, LARGE_STORE))
   const repeated = { code: 'AXONIQ-2001', message: /unknown or set more than once/ }
-  const scheduler = new DcbPort(schedulerService(eventStore, { interception: {}, messageBytesMax: MiB }))
+  const scheduler = new DcbPort(
+    schedulerService(eventStore, { interception: NO_INTERCEPTION, messageBytesMax: MiB })
+  )
   await t.rejects(scheduler.call('DcbEventScheduler/ScheduleEvent', repeat(field(2), 102)), repeated)
   t.throws(() => checkDeliverableSize('classicEvent', repeat(field(6), 200), 1000), repeated)
   t.throws(() => checkDeliverableSize('dcbEvent', repeat(field(1), 200), 1000), repeated)

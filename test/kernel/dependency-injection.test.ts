@@ -227,7 +227,16 @@ t.test('a plugin for the API of 0.3 is rejected with a pointer to the migration 
 })
 
 t.test('the cluster does not start without routing', async t => {
-  const withoutRouting = ['journal', 'peers', 'raft', 'rocksdb', 'eventstore', 'messaging', 'cluster']
+  const withoutRouting = [
+    'journal',
+    'peers',
+    'raft',
+    'rocksdb',
+    'interceptors',
+    'eventstore',
+    'messaging',
+    'cluster'
+  ]
   await t.rejects(TestKernel.start({ plugins: withoutRouting }), {
     code: 'KERNEL_SERVICE_MISSING',
     message: /cluster requires the service ContextGate/

@@ -11,6 +11,7 @@ import { event } from '../eventstore/store-fixture.js'
 import { GroupHistory, Member } from '../eventstore/transfer-fixture.js'
 import { disk } from '../eventstore/transfer-pair.js'
 import { FakeStream } from '../messaging/query/fixtures.js'
+import { NO_INTERCEPTION } from '../support/interception.js'
 
 const LIMITS: SearchLimits = {
   concurrentMax: 1,
@@ -37,7 +38,7 @@ async function open(t: Test, memoryBytesMax = 512 * MIB) {
   t.teardown(() => searches.stop())
   const memory = admission.memory.reserve({ context: 'a', caller: 'ann', client: 'one' })
   const out = Object.assign(new FakeStream(), { hasBackpressure: true, rights: ALL_RIGHTS, memory })
-  const search = new SearchCall(out as unknown as StreamCall, member.store, searches)
+  const search = new SearchCall(out as unknown as StreamCall, member.store, searches, NO_INTERCEPTION)
   const drain = async () => {
     out.hasBackpressure = false
     search.onDrain()

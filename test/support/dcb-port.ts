@@ -6,12 +6,14 @@ import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { Caller } from '../peers/caller.js'
 import { testOwner } from './admission.js'
 import { until } from './cluster-processes.js'
+import { NO_INTERCEPTION } from './interception.js'
 
 export function dcbServiceOf(
   eventStore: EventStore,
   options: Partial<EventServiceOptions> = {}
 ): GrpcService {
   return dcbService(eventStore, {
+    interception: NO_INTERCEPTION,
     clock: systemClock,
     stallTimeoutMs: 30_000,
     limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },

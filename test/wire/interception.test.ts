@@ -1,57 +1,92 @@
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
 import { Event } from '../../src/wire/generated/event.js'
-import { QueryResponse, SubscriptionQueryRequest } from '../../src/wire/generated/query.js'
-import { ALL_RIGHTS, decodeMessage, type Interceptor, wrapMessage } from '../../src/wire/index.js'
-import { chainInterceptors } from '../../src/wire/intercept/interception.js'
-import { InterceptorRejections } from '../../src/wire/intercept/interceptor-rejections.js'
-import { connect, exchange } from '../plugins/grpc/fixture.js'
+import { SubscriptionQueryRequest } from '../../src/wire/generated/query.js'
+import {
+  ALL_RIGHTS,
+  decodeMessage,
+  type Hooks,
+  type InterceptedEvent,
+  READ,
+  ROUTED,
+  ServerError,
+  WRITTEN,
+  wrapMessage
+} from '../../src/wire/index.js'
+import type { MessageOrigin } from '../../src/wire/intercept/intercepted-call.js'
 import { ErrorLog } from '../plugins/rest/fixtures.js'
+import { smallAdmission, testOwner } from '../support/admission.js'
 import { testEvent } from '../support/event-client.js'
-import { ServerProcess } from '../support/server-process.js'
-import { testDirectory } from '../support/test-directory.js'
+import { createInterception, HOOK_TIMEOUT_MS } from '../support/interception.js'
 
 const ORIGIN = { context: 'orders', rights: ALL_RIGHTS }
+const EVENT = testEvent('order', 0)
 const text = (field: number, value: string) => wrapMessage(field, Buffer.from(value))
 const subscribe = (query: string) => wrapMessage(1, wrapMessage(3, text(2, query)))
+const each = (hook: (event: InterceptedEvent) => void) => (events: readonly InterceptedEvent[]) =>
+  events.forEach(hook)
 
-function chainOf(...hooks: Omit<Interceptor, 'name'>[]) {
-  const log = new ErrorLog()
-  const interceptors = hooks.map(hook => ({ name: 'tested', ...hook }))
-  const rejections = new InterceptorRejections()
-  const options = { messageBytesMax: 1000, clock: new ManualClock(), log, rejections }
-  return { log, rejections, ...chainInterceptors(interceptors, options) }
+function setUp(...hooks: Hooks[]) {
+  const [log, clock] = [new ErrorLog(), new ManualClock()]
+  const { interception, stats } = createInterception(hooks, { log, clock, messageBytesMax: 1000 })
+  const stored: Buffer[] = []
+  const keys: string[] = []
+  const write = (events = [EVENT], origin: MessageOrigin = ORIGIN) =>
+    interception.write(origin, WRITTEN.event, events, async (edited, key) => {
+      stored.push(...edited)
+      keys.push(key)
+    })
+  const subscription = (request: Buffer) =>
+    (interception.begin(ORIGIN).edit('query', ROUTED.subscriptionRequest, [request]) as Buffer[])[0]!
+  return { log, clock, interception, stats, stored, keys, write, subscription }
 }
 
-t.test('nothing runs without an interceptor, and messages are decoded and copied only on demand', async t => {
-  const { event, snapshot, command, query, subscriptionRequest } = chainOf({ event() {} })
-  t.notOk(snapshot ?? command ?? query ?? subscriptionRequest)
-  const unreadable = Buffer.of(0xff)
-  t.equal(event!(unreadable, ORIGIN), unreadable)
-})
+/** Returns a hook that waits until the test releases it, and the functions that release each of its calls. */
+function gate() {
+  const releases: (() => void)[] = []
+  return { releases, hook: () => new Promise<void>(resolve => releases.push(resolve)) }
+}
+
+t.test(
+  'only the kinds of call that have a hook are intercepted, and messages are decoded on demand',
+  async t => {
+    const { interception } = setUp({ read() {} })
+    t.notOk((['write', 'command', 'query'] as const).some(kind => interception.applies('orders', kind)))
+    const unreadable = Buffer.of(0xff)
+    t.equal((interception.read(ORIGIN, READ.event, [unreadable]) as Buffer[])[0], unreadable)
+    const committed = Promise.resolve()
+    t.equal(
+      interception.write(ORIGIN, WRITTEN.event, [unreadable], () => committed),
+      committed
+    )
+  }
+)
 
 t.test('each interceptor sees the earlier changes, and all other bytes are preserved', async t => {
   const unknown = text(99, 'of a later version')
   const sent = Buffer.concat([testEvent('order', 7), unknown])
   const original = decodeMessage(Event, Buffer.from(sent))
-  const { event } = chainOf(
+  const { write, stored } = setUp(
     {
-      event(message) {
-        t.equal(message.metaData.size, 0)
+      async append([event]) {
+        await setImmediate()
+        t.equal(event!.metaData.size, 0)
         for (const [key, value] of Object.entries({ a: 'old', b: -2, c: 0.5, d: true }))
-          message.setMetaData(key, value)
-        message.setPayload({ data: Buffer.from('new') })
+          event!.setMetaData(key, value)
+        event!.setPayload({ data: Buffer.from('new') })
       }
     },
     {
-      event(message) {
-        t.match(message.head, { messageIdentifier: 'order/7', aggregateType: 'Order', sequenceNumber: 7 })
-        message.setMetaData('a', message.metaData.get('d'))
-        message.setMetaData('d', undefined)
-      }
+      append: each(event => {
+        t.match(event.head, { messageIdentifier: 'order/7', aggregateType: 'Order', sequenceNumber: 7 })
+        event.setMetaData('a', event.metaData.get('d'))
+        event.setMetaData('d', undefined)
+      })
     }
   )
-  const changed = event!(sent, ORIGIN)
+  await write([sent])
+  const changed = stored[0]!
   t.same(decodeMessage(Event, changed), {
     ...original,
     payload: { ...original.payload, data: Buffer.from('new') },
@@ -65,45 +100,197 @@ t.test('each interceptor sees the earlier changes, and all other bytes are prese
   t.same(decodeMessage(Event, sent), original, 'a retry on the next leader would get the original event')
 })
 
-t.test('rejects an interceptor that would have no effect', async t => {
-  t.throws(() => chainOf({ onEvent() {} } as never), /needs a method named event/)
-  const { event } = chainOf({ event: ({ metaData }) => void (metaData as Map<string, string>).set('a', 'b') })
-  t.throws(() => event!(testEvent('order', 0), ORIGIN), { code: 'AXONIQ-6100' })
+t.test("node-wide hooks run before a context's on the way in, and after them on the way out", async t => {
+  const calls: string[] = []
+  const recording = (name: string): Hooks =>
+    Object.fromEntries(
+      ['append', 'beforeCommit', 'afterCommit', 'read'].map(hook => [
+        hook,
+        () => calls.push(`${hook} ${name}`)
+      ])
+    )
+  const { interception, write, keys } = setUp(recording('node'))
+  interception.open('orders', 'key', [{ name: 'own', hooks: recording('context') }])
+  await write()
+  interception.read(ORIGIN, READ.event, [EVENT])
+  t.same(calls.splice(0), [
+    ...['append', 'beforeCommit', 'afterCommit'].flatMap(hook => [`${hook} node`, `${hook} context`]),
+    'read context',
+    'read node'
+  ])
+  await write([EVENT], { ...ORIGIN, context: 'other' })
+  t.same(calls, ['append node', 'beforeCommit node', 'afterCommit node'])
+  t.same(keys, ['key', ''], 'a write names the interceptors that it has passed')
 })
 
-t.test('rejections are counted by interceptor, kind and outcome', async t => {
-  const { event, command, rejections } = chainOf({
-    event: () => JSON.parse('{'),
-    command: message => message.refuse('no')
+t.test('rejects an interceptor or an edit that would have no effect', async t => {
+  t.throws(() => setUp({ event() {} } as never), /unknown hook event/)
+  t.throws(() => setUp({}), /at least one hook/)
+  const ineffective: Hooks[] = [
+    { append: each(({ metaData }) => (metaData as Map<string, string>).set('a', 'b')) },
+    { append: each(({ payload }) => Object.assign(payload, { data: Buffer.of() })) },
+    { beforeCommit: ([event]) => (event as InterceptedEvent).setMetaData('a', 'b') }
+  ]
+  for (const hooks of ineffective) await t.rejects(setUp(hooks).write(), { code: 'AXONIQ-6100' })
+})
+
+t.test(
+  'a failing hook fails every write, is logged once and is named in the status for a minute',
+  async t => {
+    for (const faulty of [() => JSON.parse('{secret'), async () => JSON.parse('{secret')]) {
+      const { write, stored, log, stats, clock } = setUp({ append: faulty })
+      for (let i = 0; i < 2; i++)
+        await t.rejects(write(), {
+          code: 'AXONIQ-6100',
+          message: /interceptor tested failed; see the server log/
+        })
+      t.same([stored.length, log.errors.length], [0, 1])
+      t.match(stats.check().problems, [{ kind: 'interceptorFailing', context: 'orders', title: /tested/ }])
+      t.notMatch(JSON.stringify(stats.check()), /JSON/, 'the error may quote a payload')
+      clock.advance(61_000)
+      t.equal(stats.check().status, 'UP')
+    }
+  }
+)
+
+t.test('rejections are counted by interceptor, hook and outcome', async t => {
+  const { interception, write, stats } = setUp({
+    append: () => JSON.parse('{'),
+    command: command => command.refuse('no')
   })
-  for (const chain of [event, event, command]) t.throws(() => chain!(Buffer.alloc(0), ORIGIN))
+  for (let i = 0; i < 2; i++) await t.rejects(write())
+  t.throws(() => interception.begin(ORIGIN).edit('command', ROUTED.command, [Buffer.alloc(0)]), {
+    code: 'AXONIQ-4004'
+  })
   t.match(
-    [...rejections.measurements()],
+    [...stats.measurements()].filter(
+      one => one.name.endsWith('rejections') && 'value' in one && one.value > 0
+    ),
     [
-      { value: 2, tags: { interceptor: 'tested', kind: 'event', outcome: 'failed' } },
-      { value: 1, tags: { interceptor: 'tested', kind: 'command', outcome: 'refused' } }
+      { value: 2, tags: { interceptor: 'tested', hook: 'append', outcome: 'failed' } },
+      { value: 1, tags: { interceptor: 'tested', hook: 'command', outcome: 'refused' } }
     ]
   )
 })
 
-t.test('a failing interceptor fails every message and is logged once', async t => {
-  for (const faulty of [() => JSON.parse('{'), async () => JSON.parse('{')]) {
-    const { event, log } = chainOf({ event: faulty })
-    for (let i = 0; i < 2; i++) t.throws(() => event!(testEvent('a', 0), ORIGIN), { code: 'AXONIQ-6100' })
-    t.equal(log.errors.length, 1)
+t.test('a hook that misses its deadline is aborted, and its late result stores nothing', async t => {
+  const { releases, hook } = gate()
+  let signal!: AbortSignal
+  const { write, stored, clock, stats } = setUp({
+    append(_events, request) {
+      signal = request.signal
+      return hook()
+    }
+  })
+  const written = write()
+  await setImmediate()
+  t.equal(stats.of('tested', 'append').pending, 1)
+  clock.advance(HOOK_TIMEOUT_MS)
+  await t.rejects(written, { code: 'AXONIQ-6100', message: /within 5000 ms \(myelin.interceptor.timeout\)/ })
+  releases[0]!()
+  await setImmediate()
+  t.same([signal.aborted, stored, stats.of('tested', 'append').pending], [true, [], 0])
+})
+
+t.test('compensations run in reverse order, unless the write was stored', async t => {
+  const undone: string[] = []
+  const undoing = (name: string): Hooks => ({
+    append: (_events, { onFailure }) => onFailure(error => undone.push(`${name}: ${error.message}`))
+  })
+  const refused = setUp(undoing('first'), undoing('second'), {
+    beforeCommit: ([event]) => event!.refuse('no')
+  })
+  await t.rejects(refused.write(), { code: 'AXONIQ-3004' })
+  const conflict = () => Promise.reject(new ServerError('AXONIQ-2000', 'conflict'))
+  await setImmediate()
+  await t.rejects(setUp(undoing('third')).interception.write(ORIGIN, WRITTEN.event, [EVENT], conflict), {
+    code: 'AXONIQ-2000'
+  })
+  const late = setUp(undoing('stored'), { afterCommit: ([event]) => event!.refuse('too late') })
+  await t.rejects(late.write(), { code: 'AXONIQ-6101', message: /stored nevertheless/ })
+  await setImmediate()
+  t.same(
+    [undone, refused.stored.length, late.stored.length],
+    [['second: no', 'first: no', 'third: conflict'], 0, 1]
+  )
+})
+
+t.test('the hooks of one connection run concurrently, but its writes keep their order', async t => {
+  const { releases, hook } = gate()
+  const { write, stored } = setUp({
+    append: ([event]) => (event!.head.aggregateIdentifier === 'fast' ? undefined : hook())
+  })
+  const send = (aggregate: string, peer: string) => write([testEvent(aggregate, 0)], { ...ORIGIN, peer })
+  const storedIds = () => stored.map(event => decodeMessage(Event, event).aggregateIdentifier)
+  const writes = [send('first', 'a'), send('second', 'a'), send('fast', 'a')]
+  const other = send('other', 'b')
+  t.equal(releases.length, 3)
+  releases[1]!()
+  releases[2]!()
+  await other
+  t.same(storedIds(), ['other'], 'another connection does not wait')
+  releases[0]!()
+  await Promise.all(writes)
+  t.same(storedIds(), ['other', 'first', 'second', 'fast'])
+})
+
+t.test(
+  "the writes that wait for a hook are bounded by the caller's memory, even if it cancels them",
+  async t => {
+    const { releases, hook } = gate()
+    const { write } = setUp({ append: hook })
+    const { memory } = smallAdmission()
+    const owner = testOwner()
+    const outcomes: Promise<string>[] = []
+    for (let i = 0; i < 10_000 && releases.length === i; i++) {
+      const reservation = memory.reserve(owner)
+      outcomes.push(
+        write([EVENT], { ...ORIGIN, memory: reservation }).then(
+          () => 'stored',
+          error => error.code
+        )
+      )
+      reservation.close()
+    }
+    t.equal(await outcomes.at(-1), 'AXONIQ-1900')
+    for (const release of releases) release()
+    t.same(new Set(await Promise.all(outcomes.slice(0, -1))), new Set(['stored']))
+    t.equal(memory.used, 0)
   }
+)
+
+t.test("calls wait while a context's plugins start, and fail if they cannot run", async t => {
+  const { interception, write, stored, clock } = setUp()
+  interception.hold('orders')
+  const early = write()
+  await setImmediate()
+  interception.open('orders', 'key', [
+    { name: 'own', hooks: { append: each(event => event.setMetaData('stamp', 1)) } }
+  ])
+  await early
+  t.ok(stored.pop()!.includes('stamp'))
+  interception.hold('orders')
+  const late = write()
+  clock.advance(HOOK_TIMEOUT_MS)
+  await t.rejects(late, { code: 'AXONIQ-1400', message: /have not started/ })
+  interception.refuse('orders', () => new ServerError('AXONIQ-1400', 'missing'))
+  await t.rejects(write(), { message: /missing/ })
+  t.throws(() => interception.read(ORIGIN, READ.event, [EVENT]), { message: /missing/ })
+  t.same(stored, [])
+  await t.resolves(write([EVENT], { ...ORIGIN, context: 'other' }))
 })
 
 t.test('an interceptor cannot grow a message beyond the maximum message size', async t => {
-  const { command } = chainOf({ command: message => message.setMetaData('a', 'x'.repeat(1000)) })
-  t.throws(() => command!(text(2, 'Ship'), ORIGIN), { code: 'AXONIQ-4004', message: /max-message-size/ })
+  const { interception } = setUp({ command: command => command.setMetaData('a', 'x'.repeat(1000)) })
+  t.throws(() => interception.begin(ORIGIN).edit('command', ROUTED.command, [text(2, 'Ship')]), {
+    code: 'AXONIQ-4004',
+    message: /max-message-size/
+  })
 })
 
 t.test('a subscription proceeds with the intercepted query and no other', async t => {
-  const { subscriptionRequest } = chainOf({
-    query: message => message.setMetaData('seen', message.head.query)
-  })
-  const request = subscriptionRequest!(Buffer.concat([subscribe('Hidden'), subscribe('Find')]), ORIGIN)
+  const { subscription } = setUp({ query: query => query.setMetaData('seen', query.head.query) })
+  const request = subscription(Buffer.concat([subscribe('Hidden'), subscribe('Find')]))
   t.match(decodeMessage(SubscriptionQueryRequest, request).request?.value.queryRequest, {
     query: 'Find',
     metaData: { seen: { data: { value: 'Find' } } }
@@ -111,47 +298,10 @@ t.test('a subscription proceeds with the intercepted query and no other', async 
   t.notOk(request.includes('Hidden'))
 })
 
-t.test('no server method lets a message bypass the interceptors', async t => {
-  const plugins = testDirectory(t, {
-    'strict.mjs': `import { contribute, Interceptor } from 'myelin/plugin'
-      const check = message => message.head.sequenceNumber === 0 || message.refuse('no')
-      export default { name: 'strict', version: '1.0.0', kernel: '*',
-        services: [contribute(Interceptor, {}, () => ({ name: 'strict', event: check, snapshot: check, query: check }))] }`
-  })
-  const server = await ServerProcess.start({ properties: { 'myelin.plugins': `+${plugins}/strict.mjs` } })
-  t.teardown(async () => {
-    await server.stop()
-    await server.remove()
-  })
-  const session = connect(t, server.grpcPort)
-  const call = (method: string, ...messages: Buffer[]) =>
-    exchange(session, `/io.axoniq.axonserver.grpc.${method}`, messages)
-  const refused = testEvent('a', 1)
-  t.equal((await call('event.EventStore/AppendEvent', testEvent('a', 0), refused)).errorCode, 'AXONIQ-3004')
-  t.equal(
-    (await call('event.EventStore/AppendEvent', testEvent('a', 0))).status,
-    '0',
-    'nothing of the transaction was stored'
-  )
-  t.equal((await call('event.EventStore/AppendSnapshot', refused)).errorCode, 'AXONIQ-3005')
-  t.equal(
-    (await call('event.EventScheduler/ScheduleEvent', wrapMessage(2, refused))).errorCode,
-    'AXONIQ-3004'
-  )
-  t.equal(
-    (await call('event.EventScheduler/RescheduleEvent', wrapMessage(3, refused))).errorCode,
-    'AXONIQ-3004'
-  )
-  t.equal((await call('query.QueryService/Subscription', subscribe('Find'))).errorCode, 'AXONIQ-5005')
-  const { status, messages } = await call('query.QueryService/Query', text(1, 'id'))
-  t.equal(status, '0')
-  t.match(decodeMessage(QueryResponse, messages[0]!), { errorCode: 'AXONIQ-5004', requestIdentifier: 'id' })
-})
-
 t.test('a subscription request without a query passes, and cannot smuggle one in', async t => {
-  const { subscriptionRequest } = chainOf({ query: message => message.refuse('no') })
+  const { subscription } = setUp({ query: query => query.refuse('no') })
   const unsubscribe = wrapMessage(2, text(1, 'id'))
-  t.equal(subscriptionRequest!(unsubscribe, ORIGIN), unsubscribe)
+  t.equal(subscription(unsubscribe), unsubscribe)
   const empty = wrapMessage(1, text(1, 'id'))
-  t.same(subscriptionRequest!(Buffer.concat([subscribe('Hidden'), empty]), ORIGIN), empty)
+  t.same(subscription(Buffer.concat([subscribe('Hidden'), empty])), empty)
 })

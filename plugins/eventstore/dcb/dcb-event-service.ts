@@ -12,14 +12,16 @@ import {
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import {
+  type Envelope,
   encodeInt64Fields,
   eventWithToken,
   LastFields,
+  READ,
   requestDecoder,
   wrapMessage
 } from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
-import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { checkMessageLimits, TaggedTransaction } from './tagged-transaction.js'
@@ -41,9 +43,18 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
   const reading = { ...options, heldBytes: estimateQueryMemoryBytes }
-  const sourceMethod = (path: string, respond: typeof source, flow: FlowControlOptions = reading) =>
-    flowControlledMethod(path, 'LIST_EVENTS', flow, (request, call) =>
-      store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
+  const sourceMethod = (
+    path: string,
+    envelope: Envelope,
+    respond: typeof source,
+    flow: FlowControlOptions = reading
+  ) =>
+    withReadHooks(
+      options.interception,
+      envelope,
+      flowControlledMethod(path, 'LIST_EVENTS', flow, (request, call) =>
+        store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
+      )
     )
   const changeMethod = (name: string, change: (request: Buffer, call: ServerCall) => Promise<void>) =>
     leaderMethod(
@@ -68,19 +79,19 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       },
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
-    sourceMethod(`${SERVICE}/Source`, source),
-    sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, sourceFromSnapshot, {
+    sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source),
+    sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, READ.snapshottedSource, sourceFromSnapshot, {
       ...reading,
       snapshotsIn: 'firstBatch'
     }),
-    {
+    withReadHooks(options.interception, READ.sequencedEvent, {
       path: `${SERVICE}/Stream`,
       operation: 'LIST_EVENTS',
       kind: 'serverStream',
       place: 'store',
       isEndless: true,
       open: call => stream(store(call), call, reading)
-    },
+    }),
     replicaMethod(`${SERVICE}/GetHead`, 'GET_LAST_TOKEN', async (_request, call) =>
       encodeInt64Fields([await dcb(call).reads.head()])
     ),

@@ -11,11 +11,13 @@ import {
   GrpcStatus,
   LastFields,
   type MessageSchema,
+  READ,
   ServerError,
   shallowSchema,
-  validateMessage
+  validateMessage,
+  WRITTEN
 } from '../../../src/wire/index.js'
-import { flowControlledMethod, leaderMethod, replicaMethod } from '../methods.js'
+import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
@@ -31,6 +33,7 @@ const SCHEMAS = {
 /** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
+  const { interception } = options
   return [
     leaderMethod(`${SERVICE}/Add`, 'APPEND_SNAPSHOT', async (request, call) => {
       const {
@@ -39,12 +42,13 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
         third: prune,
         snapshot: received
       } = readSnapshotRequest(request, SCHEMAS.add)
-      const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
-      checkDeliverableSize('snapshot', snapshot, options.messageBytesMax - key.length)
-      const target = store(call)
-      await target.stats.snapshotAppends.measure(() =>
-        target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
-      )
+      await interception.write(call, WRITTEN.dcbSnapshot, [received], ([snapshot = EMPTY], interceptedBy) => {
+        checkDeliverableSize('snapshot', snapshot, options.messageBytesMax - key.length)
+        const target = store(call)
+        return target.stats.snapshotAppends.measure(() =>
+          target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n, interceptedBy)
+        )
+      })
       return EMPTY
     }),
     leaderMethod(`${SERVICE}/Delete`, 'APPEND_SNAPSHOT', async (request, call) => {
@@ -52,16 +56,23 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       await store(call).feature(keyedSnapshotFeature).delete(key, to)
       return EMPTY
     }),
-    flowControlledMethod(
-      `${SERVICE}/List`,
-      'LIST_SNAPSHOTS',
-      { ...options, snapshotsIn: 'everyBatch' },
-      (request, call) => store(call).stats.snapshotReads.measureStream(list(store(call), request))
+    withReadHooks(
+      interception,
+      READ.keyedSnapshot,
+      flowControlledMethod(
+        `${SERVICE}/List`,
+        'LIST_SNAPSHOTS',
+        { ...options, snapshotsIn: 'everyBatch' },
+        (request, call) => store(call).stats.snapshotReads.measureStream(list(store(call), request))
+      )
     ),
     replicaMethod(
       `${SERVICE}/GetLast`,
       'LIST_SNAPSHOTS',
-      (request, call) => last(store(call), request),
+      async (request, call) => {
+        const response = await last(store(call), request)
+        return (await interception.read(call, READ.keyedSnapshot, [response]))[0]!
+      },
       options.messageBytesMax
     )
   ]

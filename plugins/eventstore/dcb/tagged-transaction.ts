@@ -7,11 +7,10 @@ import {
   checkTransactionSize,
   dcbFeature,
   estimateQueryMemoryBytes,
-  withDcbEvent,
-  withoutTags
+  inStoredEvent
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
-import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
+import { encodeInt64Fields, type Interception, type ServerError, WRITTEN } from '../../../src/wire/index.js'
 import type { EventServiceOptions } from '../service-options.js'
 import type { IncomingTransaction } from '../transaction-call.js'
 
@@ -21,6 +20,7 @@ const EVENT_MEMORY_BYTES_MIN = 128
 const EXTRA_MESSAGES_MAX = 2
 /** Maximum protobuf overhead per event or condition within a message. */
 const FIELD_BYTES_MAX = 8
+const ENVELOPE = inStoredEvent(WRITTEN.taggedEvent)
 
 /** Checks the count and total size of an append's messages without decoding them. The exact limits are enforced during decoding. */
 export function checkMessageLimits(
@@ -38,6 +38,7 @@ export function checkMessageLimits(
 /** The transaction of a DcbEventStore.Append call. */
 export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   readonly #request: AppendRequest
+  readonly #interception: Interception
   #messages = 0
   #messageBytes = 0
   #eventBytes = 0
@@ -47,13 +48,10 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     private readonly call: ServerCall,
     { interception, messageBytesMax }: EventServiceOptions
   ) {
-    const intercept = interception?.dcbEvent
-    this.#request = store.feature(dcbFeature).appends.begin(received => {
-      const event =
-        intercept === undefined ? received : withDcbEvent(received, intercept(withoutTags(received), call))
+    this.#interception = interception
+    this.#request = store.feature(dcbFeature).appends.begin(event => {
       checkDeliverableSize('taggedEvent', event, messageBytesMax)
       this.#eventBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)
-      return event
     })
   }
 
@@ -77,11 +75,18 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   }
 
   commit(): Promise<AppendResult> {
-    const { store } = this
-    return store.stats.appends.measure(
-      () => store.feature(dcbFeature).appends.commit(this.#request, this.call),
-      ({ count }) => count
-    )
+    const { store, call } = this
+    const request = this.#request
+    const { appends } = store.feature(dcbFeature)
+    const write = () =>
+      this.#interception.write(call, ENVELOPE, request.events, (events, key) => {
+        request.replaceEvents(events, key)
+        return store.stats.appends.measure(
+          () => appends.commit(request, call),
+          ({ count }) => count
+        )
+      })
+    return request.unreadBytes > 0 ? appends.readAll(request).then(write) : write()
   }
 
   encodeResponse({ firstToken, count }: AppendResult): Buffer {

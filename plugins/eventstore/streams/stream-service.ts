@@ -22,8 +22,8 @@ import {
   listStreamMethod,
   type ServerCall
 } from '../../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, requestDecoder, ServerError } from '../../../src/wire/index.js'
-import { emptyResponseMethod, leaderMethod } from '../methods.js'
+import { decodeMessage, encodeMessage, READ, requestDecoder, ServerError } from '../../../src/wire/index.js'
+import { emptyResponseMethod, leaderMethod, withReadHooks } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { OpenStreamCall } from './open-stream-call.js'
 
@@ -40,7 +40,7 @@ const REVOKE_TIMEOUT_MS = 2000
 /** Creates the gRPC service `io.axoniq.axonserver.grpc.streams.PersistentStreamService`. */
 export function streamService(
   eventStore: EventStore,
-  { clock }: Pick<EventServiceOptions, 'clock'>
+  { clock, interception }: Pick<EventServiceOptions, 'clock' | 'interception'>
 ): GrpcService {
   const streamsOf = (call: ServerCall): StreamApi => eventStore.get(call.context).feature(streamFeature)
   const change = <Request>(
@@ -53,7 +53,7 @@ export function streamService(
     )
   return {
     methods: [
-      {
+      withReadHooks(interception, READ.streamSignal, {
         path: `${SERVICE}/OpenStream`,
         operation: 'LIST_EVENTS',
         kind: 'bidiStream',
@@ -63,7 +63,7 @@ export function streamService(
         mayComplete: true,
         finalAnswers: () => new OpenSegmentTracker(),
         open: call => new OpenStreamCall(call, eventStore.get(call.context))
-      },
+      }),
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
         create(streamsOf(call), request, call)
       ),

@@ -1,8 +1,4 @@
-import {
-  type ChangeRequest,
-  type ContextStore,
-  transformationFeature
-} from '../../../src/eventstore/index.js'
+import type { ChangeRequest } from '../../../src/eventstore/index.js'
 import { TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../../src/wire/index.js'
@@ -12,7 +8,8 @@ const WAITING_MAX = 32
 const WAITING_BYTES_MAX = 1024 * 1024
 
 interface TransformEventsCallOptions {
-  readonly store: ContextStore
+  /** Stores a non-empty prefix of the requests, and returns its length. */
+  readonly store: (requests: readonly ChangeRequest[]) => Promise<number>
   /** The set of open streams. Each stream adds and removes itself. */
   readonly streams: Set<TransformEventsCall>
   /** Decodes a message. Throws if it is not a valid request. */
@@ -88,7 +85,7 @@ export class TransformEventsCall implements StreamListener {
 
   async #storeWaiting(): Promise<void> {
     while (this.#waiting.length > 0 && !this.#isBlocked) {
-      const count = await this.options.store.feature(transformationFeature).change([...this.#waiting])
+      const count = await this.options.store([...this.#waiting])
       for (const { sequence } of this.#take(count))
         if (!this.call.write(encodeMessage(TransformRequestAck, { sequence }))) this.#isBlocked = true
       if (!this.#isFull) this.call.resume()

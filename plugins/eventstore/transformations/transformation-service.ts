@@ -1,5 +1,6 @@
 import {
   type ChangeRequest,
+  type ContextStore,
   checkDeliverableSize,
   type EventStore,
   transformationFeature
@@ -18,7 +19,8 @@ import {
   GrpcStatus,
   readEmbeddedMessage,
   requestDecoder,
-  ServerError
+  ServerError,
+  WRITTEN
 } from '../../../src/wire/index.js'
 import { emptyResponseMethod, flowControlledMethod, leaderMethod } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
@@ -100,12 +102,14 @@ export function transformationService(eventStore: EventStore, options: Transform
         path: `${SERVICE}/TransformEvents`,
         // Fail the call if its route changes. Completing it with OK would tell the client that all its requests were stored.
         isEndless: true,
-        open: call =>
-          new TransformEventsCall(call, {
-            store: storeOf(call),
+        open: call => {
+          const store = storeOf(call)
+          return new TransformEventsCall(call, {
             streams,
-            read: message => readRequest(message, call, options)
+            read: message => readRequest(message, options.messageBytesMax),
+            store: requests => storeChanges(store, requests, call, options)
           })
+        }
       },
       emptyResponseMethod(`${SERVICE}/CancelTransformation`, 'PREPARE_TRANSFORMATION', (request, call) =>
         calls(call).cancel(decodeTransformationId(request).id)
@@ -119,8 +123,8 @@ export function transformationService(eventStore: EventStore, options: Transform
   }
 }
 
-/** Decodes a `TransformRequest`. A replacement event is left encoded, and passes through the same interceptors as an appended event. */
-function readRequest(message: Buffer, call: ServerCall, options: TransformationOptions): ChangeRequest {
+/** Decodes a `TransformRequest`. A replacement event is left encoded. */
+function readRequest(message: Buffer, messageBytesMax: number): ChangeRequest {
   const { transformationId, sequence, request } = decodeTransformRequest(message)
   const id = transformationId?.id ?? ''
   if (request?.$case === 'deleteEvent')
@@ -132,7 +136,26 @@ function readRequest(message: Buffer, call: ServerCall, options: TransformationO
       'AXONIQ-0001',
       `Request ${sequence} of the transformation contains no change. Set either "delete_event" or "replace_event" with an event`
     )
-  const replacement = options.interception?.event?.(received, call) ?? received
-  checkDeliverableSize('classicEvent', replacement, options.messageBytesMax)
-  return { id, sequence, token: request.value.token, replacement }
+  checkDeliverableSize('classicEvent', received, messageBytesMax)
+  return { id, sequence, token: request.value.token, replacement: received }
+}
+
+/**
+ * Stores a prefix of the requests, and returns its length. Replacement events pass through the same hooks as appended ones. If there are
+ * any, the prefix is a single request, because each event must be intercepted once and a longer prefix might be stored only in part.
+ */
+function storeChanges(
+  store: ContextStore,
+  requests: readonly ChangeRequest[],
+  call: ServerCall,
+  { interception, messageBytesMax }: TransformationOptions
+): Promise<number> {
+  const taken = interception.applies(call.context, 'write') ? requests.slice(0, 1) : requests
+  const received = taken.flatMap(({ replacement }) => replacement ?? [])
+  return interception.write(call, WRITTEN.replacement, received, (replacements, key) => {
+    if (replacements === received) return store.feature(transformationFeature).change(taken, key)
+    const [replacement] = replacements
+    if (replacement !== undefined) checkDeliverableSize('classicEvent', replacement, messageBytesMax)
+    return store.feature(transformationFeature).change([{ ...taken[0]!, replacement }], key)
+  })
 }

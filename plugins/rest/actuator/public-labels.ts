@@ -9,7 +9,7 @@ const PUBLIC_LABELS: readonly (readonly [prefix: string, labels: ReadonlySet<str
   ['jvm.memory.', new Set(['area', 'id'])],
   ['local.lastsequence.', new Set(['type'])],
   ['logback.events', new Set(['level'])],
-  ['myelin.interceptor.', new Set(['interceptor', 'kind', 'outcome'])],
+  ['myelin.interceptor.', new Set(['interceptor', 'hook', 'outcome'])],
   ['myelin.metrics.', new Set(['metric'])],
   ['myelin.', new Set(['code', 'group', 'kind', 'limit', 'node', 'port', 'reason', 'resource', 'severity'])]
 ]

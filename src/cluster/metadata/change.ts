@@ -1,4 +1,5 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
+import type { ContextPlugins } from '../../eventstore/index.js'
 import type {
   ContextSettings,
   NodeAddress,
@@ -100,6 +101,14 @@ export type MetadataChange =
       readonly name: string
       readonly tokenStoreIdentifier: string
       readonly isBalanced: boolean
+    }
+  /** Replaces a context's plugins, provided that their revision is still `follows`. */
+  | {
+      readonly kind: 'setPlugins'
+      readonly name: string
+      readonly contextId: number
+      readonly follows: number
+      readonly plugins: ContextPlugins
     }
   | { readonly kind: 'access'; readonly change: AccessChange }
   /** Quorum-loss recovery of the whole cluster: this member becomes the only node, under a new cluster id. */

@@ -8,6 +8,7 @@ import {
   deleteContext,
   purgeContext,
   setAutoBalancing,
+  setPlugins,
   updateContext
 } from './context-changes.js'
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
@@ -223,6 +224,8 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
       return pruneRemovedNodes(purgeContext(state, change))
     case 'balanceProcessor':
       return setAutoBalancing(state, change)
+    case 'setPlugins':
+      return setPlugins(state, change)
     case 'access': {
       const hasContext = (name: string) =>
         name === ADMIN_CONTEXT || state.contexts.some(context => context.name === name)

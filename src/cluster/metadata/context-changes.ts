@@ -10,6 +10,8 @@ import type { ContextRecord, ContextSettings, MetadataState } from './records.js
 /** Limits on auto-balanced processors. Any client can add one, and every node holds all of them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
+/** Every node holds the plugins of all contexts in memory. */
+const PLUGIN_CHARACTERS_MAX = 64 * 1024
 
 /** Creates a context, and its replication group if needed. Throws AXONIQ-1304 if the context already exists. */
 export function createContext(
@@ -67,6 +69,23 @@ export function setAutoBalancing(
   return withUpdate(state, record, { balanced })
 }
 
+/** Replaces the plugins of a context. Throws AXONIQ-2107 if they have changed since the proposer read them. */
+export function setPlugins(state: MetadataState, change: MetadataChangeOf<'setPlugins'>): MetadataState {
+  const { name, contextId, follows, plugins } = change
+  const record = findContext(state, name)
+  if (record.contextId !== contextId || (record.plugins?.revision ?? 0) !== follows)
+    throw new ServerError(
+      'AXONIQ-2107',
+      `The plugins of context ${name} were changed concurrently. Nothing was changed; try again`
+    )
+  if (JSON.stringify(plugins).length > PLUGIN_CHARACTERS_MAX)
+    throw new ServerError(
+      'AXONIQ-2701',
+      `The configuration of all plugins of context ${name} may have at most ${PLUGIN_CHARACTERS_MAX} characters. Move large values to a file`
+    )
+  return withUpdate(state, record, { plugins })
+}
+
 /** Deletes a context and the roles granted in it. An implicitly created replication group is deleted with its last context. */
 export function deleteContext(
   state: MetadataState,
@@ -82,7 +101,7 @@ export function deleteContext(
   return { ...withPreservedReplicas(state, [removed], preserve), ...access, contexts, groups }
 }
 
-/** Replaces a context with a new, empty one of the same name. */
+/** Replaces a context with a new, empty one of the same name. It keeps its plugins, but not their state. */
 export function purgeContext(
   state: MetadataState,
   { name }: MetadataChangeOf<'purgeContext'>
@@ -125,7 +144,7 @@ function withGroupFor(
 
 function addContext(
   state: MetadataState,
-  { name, replicationGroup, metaData, dcb }: ContextSettings
+  { name, replicationGroup, metaData, dcb, plugins }: ContextSettings & Pick<ContextRecord, 'plugins'>
 ): MetadataState {
   const { nextId, generations, contexts } = state
   const { members, revision } = state.groups.find(group => group.name === replicationGroup)!
@@ -138,6 +157,7 @@ function addContext(
     replicationGroup,
     metaData,
     ...(dcb && { dcb }),
+    ...(plugins && { plugins }),
     settled: revision,
     ...(members.length === 0 ? {} : { founders: members })
   }

@@ -1,5 +1,6 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
+import type { ContextPlugins } from '../../eventstore/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import type { NodeInfo } from './node-info.js'
 
@@ -77,6 +78,8 @@ export interface ContextRecord {
   readonly continued?: ContextRecovery
   /** The event processors whose segments are balanced automatically. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
+  /** Absent until a plugin is first registered for the context. */
+  readonly plugins?: ContextPlugins
 }
 
 /** The fields of a context that its creator chooses. */

@@ -41,7 +41,7 @@ const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
- * The feature version that introduced each kind and field of the `_admin` log. Release 0.2.0 supports version 1. For a new kind or field,
+ * The feature version that introduced each kind and field of the `_admin` log. Release 0.3.0 supports version 2. For a new kind or field,
  * use the last release's version plus one. When proposing a change, omit a new field if it has its default value. That way, only the
  * changes that use the field have to wait for all nodes to upgrade.
  */
@@ -82,6 +82,13 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   purgeContext: { kind: 1, name: 1 },
   convertContext: { kind: 2, name: 2 },
   balanceProcessor: { kind: 2, context: 2, name: 2, tokenStoreIdentifier: 2, isBalanced: 2 },
+  setPlugins: {
+    kind: 3,
+    name: 3,
+    contextId: 3,
+    follows: 3,
+    plugins: { revision: 3, records: { name: 3, version: 3, isActive: 3, intercepts: 3, config: 3 } }
+  },
   access: {
     kind: 1,
     change: {

@@ -42,7 +42,8 @@ export class ContextRouter implements RouteResolver, ContextGate {
     if (route === 'leader') return leader
     const isHere = this.#storesHere(record)
     const { consensus, eventStore } = this.options
-    if (isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)) return this.node
+    const isUsable = isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)
+    if (isUsable && !this.#lacksPlugins(this.node, record)) return this.node
     return this.#otherReplica(record, isHere) ?? (isHere ? this.node : leader)
   }
 
@@ -58,8 +59,6 @@ export class ContextRouter implements RouteResolver, ContextGate {
     // A standalone node upgraded from an early release has no node record yet.
     if (metadata.nodes.length === 0) return undefined
     if (use === 'messages' ? this.servesMessages(record) : this.#servesEvents(record)) return undefined
-    const role = this.#roleOf(record)
-    const reason = role === undefined ? 'it is not a member' : `its role is ${role}`
     const others = this.messagingNodes(record)
     const where =
       others.length === 0
@@ -67,20 +66,34 @@ export class ContextRouter implements RouteResolver, ContextGate {
         : `Connect to ${others.join(' or ')}`
     return new ServerError(
       'AXONIQ-1400',
-      `Node ${this.node} does not serve ${use} for context ${context}, because ${reason}. ${where}`
+      `Node ${this.node} does not serve ${use} for context ${context}, because ${this.#whyNotServed(record)}. ${where}`
     )
   }
 
   /** Returns whether clients may connect to this node to send and handle the context's messages. */
   servesMessages(record: ContextRecord): boolean {
     const role = this.#roleOf(record)
-    return role !== undefined && this.#routesMessages(role)
+    return role !== undefined && this.#routesMessages(role) && !this.#lacksPlugins(this.node, record)
   }
 
   /** Returns the names of all nodes that route the context's messages. */
   messagingNodes(record: ContextRecord): string[] {
     const members = this.options.metadata().membersOf(record)
-    return members.filter(({ role }) => this.#routesMessages(role)).map(({ node }) => node)
+    return members
+      .filter(({ node, role }) => this.#routesMessages(role) && !this.#lacksPlugins(node, record))
+      .map(({ node }) => node)
+  }
+
+  #lacksPlugins(node: string, { contextId }: ContextRecord): boolean {
+    return this.options.reports.plugins.lacks(node, contextId)
+  }
+
+  #whyNotServed(record: ContextRecord): string {
+    const role = this.#roleOf(record)
+    if (role === undefined) return 'it is not a member'
+    if (!this.#routesMessages(role)) return `its role is ${role}`
+    const failing = this.options.reports.plugins.contextOn(this.node, record.contextId)?.failing
+    return `it cannot run the plugin ${failing?.find(({ isBlocking }) => isBlocking)?.plugin}`
   }
 
   #routesMessages(role: string): boolean {
@@ -95,7 +108,9 @@ export class ContextRouter implements RouteResolver, ContextGate {
   /** Picks another primary, round-robin. A stuck primary is chosen only if all primaries are stuck and this node has no replica. */
   #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
     const { reports, connected } = this.options
-    const primaries = reports.primariesOf(record.group).filter(({ node }) => connected().includes(node))
+    const primaries = reports
+      .primariesOf(record.group)
+      .filter(({ node }) => connected().includes(node) && !this.#lacksPlugins(node, record))
     const following = primaries.filter(({ isStuck }) => !isStuck)
     const choice = following.length > 0 || isHere ? following : primaries
     return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node

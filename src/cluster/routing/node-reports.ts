@@ -16,6 +16,7 @@ import {
   type SplitBrainReport,
   type UnverifiedStore
 } from '../rpc/protocol.js'
+import { PluginReports } from './plugin-reports.js'
 
 /** A follower's replication lag, as seen by its leader. */
 interface FollowerLag {
@@ -55,6 +56,7 @@ export const LAG_THRESHOLD_MS = 10_000
  * from Raft; all other nodes rely on these reports to display the leader and forward calls to it.
  */
 export class NodeReports {
+  readonly plugins = new PluginReports()
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
   /** The latest report of each connected node. `#reports` holds the same reports, indexed by group. */
   readonly #latest = new Map<string, NodeReport>()
@@ -69,6 +71,7 @@ export class NodeReports {
   constructor(private readonly options: NodeReportsOptions) {
     this.#nextReport = new DelayedTask(options.clock, () => this.#sendReports())
     options.consensus.subscribe({ leaderChanged: () => this.notify() })
+    this.plugins.onChange(() => this.notify())
     this.#timer = scheduleContextScan(
       options.clock,
       REPEAT_MS,
@@ -205,6 +208,7 @@ export class NodeReports {
     if (report.lacksReport) this.#sent.delete(node)
     this.#latest.set(node, report)
     this.#reports.set(node, new Map(report.groups.map(one => [one.group, one])))
+    this.plugins.set(node, report.plugins)
     this.#wake()
   }
 
@@ -213,6 +217,7 @@ export class NodeReports {
     this.#sent.delete(node)
     this.#latest.delete(node)
     this.#empty.delete(node)
+    this.plugins.set(node, undefined)
     if (this.#reports.delete(node)) this.#wake()
   }
 
@@ -271,6 +276,7 @@ export class NodeReports {
       http: this.options.http,
       version: this.options.version,
       split: this.options.split(),
+      plugins: this.plugins.on(this.options.node),
       ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)

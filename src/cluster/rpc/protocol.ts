@@ -251,6 +251,35 @@ export interface NodeReport {
   readonly http?: HttpEndpoint | undefined
   readonly version?: string | undefined
   readonly split?: SplitBrainReport | undefined
+  readonly plugins?: PluginReport | undefined
+}
+
+/** The plugins of a node, apart from the default ones. */
+export interface PluginReport {
+  readonly loaded: readonly LoadedPluginReport[]
+  /** Only the contexts that have ever had a plugin. */
+  readonly contexts: readonly ContextPluginReport[]
+}
+
+export interface LoadedPluginReport {
+  readonly name: string
+  readonly version: string
+  readonly isNodeWide: boolean
+  readonly isPerContext: boolean
+}
+
+export interface ContextPluginReport {
+  readonly contextId: number
+  /** The revision whose plugins the node runs or has failed to start, or 0 while they are starting. */
+  readonly running: number
+  /** The revision in the node's replica. */
+  readonly stored: number
+  /** `isBlocking` means that the node does not serve the context because of the plugin. */
+  readonly failing: readonly {
+    readonly plugin: string
+    readonly reason: string
+    readonly isBlocking: boolean
+  }[]
 }
 
 /** A split brain: two clusters that both claim the same node. */

@@ -1,7 +1,8 @@
 import type { CommittedEntry } from '../../consensus/index.js'
 import { type BeforeReadHook, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import { decodeEntryHeader } from './entry.js'
+import { FENCED_OFF, isFencedOff, NO_INTERCEPTORS } from './append/interceptor-fence.js'
+import { decodeEntryHeader, type EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
@@ -29,6 +30,7 @@ export class ContextState implements StateServices {
   readonly overlay: StateOverlay
   readonly applyThrottle: ApplyThrottle
   featureVersion = 1
+  fence = NO_INTERCEPTORS
   readonly #states: FeatureInstances<FeatureState<unknown>>
   readonly #opened: FeatureState<unknown>[] = []
   readonly #byEntryKind: (FeatureState<unknown> | undefined)[] = []
@@ -97,7 +99,7 @@ export class ContextState implements StateServices {
 
   prepare(data: Buffer): Promise<void> | undefined {
     const header = decodeEntryHeader(data)
-    if (header.contextId !== this.options.contextId) return undefined
+    if (header.contextId !== this.options.contextId || this.#isFencedOff(header)) return undefined
     return this.#byEntryKind[header.kind]?.prepare(header, data)
   }
 
@@ -113,8 +115,8 @@ export class ContextState implements StateServices {
         `log entry has unknown kind ${header.kind}: it was written by a newer version, so upgrade this node`
       )
     this.#hasApplied = true
-    const result = state.apply(header, entry)
-    this.#wasRejected = result instanceof ServerError
+    const result = this.#isFencedOff(header) ? FENCED_OFF : state.apply(header, entry)
+    this.#wasRejected = result === FENCED_OFF || result instanceof ServerError
     return result
   }
 
@@ -220,6 +222,10 @@ export class ContextState implements StateServices {
     for (const state of this.#opened) await state.close?.()
     this.index.close()
     await this.#flush.close()
+  }
+
+  #isFencedOff(header: EntryHeader): boolean {
+    return this.features.isIntercepted[header.kind]! && isFencedOff(header, this.fence)
   }
 
   async #openFeatures(saved: FeatureCheckpoints): Promise<void> {

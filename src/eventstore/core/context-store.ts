@@ -2,6 +2,7 @@ import { sleep } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
+import { FENCED_OFF, type InterceptorFence, pluginsChangedError } from './append/interceptor-fence.js'
 import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
@@ -64,6 +65,10 @@ export class ContextStore implements ApiServices {
 
   get featureVersion(): number {
     return this.state.featureVersion
+  }
+
+  get fence(): InterceptorFence {
+    return this.state.fence
   }
 
   get limits(): AppendLimits {
@@ -191,8 +196,12 @@ export class ContextStore implements ApiServices {
     return this.#state.readChunks(read)
   }
 
-  header(kind: number): EntryHeader {
-    return { kind, contextId: this.options.contextId, storedAtMs: this.options.clock.now() }
+  header(kind: number, interceptedBy = ''): EntryHeader {
+    const { features, fence } = this.state
+    const isIntercepted = features.isIntercepted[kind]
+    if (isIntercepted && interceptedBy !== fence.key) throw pluginsChangedError(this.name)
+    const { contextId, clock } = this.options
+    return { kind, contextId, storedAtMs: clock.now(), epoch: isIntercepted ? fence.epoch : 0 }
   }
 
   async propose(entry: Buffer, rule: QuotaRule = 'limited'): Promise<unknown> {
@@ -201,7 +210,9 @@ export class ContextStore implements ApiServices {
     if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
     try {
       const { sequencer, group } = this.options
-      return await this.quota.admit(entry.length, rule, () => sequencer.propose(group, entry))
+      const result = await this.quota.admit(entry.length, rule, () => sequencer.propose(group, entry))
+      if (result === FENCED_OFF) throw pluginsChangedError(this.name)
+      return result
     } catch (error) {
       throw toWriteError(error)
     }

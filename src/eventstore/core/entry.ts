@@ -1,6 +1,10 @@
 import assert from 'node:assert'
 
 const FORMAT = 1
+/** A format byte above this is that of format 1, plus an epoch. Such entries need feature version 5. */
+const FORMAT_WITH_EPOCH = 128
+/** The epoch of an entry that is valid whatever the context's plugins are. */
+export const ANY_EPOCH = 127
 export const ENTRY_HEADER_BYTES = 12
 
 /**
@@ -11,6 +15,8 @@ export interface EntryHeader {
   readonly kind: number
   readonly contextId: number
   readonly storedAtMs: number
+  /** For an entry with a client's events or snapshots, the epoch of the `InterceptorFence` under which they were intercepted. Default: 0. */
+  readonly epoch?: number
 }
 
 export function encodeEntry(header: EntryHeader, ...body: readonly Buffer[]): Buffer {
@@ -21,7 +27,7 @@ export function encodeEntry(header: EntryHeader, ...body: readonly Buffer[]): Bu
 
 export function writeEntryHeader(header: EntryHeader, target: Buffer): void {
   target.writeUInt8(header.kind, 0)
-  target.writeUInt8(FORMAT, 1)
+  target.writeUInt8(header.epoch ? FORMAT_WITH_EPOCH + header.epoch : FORMAT, 1)
   target.writeUInt32BE(header.contextId, 2)
   target.writeUIntBE(header.storedAtMs, 6, 6)
 }
@@ -29,10 +35,16 @@ export function writeEntryHeader(header: EntryHeader, target: Buffer): void {
 export function decodeEntryHeader(data: Buffer): EntryHeader {
   const format = data.readUInt8(1)
   assert(
-    format === FORMAT,
+    format === FORMAT || format > FORMAT_WITH_EPOCH,
     `log entry has format ${format}, but this version supports only format ${FORMAT}: it was written by a newer version, so upgrade this node`
   )
-  return { kind: data.readUInt8(0), contextId: data.readUInt32BE(2), storedAtMs: data.readUIntBE(6, 6) }
+  const epoch = format === FORMAT ? 0 : format - FORMAT_WITH_EPOCH
+  return {
+    kind: data.readUInt8(0),
+    contextId: data.readUInt32BE(2),
+    storedAtMs: data.readUIntBE(6, 6),
+    epoch
+  }
 }
 
 export function entryBody(data: Buffer): Buffer {

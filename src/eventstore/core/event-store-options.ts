@@ -3,6 +3,7 @@ import type { Clock, Logger } from '../../kernel/index.js'
 import type { FileSystem, KeyValueStore, OffloadedReader, ReadCache } from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
+import type { ContextPlugins } from './plugin-records.js'
 import type { Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
@@ -99,6 +100,10 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition
   readonly readOffloaded?: OffloadedReader | undefined
   /** Returns the current storage quota of a context, in bytes. */
   readonly quotaOf?: ((context: string) => number | undefined) | undefined
+  /** Called during `apply`, and when a state is opened, before any later event can be read. */
+  readonly onPluginsChanged?: ((context: ContextDefinition, plugins: ContextPlugins) => void) | undefined
+  /** Returns whether this node cannot run the plugins that the context requires. */
+  readonly lacksPlugins?: ((context: string) => boolean) | undefined
   readonly tail: TailNotifier
   /**
    * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while

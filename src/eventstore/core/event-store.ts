@@ -62,6 +62,8 @@ export class EventStore {
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
   /** Returns the current storage quota of a context, in bytes. The cluster layer sets it before opening any context. */
   quotaOf: ContextOptions['quotaOf']
+  /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
+  pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins'> = {}
   readonly directories: ContextDirectories
   readonly preserved: PreservedStores
   readonly integrity: IntegrityManager
@@ -375,6 +377,8 @@ export class EventStore {
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
       quotaOf: this.quotaOf,
+      onPluginsChanged: (changed, plugins) => this.pluginHost.onPluginsChanged?.(changed, plugins),
+      lacksPlugins: name => this.pluginHost.lacksPlugins?.(name) === true,
       onStorageFailure: error => this.#fail(definition, error),
       tail: new TailNotifier(deps.clock)
     }

@@ -53,6 +53,8 @@ export class FeatureSet implements StateSchema {
   readonly featureVersionMax: number
   readonly keyKinds: readonly number[]
   readonly eventKeyKinds: readonly number[]
+  /** Indexed by entry kind. See `Feature.interceptedKinds`. */
+  readonly isIntercepted: readonly boolean[]
 
   constructor(private readonly wired: readonly ConfiguredFeature[]) {
     const all = wired.map(({ feature }) => feature)
@@ -74,6 +76,8 @@ export class FeatureSet implements StateSchema {
     this.featureVersionMax = Math.max(...all.map(({ featureVersion = 1 }) => featureVersion))
     this.keyKinds = keyKinds.filter(kind => !NODE_KEY_KINDS.includes(kind)).sort((a, b) => a - b)
     this.eventKeyKinds = all.flatMap(({ eventKeyKinds = [] }) => eventKeyKinds)
+    const intercepted = all.flatMap(({ interceptedKinds = [] }) => interceptedKinds)
+    this.isIntercepted = Array.from({ length: 256 }, (_, kind) => intercepted.includes(kind))
   }
 
   /** Returns an empty container for the feature states, or the feature APIs, of one context. */

@@ -7,6 +7,7 @@ import type {
   TransactionRecord
 } from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
+import type { InterceptorFence } from './append/interceptor-fence.js'
 import type { TransactionScan } from './append/transaction-scan.js'
 import type { Checkpointer } from './checkpoint/checkpointer.js'
 import type { ContextStats } from './context-stats.js'
@@ -39,6 +40,8 @@ export interface Feature<
   readonly name: string
   /** The first byte of each kind of log entry that the feature owns. No other feature may use these values. */
   readonly entryKinds: Readonly<Record<string, number>>
+  /** The subset of `entryKinds` that can carry a client's events or snapshots. The core refuses those that were not intercepted. */
+  readonly interceptedKinds?: readonly number[]
   /** The first byte of each kind of key that the feature stores in the overlay. The core checkpoints, transfers and removes such keys. */
   readonly keyKinds?: Readonly<Record<string, number>>
   /** The subset of `keyKinds` whose values contain events. These keys are compacted when old event content is erased. */
@@ -119,6 +122,8 @@ export interface StateServices {
   readonly keySpace: number
   /** The feature version that the group has adopted, as of the entry being applied. */
   readonly featureVersion: number
+  /** The plugins that must have intercepted the entry being applied. Only the plugin feature changes it. */
+  fence: InterceptorFence
   /** Assigns tokens to the events and stores them. Call it during `apply`, at most once per entry. */
   storeEvents(entry: CommittedEntry, transaction: Transaction): AppendResult
   /** Seals the active segment, which must not be empty. */
@@ -148,11 +153,17 @@ export interface ApiServices {
   readonly featureVersion: number
   /** Aborted when all streams must end, because the node is stopping or the context is being removed. */
   readonly streamsEnded: AbortSignal
-  /** Returns the header for a new entry, stamped with the current time. */
-  header(kind: number): EntryHeader
+  /** The `InterceptorFence` as of the last entry that this node has applied. */
+  readonly fence: InterceptorFence
+  /**
+   * Returns the header for a new entry, stamped with the current time. For one of the `interceptedKinds`, `interceptedBy` is the key of the
+   * plugins that intercepted its content, and this throws AXONIQ-1400 if the context now has others.
+   */
+  header(kind: number, interceptedBy?: string): EntryHeader
   /**
    * Proposes an entry, and resolves with the result of `apply` once the entry is durable and this node has applied it. Rejects with
    * AXONIQ-9100 if the disk is full, and with AXONIQ-1900 if the storage quota forbids the entry. `rule` defaults to `limited`.
+   * Rejects with AXONIQ-1400, having stored nothing, if the context's plugins changed before the entry was applied.
    */
   propose(entry: Buffer, rule?: QuotaRule): Promise<unknown>
   /** Waits up to 5 s for the group to adopt a feature version, then rejects with AXONIQ-2311. The error message starts with `subject`. */
@@ -224,6 +235,8 @@ export interface RestoredEntry {
 
 /** One feature's participation in the recovery of lost log entries. */
 export interface FeatureRecovery<Saved> {
+  /** Set if the context may have an `InterceptorFence`. The lost transactions have already passed it once. */
+  readonly bypassesFence?: boolean
   /** Called for each lost transaction, in order. If one of this feature's entries stored the transaction, returns that entry. */
   claim(record: TransactionRecord): RestoredEntry | undefined
   /** Applies the other effects of the claimed entries, and returns the value to save. Called only if those entries will not be replayed. */

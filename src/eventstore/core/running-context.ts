@@ -110,9 +110,10 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
-  /** True while the disk is nearly full, or corruption blocks the next entry. A leader then transfers its leadership. */
+  /** True while the disk is nearly full, corruption blocks the next entry, or a plugin is missing. A leader then transfers its leadership. */
   get cannotWrite(): boolean {
-    return this.#writeRefusal !== undefined || this.#awaitsRepair
+    const { name, lacksPlugins } = this.state.options
+    return this.#writeRefusal !== undefined || this.#awaitsRepair || lacksPlugins?.(name) === true
   }
 
   useFeatureVersion(version: number): void {

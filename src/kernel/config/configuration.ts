@@ -1,9 +1,9 @@
 import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
+import { fromDeclaration } from './declared-settings.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
 import { findMalformedValues, findUnescapedWindowsPaths } from './malformed-values.js'
-import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
 import { type ResolvedValues, resolveValues } from './resolved-values.js'
@@ -137,15 +137,4 @@ function builtInIndex(): PropertyIndex {
 function indexWith(declarations: readonly PropertyDeclaration[]): PropertyIndex {
   if (declarations.length === 0) return builtInIndex()
   return new PropertyIndex([...PROPERTY_TABLE, ...declarations.map(fromDeclaration)])
-}
-
-function fromDeclaration({ name, type, default: value, doc, sensitive }: PropertyDeclaration): Property {
-  return {
-    name,
-    group: 'Plugins',
-    type,
-    default: value === null ? null : String(value),
-    doc,
-    ...(sensitive !== undefined && { sensitive })
-  }
 }

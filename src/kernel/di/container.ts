@@ -5,6 +5,7 @@ import {
   type InjectionToken,
   instanceCachingFactory
 } from 'tsyringe'
+import type { ServiceInstance } from '../context-plugin.js'
 import { KernelError, reasonOf } from '../kernel-error.js'
 import { Logger } from '../logger.js'
 import type { Plugin } from '../plugin.js'
@@ -16,6 +17,13 @@ import { wiringOf } from './wiring.js'
 
 /** Resolves dependencies, either as one plugin sees them or as all plugins do. */
 export type Resolver = <D extends Dependency>(dependency: D) => Resolved<D>
+
+/** The container of one plugin. */
+export interface PluginScope {
+  readonly resolve: Resolver
+  /** Returns the resolver of a new child container, which holds these services too. */
+  child(services: readonly ServiceInstance[]): Resolver
+}
 
 /**
  * The services of one kernel, in a tree of tsyringe containers. The root holds what plugins share: tokens and contributions. Each plugin
@@ -35,8 +43,8 @@ export class Container {
     this.#root.register(key, { useFactory: () => instance })
   }
 
-  /** Registers a plugin's bindings, except for the tokens for which `isProvider` returns false. Returns the plugin's resolver. */
-  addPlugin(plugin: Plugin, log: Logger, isProvider: (token: Token<unknown>) => boolean): Resolver {
+  /** Registers a plugin's bindings, except for the tokens for which `isProvider` returns false. */
+  addPlugin(plugin: Plugin, log: Logger, isProvider: (token: Token<unknown>) => boolean): PluginScope {
     const scope = this.#root.createChildContainer()
     scope.registerInstance(Logger, log)
     for (const target of wiringOf(plugin).injectables) this.#addInjectable(plugin, scope, target)
@@ -47,7 +55,14 @@ export class Container {
       const owner = typeof key === 'function' ? scope : this.#root
       owner.register(key as InjectionToken, { useFactory })
     }
-    return dependency => resolveIn(scope, dependency)
+    return {
+      resolve: dependency => resolveIn(scope, dependency),
+      child(services) {
+        const child = scope.createChildContainer()
+        for (const { token, instance } of services) child.registerInstance(token, instance)
+        return dependency => resolveIn(child, dependency)
+      }
+    }
   }
 
   #addInjectable(plugin: Plugin, scope: DependencyContainer, target: Class): void {

@@ -5,6 +5,7 @@ export type Token<T> = symbol & { readonly __service: T }
 export type ExtensionPoint<T> = symbol & { readonly __contribution: T }
 
 const SERVICE_PREFIX = 'myelin:'
+const PER_CONTEXT_AREA = 'per-context/'
 const EXTENSION_POINT_PREFIX = 'myelin-extension:'
 
 /** Creates a token. `name` has the form `area/Service@major`, such as `storage/KeyValueStore@1`. */
@@ -15,6 +16,15 @@ export function token<T>(name: string): Token<T> {
 /** Creates an extension point. `name` has the same form as that of a token. */
 export function extensionPoint<T>(name: string): ExtensionPoint<T> {
   return Symbol.for(EXTENSION_POINT_PREFIX + name) as ExtensionPoint<T>
+}
+
+/** Creates the token of a service that exists once for each activation of a plugin in a context. `name` has the form `Service@major`. */
+export function perContextToken<T>(name: string): Token<T> {
+  return token(PER_CONTEXT_AREA + name)
+}
+
+export function isPerContextToken(value: symbol): boolean {
+  return tokenName(value).startsWith(PER_CONTEXT_AREA)
 }
 
 export function isToken(value: unknown): value is Token<unknown> {

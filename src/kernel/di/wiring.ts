@@ -1,10 +1,18 @@
 import { inspect } from 'node:util'
+import { ContextPlugin } from '../context-plugin.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
 import type { Binding } from './binding.js'
 import { injectedParameters } from './decorators.js'
 import { type Class, isModified, MODIFIER } from './dependency.js'
-import { type ExtensionPoint, isExtensionPoint, isToken, serviceName, type Token } from './token.js'
+import {
+  type ExtensionPoint,
+  isExtensionPoint,
+  isPerContextToken,
+  isToken,
+  serviceName,
+  type Token
+} from './token.js'
 
 /** A plugin's dependency on a token or extension point. */
 export interface Use {
@@ -40,10 +48,13 @@ class PluginWiring implements Wiring {
   readonly #provided = new Set<unknown>()
 
   constructor(private readonly plugin: Plugin) {
-    const { services = [], inject = {} } = plugin
+    const { services = [], inject = {}, perContext } = plugin
     const labels = services.map((binding, i) => this.#bind(binding, `services[${i}]`))
     for (const [i, { dependency }] of services.entries()) this.#use(dependency, labels[i]!, false)
     this.#use(inject, 'inject', false)
+    if (perContext === undefined) return
+    this.contributes.push(ContextPlugin)
+    this.#use(perContext.inject ?? {}, PER_CONTEXT, false)
   }
 
   /** Records a binding, and returns how errors refer to it. */
@@ -75,7 +86,7 @@ class PluginWiring implements Wiring {
   }
 
   #use(dependency: unknown, where: string, isLazy: boolean): void {
-    if (isToken(dependency)) this.uses.push({ key: dependency, mode: 'required', isLazy })
+    if (isToken(dependency)) this.#add({ key: dependency, mode: 'required', isLazy }, where)
     else if (isClass(dependency)) this.#useClass(dependency, where)
     else if (isModified(dependency)) this.#useModified(dependency[MODIFIER], dependency.target, where, isLazy)
     else if (isPlainObject(dependency))
@@ -93,8 +104,18 @@ class PluginWiring implements Wiring {
         'Remove all() to inject the service'
       )
     else if (modifier === 'optional' && isExtensionPoint(key)) this.#rejectExtensionPoint(key, where)
-    else if (isToken(key) || isExtensionPoint(key)) this.uses.push({ key, mode: modifier, isLazy })
+    else if (isToken(key) || isExtensionPoint(key)) this.#add({ key, mode: modifier, isLazy }, where)
     else this.#reject(where, `${modifier}() was given ${describe(key)}, which is not a token`, IMPORT_REMEDY)
+  }
+
+  #add(use: Use, where: string): void {
+    if (!isPerContextToken(use.key)) this.uses.push(use)
+    else if (!where.startsWith(PER_CONTEXT))
+      this.#reject(
+        where,
+        `${serviceName(use.key)} belongs to an activation in one context`,
+        `Move it to ${PER_CONTEXT}`
+      )
   }
 
   #useClass(target: Class, where: string): void {
@@ -122,6 +143,7 @@ class PluginWiring implements Wiring {
   }
 }
 
+const PER_CONTEXT = 'perContext.inject'
 const IMPORT_REMEDY = 'Import the token from myelin/plugin, or create it with token() or extensionPoint()'
 
 /** Arrow functions have no prototype, which tells a factory that was passed in the place of the dependencies from a class. */

@@ -1,6 +1,6 @@
 import validRange from 'semver/ranges/valid.js'
 import { KernelError } from '../kernel-error.js'
-import type { Plugin } from '../plugin.js'
+import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { LocatedPlugin } from './locate-plugin.js'
 
 type Check = (value: unknown) => string | undefined
@@ -11,7 +11,13 @@ const fn: Check = value => (typeof value === 'function' ? undefined : 'must be a
 const deadline: Check = value =>
   typeof value === 'number' && value > 0 ? undefined : 'must be a positive number of milliseconds'
 
-const REQUIRED: Readonly<Record<string, Check>> = {
+type Checks = Readonly<Record<string, Check>>
+
+const declarations = arrayOf('property declarations with name, type, default and doc', isDeclaration)
+/** `wiringOf` validates the dependencies. */
+const dependency: Check = () => undefined
+
+const REQUIRED: Checks = {
   name: value =>
     text(value) ?? (isName(value as string) ? undefined : 'must be a name such as audit or @acme/audit'),
   version: text,
@@ -20,18 +26,36 @@ const REQUIRED: Readonly<Record<string, Check>> = {
     (validRange(value as string) === null ? 'must be a version range such as ^1.0.0' : undefined)
 }
 
-const OPTIONAL: Readonly<Record<string, Check>> = {
+const OPTIONAL: Checks = {
   owns: arrayOf('property names', item => typeof item === 'string'),
-  config: arrayOf('property declarations with name, type, default and doc', isDeclaration),
+  config: declarations,
   services: arrayOf('results of provide() and contribute()', isBinding),
-  // `wiringOf` validates the dependencies.
-  inject: () => undefined,
+  inject: dependency,
+  perContext: value => {
+    const { intercept, lead } = Object(value) as Record<string, unknown>
+    const problems = findProblems(value, {}, PER_CONTEXT)
+    if (problems.length > 0) return `is invalid (${problems.join('; ')})`
+    return (intercept ?? lead) === undefined ? 'must have intercept, lead or both' : undefined
+  },
   startDeadlineMs: deadline,
   stopDeadlineMs: deadline,
   preflight: fn,
   start: fn,
   stop: fn,
   check: fn
+}
+
+const PER_CONTEXT: Checks = {
+  config: value =>
+    declarations(value) ??
+    ((value as PropertyDeclaration[]).some(one => one.sensitive && one.type !== 'string')
+      ? 'may have only sensitive properties of type string'
+      : undefined),
+  roles: arrayOf('role names', item => typeof item === 'string'),
+  inject: dependency,
+  validate: fn,
+  intercept: fn,
+  lead: fn
 }
 
 const OUTDATED_FIELDS = ['register', 'provides', 'requires', 'optional', 'extends', 'collects']
@@ -47,22 +71,22 @@ export function checkManifest(
   const outdated = OUTDATED_FIELDS.filter(name => Object.hasOwn(Object(exported), name))
   if (outdated.length > 0)
     throw new KernelError('KERNEL_PLUGIN_OUTDATED', { plugin, file, fields: outdated.join(', ') })
-  const problems = findProblems(exported)
+  const problems = findProblems(exported, REQUIRED, OPTIONAL)
   if (problems.length > 0)
     throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: problems.join('; ') })
   return exported as Plugin
 }
 
-function findProblems(exported: unknown): string[] {
+function findProblems(exported: unknown, required: Checks, optional: Checks): string[] {
   if (typeof exported !== 'object' || exported === null) return ['the export must be an object']
   const fields = exported as Readonly<Record<string, unknown>>
   const problems: string[] = []
-  for (const [name, check] of Object.entries(REQUIRED)) note(name, check(fields[name]))
-  for (const [name, check] of Object.entries(OPTIONAL)) {
+  for (const [name, check] of Object.entries(required)) note(name, check(fields[name]))
+  for (const [name, check] of Object.entries(optional)) {
     if (fields[name] !== undefined) note(name, check(fields[name]))
   }
   for (const name of Object.keys(fields)) {
-    if (!(name in REQUIRED) && !(name in OPTIONAL)) note(name, 'is not a known field')
+    if (!(name in required) && !(name in optional)) note(name, 'is not a known field')
   }
   return problems
 

@@ -2,16 +2,19 @@ import { fileURLToPath } from 'node:url'
 import { Admission } from '../admission/admission.js'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
+import { DEFAULT_PLUGINS } from '../config/properties/myelin.js'
+import { ContextPlugin } from '../context-plugin.js'
 import type { Token } from '../di/token.js'
+import { wiringOf } from '../di/wiring.js'
 import { Fatal } from '../fatal.js'
-import { KernelInfo, type PluginInfo } from '../kernel-info.js'
+import { BUILT_IN_ORIGIN, KernelInfo, type PluginInfo } from '../kernel-info.js'
 import { Logger } from '../logger.js'
 import { LoggerControl } from '../logging/logger-control.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
 import { checkDependencies } from './dependency-check.js'
-import { loadPlugins, type PluginLoadListener } from './load-plugins.js'
+import { type LoadedPlugin, loadPlugins, type PluginLoadListener } from './load-plugins.js'
 import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
@@ -74,11 +77,21 @@ export async function selectPlugins(
     warnings: advice === undefined ? [] : [advice],
     replaced: choice.replaced,
     declarations: collectPluginProperties(plugins),
-    infos: plugins.map(plugin => ({
-      name: plugin.name,
-      version: plugin.version,
-      origin: loaded.find(other => other.plugin === plugin)!.origin
-    }))
+    infos: plugins.map(plugin => describePlugin(loaded.find(other => other.plugin === plugin)!))
+  }
+}
+
+function describePlugin({ plugin, origin }: LoadedPlugin): PluginInfo {
+  const { name, version, perContext } = plugin
+  const { provides, contributes } = wiringOf(plugin)
+  return {
+    name,
+    version,
+    origin,
+    isDefault: origin === BUILT_IN_ORIGIN && DEFAULT_PLUGINS.includes(name),
+    isNodeWide:
+      perContext === undefined || provides.length > 0 || contributes.some(point => point !== ContextPlugin),
+    isPerContext: perContext !== undefined
   }
 }
 

@@ -11,6 +11,11 @@ export function isLeadershipError(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1100', 'AXONIQ-2100')
 }
 
+/** Returns whether the node cannot serve the call at present, for example because the context's plugins are changing. Nothing was stored. */
+export function isNotServed(error: unknown): boolean {
+  return hasCode(error, 'AXONIQ-1400')
+}
+
 /**
  * Returns whether an error from a peer guarantees that the call had no effect. This is true of a leadership error, of a rejection because
  * the peer does not serve the context, and of a connection failure with `isUnprocessed` set.

@@ -1,5 +1,5 @@
 import type { FinalResponseTracker, StreamCall } from '../../wire/grpc/index.js'
-import { CallDecorator } from './call-decorator.js'
+import { CallDecorator } from '../../wire/grpc/index.js'
 
 /** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
 export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {

@@ -1,12 +1,13 @@
 import type { ServerCall } from '../../wire/grpc/index.js'
+import { CallDecorator } from '../../wire/grpc/index.js'
 import { overloadError, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
-import { CallDecorator } from './call-decorator.js'
 import { forwardCall } from './forward-call.js'
 import {
   isConnectionFailure,
   isLeadershipError,
   isNoLeader,
+  isNotServed,
   isOutcomeUnknown,
   isSafeToRetry,
   noRouteError,
@@ -54,7 +55,7 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
 
   /** Handles a rejection or failure from the local service. */
   fail(error: unknown): void {
-    if (isLeadershipError(error)) this.#onRejected(this.#forwarding.routes.node, error)
+    if (isLeadershipError(error) || isNotServed(error)) this.#onRejected(this.#forwarding.routes.node, error)
     else this.#retryOrFinish(this.#forwarding.routes.node, error)
   }
 

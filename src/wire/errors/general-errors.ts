@@ -59,35 +59,39 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     summary: 'No plugin with this name and version exists.',
-    remedy: UNUSED_CODE_REMEDY
+    remedy:
+      'List the plugins of each node and context with `myelin plugins`. [Install the plugin](../how-to/install-a-plugin.md), or send the request to a node that has it.'
   },
   'AXONIQ-2701': {
     name: 'INVALID_PLUGIN_CONFIGURATION',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    summary: 'The plugin rejected its configuration.',
-    remedy: UNUSED_CODE_REMEDY
+    summary: 'The configuration of a plugin is invalid, or too few nodes can run the plugin with it.',
+    remedy:
+      'Nothing was changed. Correct the properties or secrets that the message names ([Activate a plugin](../how-to/activate-a-plugin.md)).'
   },
   'AXONIQ-6100': {
     name: 'EXCEPTION_IN_INTERCEPTOR',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
-    summary: 'An interceptor plugin failed while processing the message.',
-    remedy: 'Check the server log, then fix or disable the plugin.'
+    summary:
+      'A hook of an interceptor threw an error, or missed its deadline (`myelin.interceptor.timeout`).',
+    remedy:
+      'Nothing was stored or routed, unless the hook was one for responses. Check the server log, then fix or pause the plugin.'
   },
   'AXONIQ-6101': {
     name: 'POST_COMMIT_HOOK_EXCEPTION',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     summary: 'The events were stored, but a post-commit hook of a plugin failed.',
-    remedy: UNUSED_CODE_REMEDY
+    remedy: 'Do not repeat the append. Check the server log, then fix or pause the plugin.'
   },
   'AXONIQ-9301': {
     name: 'PLUGINS_DISABLED',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     summary: 'Plugins are disabled on this server.',
-    remedy: UNUSED_CODE_REMEDY
+    remedy: 'Set `axoniq.axonserver.plugins-enabled=true`, or send the request to another node.'
   },
   'AXONIQ-11000': {
     name: 'INSTRUCTION_TIMEOUT',

@@ -1,3 +1,4 @@
+export { CallDecorator } from './call-decorator.js'
 export { ERROR_CODE_TRAILER, streamClosedError, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { type LocalCaller, LocalCalls, RestRouteFactory } from './local-calls.js'

@@ -16,6 +16,7 @@ import {
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { exhaust, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { DcbPort } from '../../support/dcb-port.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 import { streamProperties, WORK_DONE } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
 import { range, runPendingWork, StreamFixture, TAIL } from './stream-fixture.js'
@@ -147,7 +148,7 @@ t.test('a stream skips the events that retention has deleted', async t => {
 t.test('the service creates a stream once, and stores the last acknowledgements before shutdown', async t => {
   const fixture = await StreamFixture.open({}, { bufferMs: 60_000 })
   const { eventStore, clock } = fixture.member
-  const service = streamService(eventStore, { clock })
+  const service = streamService(eventStore, { interception: NO_INTERCEPTION, clock })
   const request = encodeMessage(CreateStreamRequest, {
     streamId: 'new',
     initializationProperties: streamProperties()

@@ -2,7 +2,7 @@ import t from 'tap'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
 import { SlowCheckMonitor } from '../../../src/eventstore/features/dcb/slow-checks.js'
 import { dcbFeature } from '../../../src/eventstore/index.js'
-import { ManualClock, silentLogger, systemClock, unlimitedReservation } from '../../../src/kernel/index.js'
+import { ManualClock, silentLogger, unlimitedReservation } from '../../../src/kernel/index.js'
 import {
   AddSnapshotRequest,
   Event,
@@ -16,17 +16,16 @@ import {
   decodeMessage,
   encodeMessage,
   GrpcStatus,
-  type Interceptor,
+  type InterceptedEvent,
   readEmbeddedMessage,
   wrapMessage
 } from '../../../src/wire/index.js'
-import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
-import { InterceptorRejections } from '../../../src/wire/intercept/interceptor-rejections.js'
 import { append, dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../../support/dcb-port.js'
+import { interceptionWith } from '../../support/interception.js'
 import { eventually } from '../grpc/fixture.js'
 
 const ALL = { from: 0, criteria: [] }
@@ -132,23 +131,17 @@ t.test('a stream applies backpressure to a slow client, and closes with its clie
 })
 
 t.test('interceptors can modify and reject appended events, scheduled events and snapshots', async t => {
-  const change: NonNullable<Interceptor['event']> = message => {
+  const change = (message: InterceptedEvent) => {
     if (message.head.messageIdentifier === 'bad') message.refuse('not this one')
     message.setMetaData('bytes', message.payload.data.length)
     message.setPayload({ data: Buffer.from(`${message.payload.type}${message.metaData.get('bytes')}`) })
   }
-  const options = {
-    messageBytesMax: 10_000,
-    clock: systemClock,
-    log: silentLogger,
-    rejections: new InterceptorRejections()
-  }
-  const interception = chainInterceptors([{ name: 'test', event: change, snapshot: change }], options)
+  const interception = interceptionWith({ append: events => events.forEach(change) })
   const { eventStore, store, clock } = await Member.open(dcbDisk())
   const port = new DcbPort(dcbServiceOf(eventStore, { interception }))
   await t.rejects(port.call('/Append', appendRequest([ONE, { ...ONE, id: 'bad' }])), { code: 'AXONIQ-3004' })
   await port.call('/Append', appendRequest([ONE]))
-  const scheduler = new DcbPort(schedulerService(eventStore, { ...options, interception }))
+  const scheduler = new DcbPort(schedulerService(eventStore, { messageBytesMax: 10_000, interception }))
   await scheduler.call(
     'DcbEventScheduler/ScheduleEvent',
     encodeMessage(ScheduleEventRequest, { instant: 0, event: taggedEvent(ONE).event })

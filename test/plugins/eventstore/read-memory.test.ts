@@ -11,6 +11,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { sourceRequest } from '../../support/dcb-messages.js'
 import { dcbServiceOf } from '../../support/dcb-port.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 import { liveBytes } from '../../support/live-memory.js'
 import { aggregateRequest, MESSAGE_BYTES_MAX, STALL_TIMEOUT_MS } from './service-fixture.js'
 
@@ -67,6 +68,7 @@ for (const eventBytes of [400_000, 900_000])
       for (const [context, name, request] of READS) {
         const { eventStore, clock } = members[context]
         const options = {
+          interception: NO_INTERCEPTION,
           clock,
           stallTimeoutMs: STALL_TIMEOUT_MS,
           limits: dcb.limits,

@@ -22,6 +22,7 @@ import {
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 import { defaults } from '../grpc/fixture.js'
 
 export const EVENT_STORE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -53,12 +54,13 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
   const admission = smallAdmission(options.memoryBytesMax ?? 512 * MIB)
   const services = [
     eventService(node.eventStore, {
+      interception: NO_INTERCEPTION,
       clock: node.clock,
       stallTimeoutMs: STALL_TIMEOUT_MS,
       limits: node.store.limits,
       messageBytesMax: MESSAGE_BYTES_MAX
     }),
-    schedulerService(node.eventStore, { messageBytesMax: MESSAGE_BYTES_MAX })
+    schedulerService(node.eventStore, { interception: NO_INTERCEPTION, messageBytesMax: MESSAGE_BYTES_MAX })
   ]
   const server = new GrpcServer({ ...defaults, services, admission, gate: node.router })
   await server.start()

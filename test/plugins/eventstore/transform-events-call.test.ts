@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { TransformEventsCall } from '../../../plugins/eventstore/transformations/transform-events-call.js'
-import type { ChangeRequest, ContextStore } from '../../../src/eventstore/index.js'
+import type { ChangeRequest } from '../../../src/eventstore/index.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'
 
@@ -9,10 +9,8 @@ t.test('a request that is being stored stays charged after its call is cancelled
   const { memory } = smallAdmission()
   const call = { memory: memory.reserve(testOwner()), resume() {} } as StreamCall
   let finish = (_count: number) => {}
-  const change = () => new Promise(resolve => (finish = resolve))
-  const store = { feature: () => ({ change }) } as unknown as ContextStore
   const listener = new TransformEventsCall(call, {
-    store,
+    store: () => new Promise(resolve => (finish = resolve)),
     streams: new Set(),
     read: () => ({}) as ChangeRequest
   })

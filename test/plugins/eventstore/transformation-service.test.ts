@@ -9,11 +9,13 @@ import { GroupHistory } from '../../eventstore/transfer-fixture.js'
 import { disk } from '../../eventstore/transfer-pair.js'
 import { fill, openMember, pollUntil } from '../../eventstore/transformations/transformation-fixture.js'
 import { Caller } from '../../peers/caller.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 
 async function serve() {
   const { store, eventStore } = await openMember(disk(new GroupHistory()))
   await fill(store, 1)
   const service = transformationService(eventStore, {
+    interception: NO_INTERCEPTION,
     isEnabled: true,
     messageBytesMax: 1000,
     clock: systemClock,

@@ -17,6 +17,7 @@ import type { GrpcService } from '../../../src/wire/grpc/index.js'
 import { unknownContextError } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions, testNode } from '../../messaging/fixtures.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 import { testTransport } from '../../support/transport.js'
 
 export const packagePath = '/io.axoniq.axonserver.grpc'
@@ -67,11 +68,15 @@ export async function startServer(
     port: 0,
     host: '127.0.0.1',
     services: [
-      commandService(messaging.commands, {
-        nodeName: messaging.node.name,
-        log,
-        scheduler: messaging.scheduler
-      }),
+      commandService(
+        messaging.commands,
+        {
+          nodeName: messaging.node.name,
+          log,
+          scheduler: messaging.scheduler
+        },
+        NO_INTERCEPTION
+      ),
       platformService(messaging, log),
       processorAdminService(messaging),
       ...otherServices

@@ -15,7 +15,9 @@ import {
 } from '../../../src/kernel/index.js'
 import { MessagingToken } from '../../../src/messaging/index.js'
 import { GrpcEndpoint, GrpcService } from '../../../src/wire/grpc/index.js'
+import { InterceptionToken } from '../../../src/wire/index.js'
 import { command, commandResponse, FakeStream } from '../../messaging/fixtures.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 
 const prefix = 'axoniq.axonserver'
 
@@ -30,6 +32,7 @@ function register(values: Record<string, string | number | boolean> = {}) {
   services.addInstance(Admission, new AdmissionControl())
   services.addInstance(Clock, clock)
   services.addInstance(Settings, settings)
+  services.addInstance(InterceptionToken, NO_INTERCEPTION)
   services.addPlugin(plugin, silentLogger, () => true)
   return { services, clock, settings, messaging: services.resolve(MessagingToken) }
 }

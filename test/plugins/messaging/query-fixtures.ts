@@ -33,6 +33,7 @@ import {
   type RequestOptions,
   subscriptionRequest
 } from '../../messaging/query/fixtures.js'
+import { NO_INTERCEPTION } from '../../support/interception.js'
 import { testTransport } from '../../support/transport.js'
 
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
@@ -77,11 +78,15 @@ export class QueryTestServer {
       port: 0,
       host: '127.0.0.1',
       services: [
-        queryService(this.queries, {
-          nodeName: 'node-1',
-          log: silentLogger,
-          scheduler
-        })
+        queryService(
+          this.queries,
+          {
+            nodeName: 'node-1',
+            log: silentLogger,
+            scheduler
+          },
+          NO_INTERCEPTION
+        )
       ],
       log: silentLogger,
       keepAliveMs: 0,

@@ -14,6 +14,7 @@ import {
 import { events } from './events.js'
 import { metrics } from './metrics.js'
 import { initCluster, registerNode, unregisterNode, updateLicense } from './nodes.js'
+import { pluginCommands } from './plugins.js'
 import { processors } from './processors.js'
 import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
@@ -65,6 +66,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Events: [events],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],
+  Plugins: pluginCommands,
   Metrics: [metrics]
 }
 

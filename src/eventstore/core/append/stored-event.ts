@@ -1,5 +1,7 @@
 import {
+  type Envelope,
   FieldReader,
+  READ,
   readEmbeddedMessage,
   type ScannedEvent,
   scanEvent,
@@ -90,6 +92,25 @@ export function withPublishTime(stored: Buffer, timestampMs: number): Buffer {
     return encodeAggregateApiEvent(withTimestamp(withoutFormatByte(stored), timestampMs))
   return withDcbEvent(stored, withInt64(withoutTags(stored), TIMESTAMP_TAG, timestampMs))
 }
+
+/** Turns the envelope of a protobuf message into that of a stored event with a marker byte. */
+export function inStoredEvent(inner: Envelope): Envelope {
+  return stored => {
+    const content = stored.subarray(1)
+    const { message, seal } = inner(content)
+    return {
+      message,
+      seal() {
+        const sealed = seal()
+        return sealed === content ? stored : withMarker(stored[0]!, sealed)
+      }
+    }
+  }
+}
+
+/** The envelope of a stored event of any form, for read hooks. */
+export const STORED_EVENT: Envelope = stored =>
+  (isClassic(stored) ? READ.event : inStoredEvent(isTagged(stored) ? READ.taggedEvent : READ.event))(stored)
 
 function withMarker(marker: number, message: Buffer): Buffer {
   const stored = Buffer.allocUnsafe(1 + message.length)

@@ -194,7 +194,7 @@ class EventRecovery {
     const entries = lost.map((record): CommittedEntry => {
       const { logIndex: index, logTerm: term, storedAtMs } = record
       const { kind, body } = features.restore(record)
-      return { index, term, data: encodeEntry({ kind, contextId, storedAtMs }, body) }
+      return { index, term, data: encodeEntry({ kind, contextId, storedAtMs, epoch: features.epoch }, body) }
     })
     await this.recoveredLog.restore(this.options.group, entries)
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import type { TransactionRecord } from '../../../storage/index.js'
+import { ANY_EPOCH } from '../entry.js'
 import type { Feature, FeatureRecovery, RecoveryInput, RestoredEntry } from '../feature.js'
 import type { FeatureSet } from '../feature-set.js'
 import type { KeyChange } from '../state/keys.js'
@@ -31,6 +32,11 @@ export class FeatureRecoveryCoordinator {
   /** Whether any feature needs to inspect the lost transactions. */
   get mayClaim(): boolean {
     return this.#recoveries.size > 0
+  }
+
+  /** The epoch for restored entries. Earlier releases can read them unless the context has had plugins. */
+  get epoch(): number {
+    return [...this.#recoveries.values()].some(({ bypassesFence }) => bypassesFence) ? ANY_EPOCH : 0
   }
 
   claim(record: TransactionRecord): RestoredEntry | undefined {

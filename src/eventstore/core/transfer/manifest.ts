@@ -30,7 +30,7 @@ export interface ReceiverInventory {
 /** The format that is sent by default. Since format 2, the keys may hold extent indexes. Older formats are still accepted. */
 export const MANIFEST_FORMAT_DEFAULT = 2
 /** The highest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
-export const MANIFEST_FORMAT_MAX = 3
+export const MANIFEST_FORMAT_MAX = 4
 
 /** Maximum number of ranges in an inventory. The keys of any further ranges are sent again. */
 const RANGES_MAX = 8192

@@ -65,7 +65,8 @@ export class AggregateApi {
   async append(
     events: readonly Buffer[],
     caller = NEVER_CANCELLED,
-    memory?: Reservation
+    memory?: Reservation,
+    interceptedBy?: string
   ): Promise<number | undefined> {
     if (events.length === 0) return undefined
     const { store, state } = this
@@ -82,14 +83,14 @@ export class AggregateApi {
         checkTransactionEntries(entries, store.limits) ?? checkLongAggregateId(event, longIds)
       )
     }
-    const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
+    const entry = encodeAppendEntry(store.header(AggregateEntry.append, interceptedBy), events)
     const scanning = state.current.scan(entry)
     const scan = scanning instanceof Promise ? await scanning : scanning
     throwIfServerError(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
     const deps = { store, state, appends: dcb.appends, memory }
-    return new DcbAggregateAppend(deps, { events, scan }, store.createTimeSlicer(caller)).run()
+    return new DcbAggregateAppend(deps, { events, scan, interceptedBy }, store.createTimeSlicer(caller)).run()
   }
 
   /**
@@ -210,6 +211,7 @@ export class AggregateApi {
 export const aggregateFeature = defineFeature({
   name: 'aggregates',
   entryKinds: AggregateEntry,
+  interceptedKinds: [AggregateEntry.append],
   open: (context, classicEnd: number | undefined, deps: AggregateStateDeps) =>
     new AggregateState(context, classicEnd, deps),
   serve: (store, state, deps: AggregateDeps) => new AggregateApi(store, state, deps),

@@ -31,7 +31,7 @@ const TYPES_PER_AGGREGATE_MAX = 16
 export interface ConditionalAppender {
   /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
   append(
-    request: { condition: AppendCondition | undefined; events: Buffer[] },
+    request: { condition: AppendCondition | undefined; events: Buffer[]; interceptedBy: string | undefined },
     slicer: TimeSlicer,
     since: ConditionCheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
@@ -71,7 +71,11 @@ export class DcbAggregateAppend {
 
   constructor(
     private readonly deps: DcbAggregateAppendDeps,
-    private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
+    private readonly transaction: {
+      readonly events: readonly Buffer[]
+      readonly scan: TransactionScan
+      readonly interceptedBy: string | undefined
+    },
     private readonly slicer: TimeSlicer
   ) {
     this.#work = appendSlicer(deps.store.options.clock)
@@ -81,7 +85,7 @@ export class DcbAggregateAppend {
   /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
     const { appends } = this.deps
-    const { events, scan } = this.transaction
+    const { events, scan, interceptedBy } = this.transaction
     this.#admit(this.#eventBytes + events.length * EVENT_OBJECTS_BYTES)
     const stored: Buffer[] = []
     for (const [i, event] of events.entries()) {
@@ -92,7 +96,7 @@ export class DcbAggregateAppend {
     }
     const { checked, condition } = await this.#check()
     this.#checkSize(condition?.bytes.length ?? 0)
-    const outcome = await appends.append({ condition, events: stored }, this.slicer, checked)
+    const outcome = await appends.append({ condition, events: stored, interceptedBy }, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
     await this.#check()

@@ -28,7 +28,9 @@ const CONDITION = messageSchema('event.dcb.ConsistencyCondition')
 /** Accumulates the messages of one DcbEventStore.Append call. Its members are complete only when `unreadBytes` is 0. */
 export class AppendRequest {
   /** The events, in stored form. */
-  readonly events: Buffer[] = []
+  events: Buffer[] = []
+  /** The key of the plugins that have intercepted the events. */
+  interceptedBy: string | undefined
   condition: AppendCondition | undefined
   /** Set when a node retries the call after losing the response. If the first attempt was stored, its events are at or after this token. */
   retriedFrom: number | undefined
@@ -42,8 +44,8 @@ export class AppendRequest {
   constructor(
     private readonly limits: AppendLimits,
     private readonly options: DcbOptions,
-    /** A hook that is called with each event in stored form. Its return value is stored instead. */
-    private readonly accept: (stored: Buffer) => Buffer = stored => stored
+    /** Called with each event in stored form. It may throw to reject the transaction. */
+    private readonly check: (stored: Buffer) => void = () => {}
   ) {}
 
   /** Adds an encoded `AppendEventsRequest`, and reads one time slice of it unless an earlier one is unfinished. Throws like `readSlice`. */
@@ -71,6 +73,17 @@ export class AppendRequest {
     this.#unread.splice(0, finished)
   }
 
+  /** Replaces the events with the result of their interception. Throws if that is invalid or exceeds a limit. */
+  replaceEvents(events: readonly Buffer[], interceptedBy: string): void {
+    this.interceptedBy = interceptedBy
+    if (events.every((event, i) => event === this.events[i])) return
+    this.events = []
+    this.#bytes = this.condition?.bytes.length ?? 0
+    this.#tags = 0
+    this.#entries = 0
+    for (const event of events) this.#addEvent(withoutFormatByte(event))
+  }
+
   #readField(reader: FieldReader): void {
     const field = reader.next()
     if (field === RequestField.event) this.#addEvent(reader.view())
@@ -90,9 +103,8 @@ export class AppendRequest {
         'AXONIQ-2001',
         `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction). Split it into smaller transactions`
       )
-    const received = encodeTaggedEvent(event)
-    const stored = this.accept(received)
-    if (stored !== received) validateTaggedEvent(withoutFormatByte(stored), this.options)
+    const stored = encodeTaggedEvent(event)
+    this.check(stored)
     this.#bytes += stored.length
     throwIfServerError(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
     this.events.push(stored)

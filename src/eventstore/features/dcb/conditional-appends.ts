@@ -18,6 +18,8 @@ import type { DcbOptions } from './tag-limits.js'
 const UNCHECKED_BACKLOG_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
+type Transaction = Pick<AppendRequest, 'condition' | 'events' | 'interceptedBy'>
+
 /**
  * Implements DcbEventStore.Append with optimistic concurrency control. The condition is checked in two phases, so that a slow check never
  * blocks the log. First, the leader checks it up to the current head, and records that position in the entry that it proposes. Then `apply`
@@ -39,17 +41,22 @@ export class ConditionalAppends {
   }
 
   /** Starts an empty transaction, to which the caller adds the client's messages. */
-  begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
+  begin(check?: (stored: Buffer) => void): AppendRequest {
     this.#state.requireActive()
-    return new AppendRequest(this.store.limits, this.options, accept)
+    return new AppendRequest(this.store.limits, this.options, check)
   }
 
-  /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
-  async commit(request: AppendRequest, caller: Cancellable): Promise<AppendResult> {
+  /** Reads the rest of the client's messages, in time slices. */
+  async readAll(request: AppendRequest): Promise<void> {
     while (request.unreadBytes > 0) {
       await yieldToEventLoop(this.store.options.clock)
       request.readSlice()
     }
+  }
+
+  /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
+  async commit(request: AppendRequest, caller: Cancellable): Promise<AppendResult> {
+    if (request.unreadBytes > 0) await this.readAll(request)
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.retriedFrom === undefined
@@ -61,7 +68,7 @@ export class ConditionalAppends {
 
   /** Appends events that are in stored form, or returns the conflict. `since` is how far the caller has checked the condition. */
   async append(
-    request: Pick<AppendRequest, 'condition' | 'events'>,
+    request: Transaction,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | AppendConflict> {
@@ -72,7 +79,7 @@ export class ConditionalAppends {
   }
 
   async #checkAndPropose(
-    { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
+    { condition, events, interceptedBy }: Transaction,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | AppendConflict> {
@@ -89,7 +96,7 @@ export class ConditionalAppends {
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
     const isLarge = work.spend(passCost(events.length, bytes))
     if (isLarge) await work.yield()
-    const header = this.store.header(DcbEntry.appendIf)
+    const header = this.store.header(DcbEntry.appendIf, interceptedBy)
     const entry = encodeConditionalAppend(header, { checked, condition: condition?.bytes }, events)
     if (isLarge) await work.yield()
     const { proposed } = this.#state

@@ -57,6 +57,7 @@ export class DcbApi {
 export const dcbFeature = defineFeature({
   name: 'dcb',
   entryKinds: DcbEntry,
+  interceptedKinds: [DcbEntry.appendIf],
   keyKinds: TagKeyKind,
   async open(context, saved: SavedTagChanges | undefined, deps: DcbStateDeps) {
     const state = new DcbState(context, saved, deps)

@@ -22,11 +22,20 @@ export class KeyedSnapshotApi {
   ) {}
 
   /** Stores a snapshot (Add), replacing any with the same key and sequence. If `prune` is set, deletes those with a lower sequence. */
-  async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
+  async add(
+    key: Buffer,
+    { sequence, snapshot }: KeyedSnapshot,
+    prune: boolean,
+    interceptedBy?: string
+  ): Promise<void> {
     validateMessage(snapshot, SNAPSHOT)
     throwIfServerError(checkTransactionSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
-    const isDone = await this.#propose(kind, hashSnapshotKey(key), encodeSequence(sequence), snapshot)
+    const isDone = await this.#propose(
+      kind,
+      [hashSnapshotKey(key), encodeSequence(sequence), snapshot],
+      interceptedBy
+    )
     if (!isDone) await this.delete(key, sequence)
   }
 
@@ -37,7 +46,7 @@ export class KeyedSnapshotApi {
   async delete(key: Buffer, to: bigint): Promise<void> {
     let isDone = false
     while (!isDone)
-      isDone = await this.#propose(KeyedSnapshotEntry.delete, hashSnapshotKey(key), encodeSequence(to))
+      isDone = await this.#propose(KeyedSnapshotEntry.delete, [hashSnapshotKey(key), encodeSequence(to)])
   }
 
   /** Returns the snapshot with the highest sequence (GetLast). */
@@ -68,10 +77,12 @@ export class KeyedSnapshotApi {
     }
   }
 
-  async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
+  async #propose(kind: number, body: Buffer[], interceptedBy?: string): Promise<boolean> {
     this.deps.dcb.requireActive()
     const rule = kind === KeyedSnapshotEntry.delete ? 'exempt' : 'limited'
-    return (await this.store.propose(encodeEntry(this.store.header(kind), ...body), rule)) !== false
+    return (
+      (await this.store.propose(encodeEntry(this.store.header(kind, interceptedBy), ...body), rule)) !== false
+    )
   }
 }
 
@@ -79,6 +90,7 @@ export class KeyedSnapshotApi {
 export const keyedSnapshotFeature = defineFeature({
   name: 'keyedSnapshots',
   entryKinds: KeyedSnapshotEntry,
+  interceptedKinds: [KeyedSnapshotEntry.add, KeyedSnapshotEntry.addAndPrune],
   keyKinds: KeyedSnapshotKeyKind,
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
   serve: (store, state, deps: KeyedSnapshotDeps) => new KeyedSnapshotApi(store, state, deps)

@@ -34,21 +34,30 @@ export class ScheduleApi {
   }
 
   /** Schedules an event and returns its schedule token (EventScheduler.ScheduleEvent and RescheduleEvent). */
-  async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+  async schedule(dueMs: number, event: Buffer, replaces = '', interceptedBy?: string): Promise<string> {
     validateClassicEvent(event)
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfServerError(checkAggregate(aggregateIdentifier, sequenceNumber))
     const stored = this.deps.dcb.isActive ? encodeAggregateApiEvent(event) : event
-    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored }, interceptedBy)
   }
 
   /** Like `schedule`, but for DcbEventScheduler: takes a dcb.proto `Event`, which is published without tags. */
-  async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+  async scheduleDcbEvent(
+    dueMs: number,
+    event: Buffer,
+    replaces = '',
+    interceptedBy?: string
+  ): Promise<string> {
     this.deps.dcb.requireActive()
     validateMessage(event, DCB_EVENT)
     throwIfServerError(checkTransactionSize(1, event.length, this.store.limits))
-    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeWithEmptyTags(event) })
+    return this.#put(
+      ScheduleEntry.schedule,
+      { replaces, dueMs, event: encodeWithEmptyTags(event) },
+      interceptedBy
+    )
   }
 
   /**
@@ -62,34 +71,36 @@ export class ScheduleApi {
 
   /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
   async cancel(token: string): Promise<void> {
-    if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, Buffer.from(token))
+    if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, [Buffer.from(token)])
   }
 
   /** Publishes a due event. Returns an error if the event can never be published. */
   async fire(token: string): Promise<ServerError | undefined> {
-    const result = await this.#propose(ScheduleEntry.fire, Buffer.from(token))
+    const result = await this.#propose(ScheduleEntry.fire, [Buffer.from(token)])
     if (result instanceof ServerError) return result
     this.store.stats.appends.rate.mark()
     return undefined
   }
 
   /** Not `async`, because a suspended function would keep its copy of the event until the entry is applied. */
-  #put(kind: number, schedule: Omit<ScheduleBody, 'token'>): Promise<string> {
+  #put(kind: number, schedule: Omit<ScheduleBody, 'token'>, interceptedBy?: string): Promise<string> {
     const token = this.store.options.randomId()
     const replaces = schedule.replaces.length > TOKEN_CHARACTERS_MAX ? '' : schedule.replaces
-    return this.#propose(kind, ...encodeScheduleBody({ ...schedule, token, replaces })).then(isStored => {
-      if (isStored !== false) return token
-      throw new ServerError(
-        'AXONIQ-2610',
-        `No scheduled event is pending for the token "${replaces}": it was published, cancelled or rescheduled. Schedule the event again`
-      )
-    })
+    return this.#propose(kind, encodeScheduleBody({ ...schedule, token, replaces }), interceptedBy).then(
+      isStored => {
+        if (isStored !== false) return token
+        throw new ServerError(
+          'AXONIQ-2610',
+          `No scheduled event is pending for the token "${replaces}": it was published, cancelled or rescheduled. Schedule the event again`
+        )
+      }
+    )
   }
 
-  #propose(kind: number, ...body: Buffer[]): Promise<unknown> {
+  #propose(kind: number, body: readonly Buffer[], interceptedBy?: string): Promise<unknown> {
     // Publishing only moves an event that the quota has already admitted.
     const rule = kind === ScheduleEntry.schedule ? 'limited' : 'exempt'
-    return this.store.propose(encodeEntry(this.store.header(kind), ...body), rule)
+    return this.store.propose(encodeEntry(this.store.header(kind, interceptedBy), ...body), rule)
   }
 }
 
@@ -97,6 +108,7 @@ export class ScheduleApi {
 export const scheduleFeature = defineFeature({
   name: 'schedules',
   entryKinds: ScheduleEntry,
+  interceptedKinds: [ScheduleEntry.schedule],
   keyKinds: ScheduleKeyKind,
   eventKeyKinds: [ScheduleKeyKind.schedule],
   initial: 0,

@@ -45,7 +45,7 @@ export class SnapshotApi {
   }
 
   /** Stores a snapshot (EventStore.AppendSnapshot). Rejects with AXONIQ-2000 if its sequence number fails the configured check. */
-  async append(event: Buffer, caller?: Cancellable): Promise<void> {
+  async append(event: Buffer, caller?: Cancellable, interceptedBy?: string): Promise<void> {
     const { store } = this
     validateClassicEvent(event)
     const head = scanEvent(event)
@@ -57,7 +57,7 @@ export class SnapshotApi {
     const isChecked =
       !isDcb && (options.checkSnapshotSequence || store.featureVersion < SEQUENCE_CHECK_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
-    throwIfServerError(await store.propose(encodeEntry(store.header(kind), event)))
+    throwIfServerError(await store.propose(encodeEntry(store.header(kind, interceptedBy), event)))
   }
 
   /** Returns an aggregate's snapshots from `from` to `to` (inclusive), newest first. A `limit` ≤ 0 means no limit. */
@@ -122,6 +122,7 @@ export class SnapshotApi {
 export const snapshotFeature = defineFeature({
   name: 'snapshots',
   entryKinds: SnapshotEntry,
+  interceptedKinds: Object.values(SnapshotEntry),
   keyKinds: SnapshotKeyKind,
   eventKeyKinds: [SnapshotKeyKind.snapshot],
   featureVersion: SEQUENCE_CHECK_VERSION,

@@ -34,19 +34,27 @@ export type TransformationStep =
   | { readonly kind: 'applied'; readonly id: string }
   | { readonly kind: 'compact' }
 
+/** The replacement events of a step, and the key of the plugins that intercepted them. */
+interface StepEvents {
+  readonly events: readonly Buffer[]
+  readonly interceptedBy: string | undefined
+}
+
 const LENGTH_BYTES = 4
 
 /** Proposes a step, and resolves once it is durable and applied on this node. Throws if `apply` rejects it. */
 export async function proposeStep(
-  store: Pick<ApiServices, 'header' | 'propose'>,
+  store: Pick<ApiServices, 'header' | 'propose' | 'fence'>,
   step: TransformationStep,
-  events: readonly Buffer[] = []
+  { events, interceptedBy }: StepEvents = { events: [], interceptedBy: store.fence.key }
 ): Promise<void> {
   const text = Buffer.from(JSON.stringify(step), 'utf8')
   const body = encodeEventFrames(events, LENGTH_BYTES + text.length)
   text.copy(body, body.writeUInt32BE(text.length))
   const rule = step.kind === 'start' || step.kind === 'change' ? 'headroom' : 'exempt'
-  throwIfServerError(await store.propose(encodeEntry(store.header(TransformationEntry.step), body), rule))
+  throwIfServerError(
+    await store.propose(encodeEntry(store.header(TransformationEntry.step, interceptedBy), body), rule)
+  )
 }
 
 export function decodeStep(entry: Buffer): {

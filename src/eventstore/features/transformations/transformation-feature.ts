@@ -40,6 +40,8 @@ export type TransformationProgress = Pick<
   | 'effectiveCount'
   | 'eventsLeft'
   | 'isCompacting'
+  | 'saved'
+  | 'finishedCompactions'
   | 'oldContent'
   | 'obstacle'
   | 'stallReason'
@@ -94,7 +96,7 @@ export class TransformationApi {
   }
 
   /** Stores a non-empty prefix of the requests and returns its length. Throws if the first request is rejected. */
-  async change(requests: readonly ChangeRequest[]): Promise<number> {
+  async change(requests: readonly ChangeRequest[], interceptedBy?: string): Promise<number> {
     const { id, sequence } = requests[0]!
     const expected = { id, lastSequence: sequence - 1 }
     const { clock } = this.store.options
@@ -108,7 +110,11 @@ export class TransformationApi {
     const tokens = changes.map(({ token }) => token)
     const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
     const events = changes.map(({ event }) => event)
-    await proposeStep(this.store, { kind: 'change', ...expected, tokens, extent: bounds }, events)
+    await proposeStep(
+      this.store,
+      { kind: 'change', ...expected, tokens, extent: bounds },
+      { events, interceptedBy }
+    )
     this.#throttle.charge(clock.monotonicMs() - startedMs)
     return changes.length
   }
@@ -187,6 +193,7 @@ async function storedEvent(
 export const transformationFeature = defineFeature({
   name: 'transformations',
   entryKinds: TransformationEntry,
+  interceptedKinds: [TransformationEntry.step],
   keyKinds: TransformationKeyKind,
   eventKeyKinds: [TransformationKeyKind.transformation],
   featureVersion: TRANSFORMATION_FEATURE_VERSION,

@@ -101,7 +101,7 @@ export const PLUGIN_PROPERTIES = group('Plugins', 'axoniq.axonserver', [
   flag(
     '.plugins-enabled',
     true,
-    'Value reported as `pluginsEnabled` by `/v1/public/me`. Myelin does not support uploading plugins at runtime.'
+    'Whether this node serves `/v1/plugins`, and so the commands that manage plugins. Active plugins keep running regardless.'
   ),
   path('.plugin-package-directory', 'plugins/bundles', 'Directory for uploaded plugins.', NO_UPLOADS),
   path('.plugin-cache-directory', 'plugins/cache', 'Cache directory for plugins.', {

@@ -8,11 +8,13 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'peers',
   'raft',
   'rocksdb',
+  'interceptors',
   'eventstore',
   'search',
   'messaging',
   'rest-messages',
   'cluster',
+  'context-plugins',
   'routing',
   'backup',
   'access-control',
@@ -29,7 +31,23 @@ export const MYELIN_PROPERTIES = [
       'Plugins to load. `+./mine.js` adds a plugin to the default list and `-rocksdb` removes one. A list without any `+` or `-` replaces the default list.'
     ),
     list('.plugin-path', null, 'Additional directories to search for plugin packages.'),
-    text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.')
+    text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.'),
+    list(
+      '.node-local-plugins',
+      null,
+      'Names of plugins that are loaded on only some nodes on purpose. `myelin status` reports any other plugin that differs between nodes.'
+    ),
+    duration(
+      '.interceptor.timeout',
+      '5s',
+      'Deadline for one call of an asynchronous hook of an [interceptor](../plugins.md#interceptors), and for a plugin to start in a context.',
+      { min: 1 }
+    ),
+    path(
+      '.secrets.directory',
+      './secrets',
+      "Directory with one file per secret. A plugin's configuration for a context refers to a file as `secret:NAME`."
+    )
   ]),
   ...group('Node', 'myelin', [
     flag('.config.strict', false, 'Refuse to start if the configuration causes any warning.'),

@@ -1,6 +1,6 @@
 import type { Reservation } from '../../kernel/index.js'
-import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
-import type { CallRights } from '../../wire/index.js'
+import type { CallRights } from '../access/call-rights.js'
+import type { CallMetadata, ServerCall } from './service-api.js'
 
 /** Base class for call decorators, which intercept a service's responses before they reach the caller. */
 export abstract class CallDecorator<Call extends ServerCall> implements ServerCall {

@@ -1,0 +1,196 @@
+import { type PluginAdministration, type PluginTarget, perContextOf } from '../../src/activation/index.js'
+import {
+  CHANGE_ERRORS,
+  ConfigurePluginBody,
+  ContextName,
+  PluginChangeResult,
+  PluginJson,
+  PluginName,
+  PluginPropertyGroup,
+  PluginVersion,
+  Type
+} from '../../src/api/index.js'
+import type { ContextPlugin } from '../../src/kernel/index.js'
+import { BadRequest, defineRoute, type HttpRoute, ServerError } from '../../src/wire/index.js'
+
+export interface PluginRouteDeps {
+  readonly administration: PluginAdministration
+  readonly plugins: readonly ContextPlugin[]
+  readonly list: () => PluginJson[]
+  /** axoniq.axonserver.plugins-enabled */
+  readonly isEnabled: boolean
+}
+
+const COMMON = { group: 'Plugins', anyContext: true } as const
+const CHANGE = {
+  ...COMMON,
+  responses: { 200: { description: 'The change is in force', schema: PluginChangeResult } },
+  errors: ['AXONIQ-1302', 'AXONIQ-2107', 'AXONIQ-2700', 'AXONIQ-2701', 'AXONIQ-9301', ...CHANGE_ERRORS]
+} as const
+const PLUGIN = { name: PluginName, version: Type.Optional(PluginVersion) }
+const TARGET = {
+  ...PLUGIN,
+  targetContext: Type.Optional(
+    Type.String({
+      ...ContextName,
+      description: 'Defaults to every context for which the plugin is registered, or else to `default`'
+    })
+  )
+}
+const JSON_TYPES = { int: 'LONG', float: 'DOUBLE', boolean: 'BOOLEAN' } as const
+/** Clients of Axon Server send this back for a password that has not changed. */
+const UNCHANGED = '!DUMMY_PASSWORD!'
+
+/** Returns the routes under `/v1/plugins`. */
+export function pluginRoutes({ administration, plugins, list, isEnabled }: PluginRouteDeps): HttpRoute[] {
+  const respond = async (change: Promise<string[]>) => ({ json: { warnings: await change } })
+  const routes = [
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/plugins',
+      operation: 'LIST_PLUGINS',
+      summary: 'List the added plugins, with their nodes and contexts',
+      responses: { 200: { description: 'One entry for each version', schema: Type.Array(PluginJson) } },
+      errors: ['AXONIQ-9301'],
+      handle: () => ({ json: list() })
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/plugins',
+      operation: 'ADD_PLUGIN',
+      summary: 'Not supported: plugins are installed on each node',
+      responses: { 405: { description: 'Always' } },
+      handle() {
+        throw new BadRequest(
+          'Plugins cannot be uploaded. Install the plugin on each node, and list it in myelin.plugins; see docs/how-to/install-a-plugin.md',
+          405
+        )
+      }
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'DELETE',
+      path: '/v1/plugins',
+      operation: 'DELETE_PLUGIN',
+      summary: 'Unregister a plugin from all contexts',
+      details: 'The plugin stays installed.',
+      query: Type.Object(PLUGIN),
+      handle: ({ query }) => respond(administration.unregister(targetOf(query)))
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'DELETE',
+      path: '/v1/plugins/context',
+      operation: 'UNREGISTER_PLUGIN',
+      summary: 'Unregister a plugin from a context, and drop its configuration',
+      query: Type.Object(TARGET),
+      handle: ({ query }) => respond(administration.unregister(targetOf(query)))
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'POST',
+      path: '/v1/plugins/status',
+      operation: 'ACTIVATE_PLUGIN',
+      summary: 'Activate or pause a plugin in a context',
+      query: Type.Object({
+        ...TARGET,
+        active: Type.Boolean({ description: 'False pauses the plugin', examples: [true] })
+      }),
+      handle: ({ query }) => respond(administration[query.active ? 'activate' : 'pause'](targetOf(query)))
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/plugins/configuration',
+      operation: 'GET_PLUGIN_CONFIGURATION',
+      summary: "Get a plugin's properties, with their values in a context",
+      query: Type.Object({ ...PLUGIN, targetContext: Type.Optional(ContextName) }),
+      responses: {
+        200: { description: 'The properties, in one group', schema: Type.Array(PluginPropertyGroup) }
+      },
+      errors: ['AXONIQ-1302', 'AXONIQ-2700', 'AXONIQ-9301'],
+      handle: ({ query: { name, targetContext } }) => ({
+        json: [
+          describeProperties(name, plugins, administration.recordOf(name, targetContext || 'default')?.config)
+        ]
+      })
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'POST',
+      path: '/v1/plugins/configuration',
+      operation: 'CONFIGURE_PLUGIN',
+      summary: "Change a plugin's configuration for a context",
+      details:
+        'Properties that are not given keep their values. The change takes effect at once if the plugin is active.',
+      body: ConfigurePluginBody,
+      handle: ({ body }) =>
+        respond(administration.configure(targetOf({ ...body, targetContext: body.context }), valuesOf(body)))
+    })
+  ]
+  return isEnabled ? routes : routes.map(route => ({ ...route, handle: refuse }))
+}
+
+function refuse(): never {
+  throw new ServerError('AXONIQ-9301', 'Plugins disabled')
+}
+
+/** Scripts often pass an empty string for an unused parameter. */
+function targetOf(query: {
+  name: string
+  version?: string | undefined
+  targetContext?: string | undefined
+}): PluginTarget {
+  return { name: query.name, version: query.version || undefined, context: query.targetContext || undefined }
+}
+
+function valuesOf({ name, properties }: ConfigurePluginBody): Record<string, string | null> {
+  const invalid = (problem: string) =>
+    new ServerError('AXONIQ-2701', `The configuration of plugin ${name} is invalid: ${problem}`)
+  const otherGroup = Object.keys(properties).find(group => group !== name)
+  if (otherGroup !== undefined) throw invalid(`its only group of properties is ${name}, not ${otherGroup}`)
+  const given = Object.entries(Object.values(properties)[0] ?? {}).filter(([, value]) => value !== UNCHANGED)
+  return Object.fromEntries(
+    given.map(([key, value]) => {
+      const items = [value ?? ''].flat()
+      if (items.some(item => typeof item === 'object'))
+        throw invalid(`${key} must be a string, a number, a boolean or a list of them`)
+      if (Array.isArray(value) && items.some(item => String(item).includes(',')))
+        throw invalid(`an item of ${key} contains a comma`)
+      return [key, items.join(',') || null]
+    })
+  )
+}
+
+function describeProperties(
+  name: string,
+  plugins: readonly ContextPlugin[],
+  values: Readonly<Record<string, string>> = {}
+): PluginPropertyGroup {
+  const plugin = plugins.find(({ manifest }) => manifest.name === name)
+  if (plugin === undefined)
+    throw new ServerError(
+      'AXONIQ-2700',
+      `This node has no plugin ${name} that can be activated per context. See "myelin plugins"`
+    )
+  const properties = (perContextOf(plugin).config ?? []).map(property => {
+    const defaultValue = property.default === null || property.sensitive ? null : String(property.default)
+    return {
+      id: property.name,
+      name: property.name,
+      cardinality: property.type === 'list' ? ('MULTI' as const) : ('SINGLE' as const),
+      type: property.sensitive
+        ? ('PASSWORD' as const)
+        : (JSON_TYPES[property.type as keyof typeof JSON_TYPES] ?? ('STRING' as const)),
+      defaultValue,
+      value: Object.hasOwn(values, property.name) ? values[property.name]! : defaultValue,
+      required: property.required === true,
+      optionLabels: [],
+      optionValues: [],
+      description: property.doc
+    }
+  })
+  return { id: name, name, properties }
+}

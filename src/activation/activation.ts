@@ -1,0 +1,157 @@
+import satisfies from 'semver/functions/satisfies.js'
+import type { PluginRecord } from '../eventstore/index.js'
+import {
+  type Clock,
+  type ContextPlugin,
+  Logger,
+  reasonOf,
+  type ServiceInstance,
+  sleep,
+  TIMED_OUT,
+  withTimeout
+} from '../kernel/index.js'
+import { checkHooks, type Hooks, type NamedHooks, ServerError } from '../wire/index.js'
+import { perContextOf, redactError, resolveConfiguration, type SecretReader } from './configuration.js'
+import { ContextConfig, ContextInfo } from './per-context.js'
+
+export interface ActivationDeps {
+  readonly plugins: readonly ContextPlugin[]
+  readonly readSecret: SecretReader
+  /** Returns the services of an activation that need the rest of the server. They are no longer used once `signal` is aborted. */
+  readonly servicesFor: (
+    plugin: ContextPlugin,
+    context: string,
+    signal: AbortSignal
+  ) => readonly ServiceInstance[]
+  /** The deadline for starting. */
+  readonly timeoutMs: number
+  readonly clock: Clock
+}
+
+const BACKOFF_MS_MIN = 250
+const BACKOFF_MS_MAX = 30_000
+/** A run of `lead` that lasts this long counts as healthy. It is longer than a typical request timeout of what the plugin calls. */
+const HEALTHY_AFTER_MS = 15_000
+
+/** One plugin with one configuration, running in one context on this node. A change creates a new activation. */
+export class Activation {
+  /** Undefined until the plugin has started, and for a plugin without hooks. */
+  interceptor: NamedHooks | undefined
+  /** Why the plugin cannot run on this node. */
+  failure: string | undefined
+  isRunning = false
+  /** Why `lead` has failed, until it has been running for a while. */
+  leadFailure: string | undefined
+  readonly #closed = new AbortController()
+  readonly #secrets: string[] = []
+  #lead: ((signal: AbortSignal) => Promise<unknown>) | undefined
+  #leading: AbortController | undefined
+  #log: Logger | undefined
+
+  constructor(
+    readonly record: PluginRecord,
+    private readonly context: string,
+    private readonly deps: ActivationDeps
+  ) {}
+
+  /** Starts the plugin, and sets either `isRunning` or `failure`. Never rejects. */
+  async start(): Promise<void> {
+    try {
+      const started = await withTimeout(this.deps, () => this.#start())
+      if (started === TIMED_OUT)
+        throw new Error(`it did not start within ${this.deps.timeoutMs} ms (myelin.interceptor.timeout)`)
+      this.interceptor = started
+      this.isRunning = true
+    } catch (error) {
+      this.failure = reasonOf(this.#redact(error))
+      this.close()
+    }
+  }
+
+  /** Starts or stops the plugin's work on the leader. Idempotent. */
+  setLeading(isLeading: boolean): void {
+    if (!isLeading) {
+      this.#leading?.abort()
+      this.#leading = undefined
+      this.leadFailure = undefined
+    } else if (this.isRunning && this.#lead !== undefined && this.#leading === undefined) {
+      this.#leading = new AbortController()
+      void this.#keepLeading(this.#lead, this.#leading.signal)
+    }
+  }
+
+  close(): void {
+    this.setLeading(false)
+    this.#closed.abort()
+  }
+
+  async #start(): Promise<NamedHooks | undefined> {
+    const { record, context, deps } = this
+    const { signal } = this.#closed
+    const plugin = findPlugin(deps.plugins, record)
+    const perContext = perContextOf(plugin)
+    if ((perContext.intercept !== undefined) !== record.intercepts)
+      throw new Error(
+        `version ${plugin.manifest.version} ${record.intercepts ? 'has no' : 'has'} interceptors, unlike the version that was activated. Activate it again`
+      )
+    const config = await resolveConfiguration(plugin, record, deps.readSecret, this.#secrets)
+    this.#log = plugin.log.child({ context })
+    const injected = plugin.inject([
+      { token: ContextConfig, instance: config },
+      { token: ContextInfo, instance: { name: context, versionRange: record.version } },
+      { token: Logger, instance: this.#log },
+      ...deps.servicesFor(plugin, context, signal)
+    ]) as never
+    if (perContext.lead !== undefined) this.#lead = async leading => perContext.lead!(injected, leading)
+    if (perContext.intercept === undefined) return undefined
+    const hooks: Hooks = await perContext.intercept(injected, signal)
+    checkHooks(record.name, hooks)
+    return { name: record.name, hooks, redact: this.#redact }
+  }
+
+  async #keepLeading(lead: (signal: AbortSignal) => Promise<unknown>, signal: AbortSignal): Promise<void> {
+    const { clock } = this.deps
+    let backoffMs = BACKOFF_MS_MIN
+    const recover = () => {
+      if (!signal.aborted) this.leadFailure = undefined
+      backoffMs = BACKOFF_MS_MIN
+    }
+    while (!signal.aborted) {
+      const healthy = clock.after(HEALTHY_AFTER_MS, recover)
+      try {
+        await lead(signal)
+        return recover()
+      } catch (failure) {
+        if (signal.aborted) return
+        const error = this.#redact(failure)
+        if (reasonOf(error) !== this.leadFailure)
+          this.#log?.error({ error }, "plugin's work on the leader failed; retrying")
+        this.leadFailure = reasonOf(error)
+      } finally {
+        healthy.cancel()
+      }
+      await sleep(clock, backoffMs, signal).catch(() => {})
+      backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)
+    }
+  }
+
+  readonly #redact = (error: unknown): unknown => redactError(error, this.#secrets)
+}
+
+/** Returns the loaded plugin that can run a record. Throws AXONIQ-2700 if there is none. */
+export function findPlugin(
+  plugins: readonly ContextPlugin[],
+  { name, version }: Pick<PluginRecord, 'name' | 'version'>
+): ContextPlugin {
+  const plugin = plugins.find(({ manifest }) => manifest.name === name)
+  if (plugin === undefined)
+    throw new ServerError('AXONIQ-2700', 'it is not in myelin.plugins, or cannot be activated per context')
+  if (!matchesVersion(plugin.manifest.version, version))
+    throw new ServerError('AXONIQ-2700', `version ${plugin.manifest.version} is loaded instead of ${version}`)
+  return plugin
+}
+
+/** A plugin's version need not be semver, in which case only the same text matches. */
+export function matchesVersion(version: string, range: string): boolean {
+  return version === range || satisfies(version, range, { includePrerelease: true })
+}

@@ -1,0 +1,7 @@
+export { type ActivationDeps, matchesVersion } from './activation.js'
+export { perContextOf } from './configuration.js'
+export { PluginState, PluginStates } from './per-context.js'
+export { PluginAdministration, type PluginTarget } from './plugin-administration.js'
+export { pluginHealth } from './plugin-health.js'
+export { PluginHost, PluginHostToken } from './plugin-host.js'
+export { ReplicatedStates } from './replicated-states.js'

@@ -1,0 +1,89 @@
+import {
+  type Dependency,
+  definePlugin as defineKernelPlugin,
+  type Plugin,
+  type PluginSettings,
+  type PropertyDeclaration,
+  perContextToken,
+  type Resolved,
+  token
+} from '../kernel/index.js'
+import type { Hooks, Role } from '../wire/index.js'
+
+/** The part of a plugin that an operator activates and configures for each context. It needs `intercept`, `lead` or both. */
+export interface PerContext<Injected extends Dependency = Dependency> {
+  /** The properties of an activation. A `sensitive` one must be set to `secret:NAME`, and is read from a file on each node. */
+  readonly config?: readonly (PropertyDeclaration & { readonly required?: boolean })[]
+  /** What the activation's `Client` may do in its context. */
+  readonly roles?: readonly Role[]
+  /** What `intercept` and `lead` receive. Besides the usual dependencies, it can have the services of the activation. */
+  readonly inject?: Injected
+  /** Throws if the configuration is invalid. Runs before a change is stored, so sensitive properties hold their references. */
+  validate?(config: ContextConfig): void
+  /**
+   * Creates the context's interceptor. A node on which this fails does not serve the context, and tries again. It is also called for a trial
+   * before an activation is accepted. The context's calls wait for it, so it must not make any. `signal` is aborted when the hooks are no
+   * longer used.
+   */
+  intercept?(injected: Resolved<Injected>, signal: AbortSignal): Hooks | Promise<Hooks>
+  /**
+   * Runs on the context's leader until `signal` is aborted. If it throws, it is restarted with a backoff. After a leader change, the old and
+   * the new run can overlap briefly, so external effects must be idempotent.
+   */
+  lead?(injected: Resolved<Injected>, signal: AbortSignal): Promise<unknown>
+}
+
+/** Returns its argument unchanged. Wrapping a plugin in this call lets TypeScript infer the arguments of its functions. */
+export function definePlugin<
+  State,
+  Injected extends Dependency = Record<never, never>,
+  InjectedPerContext extends Dependency = Record<never, never>
+>(
+  plugin: Omit<Plugin<State, Injected>, 'perContext'> & {
+    readonly perContext?: PerContext<InjectedPerContext>
+  }
+): Plugin {
+  return defineKernelPlugin(plugin)
+}
+
+/** The configuration of an activation. Sensitive properties hold the content of their secrets. */
+export type ContextConfig = Omit<PluginSettings, 'map' | 'paths'>
+
+export const ContextConfig = perContextToken<ContextConfig>('ContextConfig@1')
+
+/** Describes an activation. */
+export interface ContextInfo {
+  /** The name of the context. */
+  readonly name: string
+  /** The range of the plugin's versions that may run. During a rolling upgrade, write only formats that all of them can read. */
+  readonly versionRange: string
+}
+
+export const ContextInfo = perContextToken<ContextInfo>('ContextInfo@1')
+
+/**
+ * A plugin's key-value store in one context. It is replicated and backed up with the context's events, and is kept when the plugin is
+ * unregistered. A key has at most 1 KiB, a value at most 64 KiB, and a write at most 1 MiB in total.
+ */
+export interface PluginState {
+  /** Returns the value of each key, or undefined. It reflects every write that preceded an event which this node has served. */
+  get(keys: readonly string[]): Promise<(string | undefined)[]>
+  /** Atomically sets the keys that have no value yet, and returns the value that each key then has. */
+  putIfAbsent(entries: ReadonlyMap<string, string>): Promise<Map<string, string>>
+  /** Atomically sets the keys. An undefined value deletes its key. */
+  put(entries: ReadonlyMap<string, string | undefined>): Promise<void>
+  /**
+   * Erases overwritten and deleted values from the disks of all members, by compacting the context. Resolves with the members that have not
+   * finished after `timeoutMs`; they continue in the background. Backups are not changed.
+   */
+  purge(timeoutMs: number): Promise<{ readonly node: string; readonly reason: string }[]>
+}
+
+export const PluginState = perContextToken<PluginState>('PluginState@1')
+
+/** Opens a plugin's state outside an activation, for example in a route. */
+export interface PluginStates {
+  open(plugin: string, context: string): PluginState
+}
+
+export const PluginStates = token<PluginStates>('activation/PluginStates@1')

@@ -1,0 +1,154 @@
+import { type Cluster, type ContextRecord, storesEvents } from '../cluster/index.js'
+import { pluginFeature, transformationFeature, type ValueChange } from '../eventstore/index.js'
+import { type Clock, reasonOf, sleep } from '../kernel/index.js'
+import {
+  defineRpc,
+  isLeadershipError,
+  type NodeService,
+  noRouteError,
+  RpcClient,
+  type RpcMethod,
+  rpcHandler
+} from '../peers/index.js'
+import { unknownContextError } from '../wire/grpc/index.js'
+import { ServerError } from '../wire/index.js'
+import type { PluginState, PluginStates } from './per-context.js'
+
+type Values = (string | null)[]
+type Request<Fields = unknown> = { readonly context: string } & Fields
+
+const OPTIONS = { timeoutMs: 15_000, lane: 'data' } as const
+const GET = defineRpc<Request<{ plugin: string; keys: readonly string[] }>, Values>(
+  '/myelin.Plugins/Get',
+  OPTIONS
+)
+const CHANGE = defineRpc<Request<ValueChange>, Values>('/myelin.Plugins/Change', OPTIONS)
+/** Responds with the number of the compaction. */
+const COMPACT = defineRpc<Request, number>('/myelin.Plugins/Compact', OPTIONS)
+/** Responds with the reason why the node has not finished that compaction, if it has not. */
+const PROGRESS = defineRpc<Request<{ compaction: number }>, string | undefined>('/myelin.Plugins/Progress')
+
+const KEY_BYTES_MAX = 1024
+const VALUE_BYTES_MAX = 64 * 1024
+const CHANGE_BYTES_MAX = 1024 * 1024
+const POLL_MS = 100
+
+/** Implements `PluginState` on any node. Writes go to the context's leader, and so do the reads of a node without a replica. */
+export class ReplicatedStates implements PluginStates, NodeService {
+  readonly #handlers = new Map<RpcMethod<never, unknown>, (request: never) => unknown>()
+  readonly methods: NodeService['methods']
+  readonly #rpc: RpcClient
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly clock: Clock
+  ) {
+    this.#rpc = new RpcClient(cluster.options.calls, clock)
+    const store = (context: string) => cluster.view.eventStore.get(context)
+    this.methods = [
+      this.#serve(GET, ({ context, plugin, keys }) =>
+        store(context).feature(pluginFeature).get(plugin, keys)
+      ),
+      this.#serve(CHANGE, ({ context, ...change }) => store(context).feature(pluginFeature).change(change)),
+      this.#serve(COMPACT, async ({ context }) => {
+        const transformations = store(context).feature(transformationFeature)
+        await transformations.compact()
+        return transformations.progress.saved.compactions
+      }),
+      this.#serve(PROGRESS, ({ context, compaction }) => {
+        const { finishedCompactions, obstacle } = store(context).feature(transformationFeature).progress
+        return finishedCompactions >= compaction ? undefined : (obstacle ?? 'it is still erasing')
+      })
+    ]
+  }
+
+  open(plugin: string, context: string): PluginState {
+    const change = async (entries: ReadonlyMap<string, string | undefined>, ifAbsent: boolean) => {
+      checkEntries(entries)
+      const listed = [...entries].map(([key, value]) => [key, value ?? null] as const)
+      return listed.length === 0 ? [] : this.#onLeader(CHANGE, { context, plugin, entries: listed, ifAbsent })
+    }
+    return {
+      get: async keys => {
+        const { node, eventStore } = this.cluster.view
+        const request = { context, plugin, keys }
+        const values = await (eventStore.has(context)
+          ? this.#call(node, GET, request)
+          : this.#onLeader(GET, request))
+        return values.map(value => value ?? undefined)
+      },
+      putIfAbsent: async entries => {
+        const keys = [...entries.keys()]
+        return new Map((await change(entries, true)).map((value, i) => [keys[i]!, value!]))
+      },
+      put: async entries => void (await change(entries, false)),
+      purge: timeoutMs => this.#purge(context, timeoutMs)
+    }
+  }
+
+  async #purge(context: string, timeoutMs: number): ReturnType<PluginState['purge']> {
+    const { clock } = this
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const compaction = await this.#onLeader(COMPACT, { context })
+    const members = this.cluster.admin.metadata
+      .membersOf(this.#find(context))
+      .filter(({ role }) => storesEvents(role))
+    const unfinished = members.map(async ({ node }) => {
+      for (;;) {
+        const reason = await this.#call(node, PROGRESS, { context, compaction }).catch(reasonOf)
+        if (reason === undefined) return []
+        if (clock.monotonicMs() >= deadlineMs) return [{ node, reason }]
+        await sleep(clock, POLL_MS)
+      }
+    })
+    return (await Promise.all(unfinished)).flat()
+  }
+
+  /** Retries only while it is certain that nothing was stored. */
+  async #onLeader<In extends Request, Out>(method: RpcMethod<In, Out>, request: NoInfer<In>): Promise<Out> {
+    const { reports } = this.cluster.view
+    const deadlineMs = this.clock.monotonicMs() + this.cluster.options.waitForLeaderMs
+    do {
+      const leader = reports.leaderOf(this.#find(request.context).group)
+      try {
+        if (leader !== undefined) return await this.#call(leader, method, request)
+      } catch (error) {
+        if (!isLeadershipError(error)) throw error
+      }
+      await reports.waitForChange(POLL_MS)
+    } while (this.clock.monotonicMs() < deadlineMs)
+    throw noRouteError(request.context, 'leader')
+  }
+
+  async #call<In, Out>(node: string, method: RpcMethod<In, Out>, request: NoInfer<In>): Promise<Out> {
+    if (node !== this.cluster.view.node) return this.#rpc.call(node, method, request)
+    return this.#handlers.get(method as never)!(request as never) as Out
+  }
+
+  #serve<In, Out>(method: RpcMethod<In, Out>, handle: (request: In) => NoInfer<Out> | Promise<NoInfer<Out>>) {
+    this.#handlers.set(method as never, handle)
+    return rpcHandler(method, handle)
+  }
+
+  #find(context: string): ContextRecord {
+    const record = this.cluster.admin.metadata.find(context)
+    if (record === undefined) throw unknownContextError(context)
+    return record
+  }
+}
+
+/** A lone surrogate is rejected because it has no UTF-8 encoding: two such keys would be stored as one. */
+function checkEntries(entries: ReadonlyMap<string, string | undefined>): void {
+  let totalBytes = 0
+  for (const [key, value = ''] of entries) {
+    if (typeof key !== 'string' || typeof value !== 'string' || /\p{Surrogate}/u.test(`${key} ${value}`))
+      throw new TypeError("The keys and values of a plugin's state must be well-formed strings")
+    const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value)]
+    totalBytes += keyBytes + valueBytes
+    if (keyBytes > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX || totalBytes > CHANGE_BYTES_MAX)
+      throw new ServerError(
+        'AXONIQ-2001',
+        `A plugin may store keys of ${KEY_BYTES_MAX} bytes and values of ${VALUE_BYTES_MAX} bytes, and ${CHANGE_BYTES_MAX} bytes in one write`
+      )
+  }
+}

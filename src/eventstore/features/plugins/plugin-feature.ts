@@ -1,0 +1,80 @@
+import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
+import { type ApiServices, defineFeature } from '../../core/feature.js'
+import type { ContextPlugins } from '../../core/plugin-records.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import {
+  PluginEntry,
+  PluginFeatureState,
+  PluginKeyKind,
+  type SavedPlugins,
+  type ValueChange
+} from './plugin-state.js'
+
+/** The feature version that introduced plugins per context. */
+const PLUGIN_FEATURE_VERSION = 5
+
+/** Replicates which plugins a context has, and the values that they store. `src/activation` runs them. */
+export class PluginApi {
+  constructor(
+    private readonly store: ApiServices,
+    private readonly state: LiveState<PluginFeatureState>
+  ) {}
+
+  /** The plugins as of the last entry that this node has applied. */
+  get plugins(): ContextPlugins {
+    return this.state.current.plugins
+  }
+
+  /** Resolves once all members of the context support plugins. Rejects with AXONIQ-2311 after 5 s. */
+  requireSupport(): Promise<void> {
+    return this.store.requireFeatureVersion(PLUGIN_FEATURE_VERSION, 'Plugins')
+  }
+
+  /** Copies a revision into the log, unless the log has a newer one. Requires the leader. */
+  async setPlugins({ revision, records }: ContextPlugins): Promise<void> {
+    await this.requireSupport()
+    const { sequencer, group } = this.store.options
+    // Bypass `store.propose`, so that a plugin can be paused even while the disk is nearly full.
+    await sequencer.propose(group, this.#encode(PluginEntry.setPlugins, { revision, records }))
+  }
+
+  /** Reads values from this replica, without a read barrier. A missing key is null. */
+  get(plugin: string, keys: readonly string[]): Promise<(string | null)[]> {
+    return this.state.read(state => Promise.all(keys.map(key => state.get(plugin, key))))
+  }
+
+  /** Changes values, and returns those that the keys then have. The keys must be distinct. Requires the leader. */
+  async change(change: ValueChange): Promise<(string | null)[]> {
+    await this.requireSupport()
+    // Overwriting a value must be possible at the quota, because it may erase personal data.
+    const rule = change.ifAbsent ? 'limited' : 'headroom'
+    return (await this.store.propose(this.#encode(PluginEntry.changeValues, change), rule)) as (
+      | string
+      | null
+    )[]
+  }
+
+  #encode(kind: number, body: ContextPlugins | ValueChange): Buffer {
+    return encodeEntry(this.store.header(kind), Buffer.from(JSON.stringify(body)))
+  }
+}
+
+/** The plugins of a context. The feature adds nothing to the checkpoints of a context that has never had one. */
+export const pluginFeature = defineFeature({
+  name: 'plugins',
+  entryKinds: PluginEntry,
+  keyKinds: PluginKeyKind,
+  // Compacting these keys is what erases an overwritten encryption key.
+  eventKeyKinds: [PluginKeyKind.value],
+  featureVersion: PLUGIN_FEATURE_VERSION,
+  // Earlier releases would drop the saved value, and then serve the context without its plugins.
+  manifestFormat: 4,
+  open: (context, saved: SavedPlugins | undefined) => new PluginFeatureState(context, saved),
+  serve: (store, state) => new PluginApi(store, state),
+  async recover({ remaining }, saved) {
+    let hasPlugins = saved !== undefined
+    for await (const { data } of remaining())
+      hasPlugins ||= decodeEntryHeader(data).kind === PluginEntry.setPlugins
+    return hasPlugins ? { bypassesFence: true, claim: () => undefined, finish: async () => saved } : undefined
+  }
+})

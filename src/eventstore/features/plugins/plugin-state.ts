@@ -1,0 +1,103 @@
+import assert from 'node:assert'
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { advanceFence } from '../../core/append/interceptor-fence.js'
+import { type EntryHeader, entryBody } from '../../core/entry.js'
+import type { FeatureState, StateServices } from '../../core/feature.js'
+import { type ContextPlugins, interceptorKey, NO_PLUGINS } from '../../core/plugin-records.js'
+import { bucketForAggregate } from '../../core/state/keys.js'
+
+/** The log entry kinds of the plugin feature. */
+export const PluginEntry = {
+  /** Body: `ContextPlugins` as JSON. */
+  setPlugins: 60,
+  /** Body: a `ValueChange` as JSON. */
+  changeValues: 61
+} as const
+
+/** Bucket: one plugin. Suffix: a key in UTF-8. Value: its value in UTF-8. */
+export const PluginKeyKind = { value: 0x70 } as const
+
+/** Sets some keys of one plugin atomically. A null value deletes the key. */
+export interface ValueChange {
+  readonly plugin: string
+  readonly entries: readonly (readonly [key: string, value: string | null])[]
+  /** If set, the keys that have a value keep it. */
+  readonly ifAbsent: boolean
+}
+
+export interface SavedPlugins extends ContextPlugins {
+  readonly epoch: number
+}
+
+/** The replicated copy of a context's plugins, and the values that those plugins store. */
+export class PluginFeatureState implements FeatureState<SavedPlugins | undefined> {
+  /** The result of `prepare`: the current values of the keys in the next entry. */
+  #current: readonly (string | null)[] | undefined
+
+  constructor(
+    private readonly context: StateServices,
+    private saved: SavedPlugins | undefined
+  ) {
+    if (saved !== undefined) this.#use(saved)
+  }
+
+  get plugins(): ContextPlugins {
+    return this.saved ?? NO_PLUGINS
+  }
+
+  async get(plugin: string, key: string): Promise<string | null> {
+    const value = await this.context.overlay.get(this.#bucket(plugin), Buffer.from(key))
+    return value?.toString() ?? null
+  }
+
+  prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
+    if (kind !== PluginEntry.changeValues) return undefined
+    const { plugin, entries, ifAbsent } = decode<ValueChange>(data)
+    return Promise.all(entries.map(([key]) => (ifAbsent ? this.get(plugin, key) : null))).then(current => {
+      this.#current = current
+    })
+  }
+
+  /** Returns the values that the keys of a `ValueChange` have afterwards. */
+  apply({ kind }: EntryHeader, { data }: CommittedEntry): (string | null)[] | undefined {
+    if (kind === PluginEntry.changeValues) return this.#change(decode(data))
+    const { revision, records } = decode<ContextPlugins>(data)
+    if (revision <= this.plugins.revision) return undefined
+
+    const { epoch } = advanceFence(this.context.fence, interceptorKey({ revision, records }))
+    this.#use({ revision, records, epoch })
+    return undefined
+  }
+
+  save(): SavedPlugins | undefined {
+    return this.saved
+  }
+
+  #use(saved: SavedPlugins): void {
+    this.saved = saved
+    this.context.fence = { key: interceptorKey(saved), epoch: saved.epoch }
+    const { options } = this.context
+    options.onPluginsChanged?.(options, saved)
+  }
+
+  #change({ plugin, entries }: ValueChange): (string | null)[] {
+    const current = this.#current ?? assert.fail('prepare() must be called before apply()')
+    this.#current = undefined
+    const { overlay } = this.context
+    const bucket = this.#bucket(plugin)
+    return entries.map(([key, value], i) => {
+      if (current[i] !== null) return current[i]!
+      if (value === null) overlay.delete(bucket, Buffer.from(key))
+      else overlay.put(bucket, Buffer.from(key), Buffer.from(value))
+      return value
+    })
+  }
+
+  #bucket(plugin: string): Buffer {
+    return bucketForAggregate(PluginKeyKind.value, this.context.keySpace, plugin)
+  }
+}
+
+function decode<T>(entry: Buffer): T {
+  return JSON.parse(entryBody(entry).toString()) as T
+}
