@@ -1,6 +1,13 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
 
-export { type AuthenticationRequest, Authenticator, type Principal } from './access/authenticator.js'
+export { type AuthenticationRequest, Authenticator } from './access/authenticator.js'
+export {
+  type LoginCallback,
+  LoginProvider,
+  type LoginRedirect,
+  type LoginRequest,
+  type LoginResult
+} from './access/login-provider.js'
 export type { Infer } from './api/infer.js'
 export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
@@ -13,6 +20,7 @@ export { Fatal } from './kernel/fatal.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './kernel/health.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
+export { counter, gauge } from './kernel/measurements.js'
 export { type Measurement, MetricsSource } from './kernel/observability.js'
 export {
   type CheckContext,
@@ -31,9 +39,16 @@ export {
   type KeyValueStoreInfo
 } from './storage/key-value-store.js'
 export { FileNotFoundError } from './storage/storage-errors.js'
-export { AccessGate, type Credentials, type Identity, type RevocableCall } from './wire/access/access-gate.js'
+export {
+  AccessGate,
+  type Credentials,
+  type Identity,
+  type Principal,
+  type RevocableCall
+} from './wire/access/access-gate.js'
 export type { CallRights } from './wire/access/call-rights.js'
 export type { Operation } from './wire/access/operation.js'
+export { isRole, ROLES } from './wire/access/role.js'
 export type { ErrorCode } from './wire/error-codes.js'
 export {
   type CallMetadata,

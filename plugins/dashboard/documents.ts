@@ -22,7 +22,7 @@ export const dashboardPages: BrowserPages = {
 <noscript>The dashboard requires JavaScript. Run <code>myelin cluster</code> in a shell to get the same health report.</noscript>
 <script type="module" src="dashboard/main.js"></script>`
     ),
-  login: message =>
+  login: (message, links) =>
     frame(
       'Log in – Myelin',
       html`<main class="login">
@@ -30,6 +30,7 @@ export const dashboardPages: BrowserPages = {
 <form method="post" action="login" class="panel padded">
 <h1>Log in</h1>
 <p role="status">${message}</p>
+${links.map(({ label, href }) => html`<a class="button provider" href="${href}">Log in with ${label}</a>`)}
 <label>User name <input name="username" autocomplete="username" required autofocus></label>
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>
 <button class="primary">Log in</button>

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
+import { LoginProvider } from '../../src/access/index.js'
 import { inject, injectable } from '../../src/kernel/di/decorators.js'
 import {
   Admission,
@@ -26,6 +27,7 @@ import {
 } from '../../src/wire/index.js'
 import { createAuthGuard } from './access/guard.js'
 import { currentUserRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
+import { ProviderLogins } from './access/provider-logins.js'
 import { Sessions } from './access/sessions.js'
 import { Actuator } from './actuator/actuator.js'
 import { logSecuritySettings } from './audit.js'
@@ -48,6 +50,7 @@ export class HttpPort {
     @inject(Actuator) private readonly actuator: Actuator,
     @inject(optional(BrowserPages)) private readonly pages: BrowserPages | undefined,
     @inject(optional(AccessGate)) private readonly access: AccessGate | undefined,
+    @inject(all(LoginProvider)) private readonly loginProviders: readonly LoginProvider[],
     @inject(optional(Tls)) private readonly tls: Tls | undefined,
     @inject(HttpEndpoint) private readonly endpoint: HttpEndpoint,
     @inject(DashboardAddress) private readonly dashboard: DashboardAddress,
@@ -70,11 +73,15 @@ export class HttpPort {
     const requests = new RequestMeters(clock)
     const isCookieSecure = settings.boolean('server.servlet.session.cookie.secure')
     const sessions = new Sessions(clock, options.sessionTimeoutMs, isCookieSecure)
+    const logins =
+      gate && new ProviderLogins(this.loginProviders, { gate, sessions, contextPath, clock, audit })
     const loopDelay = new LoopDelay(systemClock)
     this.#loopDelay = loopDelay
     const actuator = this.actuator.routes(options, {
       measurements: () =>
-        [requests, sessions, loopDelay, ...this.#listeners].flatMap(source => [...source.measurements()])
+        [requests, sessions, logins, loopDelay, ...this.#listeners].flatMap(source => [
+          ...(source?.measurements() ?? [])
+        ])
     })
     const clientOf = (socket: Socket) => tls?.clientOf(socket)
     const { hostName, internalHostName } = this.messaging.node
@@ -103,7 +110,7 @@ export class HttpPort {
       versionRoute(common),
       thirdPartyRoute(),
       currentUserRoute(),
-      ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions)),
+      ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions, logins)),
       ...this.contributions.flatMap(contribution => contribution.routes)
     ]
     await main.listen(routes)

@@ -35,6 +35,7 @@ function entry(property, toEnvVarName) {
     `Type: ${type(property)}`,
     `Default: ${defaultOf(property)}`,
     property.aliases && `Alias: ${property.aliases.map(code).join(', ')}`,
+    property.plugin && `Plugin: ${code(property.plugin)}`,
     `Environment: ${code(environmentOf(property, toEnvVarName))}`
   ]
   const secret = property.sensitive ? ' The value is secret and is never displayed.' : ''

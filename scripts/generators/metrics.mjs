@@ -19,7 +19,7 @@ const SECTIONS = [
   ['Journal and state store', /^myelin\.(journal|state)\./],
   ['Backups, retention and repair', /^myelin\.(backup|retention|scrub|repair|quarantine|erasure)\./],
   ['Raft and peers', /^myelin\.(raft|peer|forwarding)\./],
-  ['Ports, limits and access control', /^(grpc|http|myelin\.(http|admission|access|tls|dashboard))\./],
+  ['Ports, limits and access control', /^(grpc|http|myelin\.(http|admission|access|oidc|tls|dashboard))\./],
   ['Names shared with Axon Server', /^(axon|local)\./],
   ['Process and machine', /./]
 ]

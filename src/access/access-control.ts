@@ -5,6 +5,7 @@ import {
   type Identity,
   OPERATIONS,
   type Operation,
+  type Principal,
   type RevocableCall,
   ServerError
 } from '../wire/index.js'
@@ -13,7 +14,7 @@ import type { AccessState } from './access-records.js'
 import { AccountIndex } from './account-index.js'
 import { AuthenticationCache } from './authentication-cache.js'
 import type { Authenticator } from './authenticator.js'
-import { AuthenticatorChain } from './authenticator-chain.js'
+import { AuthenticatorChain, resultOf } from './authenticator-chain.js'
 import { clientNetworkKey } from './client-network-key.js'
 import { allows, formatGrants, type Grants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
@@ -109,6 +110,12 @@ export class AccessControl implements AccessGate {
     const login = this.#checkPassword(source, request, user).finally(() => this.#pendingLogins.delete(key))
     this.#pendingLogins.set(key, login)
     return login
+  }
+
+  acceptLogin(provider: string, principal: Principal, from: string): Identity {
+    const identity = this.authenticationCache.addLogin(resultOf(`login/${provider}`, principal))
+    this.options.audit.info({ from, provider }, `[${identity.name}] logged in`)
+    return identity
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
@@ -211,7 +218,7 @@ export class AccessControl implements AccessGate {
       return this.#reject(
         'unknown token',
         { user: name },
-        `The credentials of ${name} are no longer valid: the account was deleted, or its token or password has changed`
+        `The credentials of ${name} are no longer valid: they have expired, the account was deleted, or its token or password has changed`
       )
     const required: readonly string[] = OPERATIONS[operation]
     return this.#reject(

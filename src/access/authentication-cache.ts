@@ -20,7 +20,7 @@ interface Caller {
 
 const ENTRIES_MAX = 10_000
 const WAITING_LIMITS = { totalMax: 20_000, perNetworkMax: 5_000 }
-/** Maximum lifetime of a password login, which cannot be revalidated. Without a limit, an active session would keep its roles forever. */
+/** Maximum lifetime of a login, which cannot be revalidated. Without a limit, an active session would keep its roles forever. */
 const LOGIN_MS_MAX = 60 * 60_000
 
 /** Caches the identities that authenticators return, so that most calls do not have to wait for an authenticator. */
@@ -96,19 +96,28 @@ export class AuthenticationCache {
     }
   }
 
-  #store(key: string, request: AuthenticationInput, { identity, ttlMs }: AuthenticationResult): Identity {
+  /** Starts the lifetime of a login that no authenticator can repeat, and returns its identity. */
+  addLogin(result: AuthenticationResult): Identity {
+    return this.#track(result, undefined).identity
+  }
+
+  #store(key: string, request: AuthenticationInput, result: AuthenticationResult): Identity {
+    const caller = this.#track(result, request.password === undefined ? request : undefined)
+    this.#byKey.set(key, caller)
+    return caller.identity
+  }
+
+  #track({ identity, ttlMs, lifetimeMs }: AuthenticationResult, request: Caller['request']): Caller {
     const nowMs = this.clock.monotonicMs()
-    const isLogin = request.password !== undefined
     const caller = {
       identity,
       grants: parseGrants(identity.roles ?? []),
-      request: isLogin ? undefined : request,
+      request,
       staleMs: nowMs + Math.min(ttlMs, this.ttlMs),
-      expiresMs: isLogin ? nowMs + LOGIN_MS_MAX : Number.POSITIVE_INFINITY
+      expiresMs: nowMs + (request === undefined ? Math.min(lifetimeMs, LOGIN_MS_MAX) : lifetimeMs)
     }
-    this.#byKey.set(key, caller)
     this.#byIdentity.set(identity, caller)
-    return identity
+    return caller
   }
 
   /** Returns a cache key that covers all authenticator input. The token comes last, because only it may contain the separator. */

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, TIMED_OUT, withTimeout } from '../kernel/index.js'
-import { type Identity, ServerError } from '../wire/index.js'
+import { type Identity, type Principal, ServerError } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
-import type { AuthenticationRequest, Authenticator, Principal } from './authenticator.js'
+import type { AuthenticationRequest, Authenticator } from './authenticator.js'
 import { clientNetworkKey } from './client-network-key.js'
 import { formatGrants, parseGrants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
@@ -12,6 +12,7 @@ export type AuthenticationInput = Omit<AuthenticationRequest, 'signal'>
 export interface AuthenticationResult {
   readonly identity: Identity
   readonly ttlMs: number
+  readonly lifetimeMs: number
 }
 
 interface Link {
@@ -107,18 +108,27 @@ function toResult(
   authenticator: Authenticator,
   principal: Principal | undefined
 ): AuthenticationResult | 'passed' {
-  if (!principal) return 'passed'
-  const { name, roles, ttlMs = Number.POSITIVE_INFINITY } = principal
+  return principal ? resultOf(`authenticator/${authenticator.name}`, principal) : 'passed'
+}
+
+/** Validates a principal, and gives it an id in the namespace `source`, so that it is never taken for a registered user or application. */
+export function resultOf(source: string, principal: Principal): AuthenticationResult {
+  const { name, roles, ttlMs = Number.POSITIVE_INFINITY, lifetimeMs = Number.POSITIVE_INFINITY } = principal
   if (
     typeof name !== 'string' ||
     name === '' ||
     name.length > NAME_CHARACTERS_MAX ||
     !Array.isArray(roles) ||
-    Number.isNaN(Number(ttlMs))
+    Number.isNaN(Number(ttlMs)) ||
+    Number.isNaN(Number(lifetimeMs))
   )
     throw new Error(
-      `invalid principal: expected a name of 1 to ${NAME_CHARACTERS_MAX} characters, an array of roles, and an optional numeric ttlMs`
+      `invalid principal: expected a name of 1 to ${NAME_CHARACTERS_MAX} characters, an array of roles, and optionally a numeric ttlMs and lifetimeMs`
     )
-  const id = `authenticator/${authenticator.name}/${name}`
-  return { identity: { id, name, roles: formatGrants(parseGrants(roles)) }, ttlMs }
+  const id = `${source}/${name}`
+  return {
+    identity: { id, name, roles: formatGrants(parseGrants(roles)) },
+    ttlMs,
+    lifetimeMs: Number(lifetimeMs)
+  }
 }

@@ -1,5 +1,5 @@
 import { extensionPoint } from '../kernel/index.js'
-import type { Credentials } from '../wire/index.js'
+import type { Credentials, Principal } from '../wire/index.js'
 
 /** Extension point for authenticating gRPC and HTTP callers that are not registered as applications or users. */
 export interface Authenticator {
@@ -23,14 +23,4 @@ export interface AuthenticationRequest extends Credentials {
   readonly password?: string
   /** Aborted when the request times out. */
   readonly signal: AbortSignal
-}
-
-/** A caller that an authenticator has identified. */
-export interface Principal {
-  /** The name that appears in the audit log and in errors; at most 255 characters. */
-  readonly name: string
-  /** Each entry is `ROLE@context`, or just `ROLE` for all contexts. */
-  readonly roles: readonly string[]
-  /** How long this result may be cached, such as the token's remaining validity. It cannot exceed `accesscontrol.cache-ttl`. */
-  readonly ttlMs?: number
 }

@@ -1,3 +1,4 @@
+export type { Principal } from '../wire/index.js'
 export {
   AccessAdministration,
   type SaveApplicationRequest,
@@ -16,7 +17,7 @@ export {
   EMPTY_ACCESS_STATE
 } from './access-records.js'
 export { hashToken, newToken, toStoredToken } from './access-token.js'
-export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
+export { type AuthenticationRequest, Authenticator } from './authenticator.js'
 export { clientNetworkKey } from './client-network-key.js'
 export {
   formatGrants,
@@ -25,5 +26,7 @@ export {
   parseGrants
 } from './grants.js'
 export { LogRateLimiter } from './log-rate-limiter.js'
+export { LoginProvider } from './login-provider.js'
 export { rejectOwnAccountChange, requireRemainingAdministrator } from './own-account.js'
 export { PasswordHasher } from './password-hasher.js'
+export { PendingAuthLimiter } from './pending-auth-limiter.js'

@@ -3,6 +3,7 @@ export {
   activeAccessGate,
   type Credentials,
   type Identity,
+  type Principal,
   type RevocableCall
 } from './access/access-gate.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
@@ -28,7 +29,7 @@ export {
 } from './event-translation.js'
 export { fileDescriptorLimit, maxConnectionsForPort, maxOpenContexts } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
-export { BrowserPages } from './http/browser-pages.js'
+export { BrowserPages, type LoginLink } from './http/browser-pages.js'
 export { defineRoute, type RouteRequest } from './http/define-route.js'
 export { type Html, html } from './http/html.js'
 export {

@@ -127,6 +127,29 @@ for (const [what, last] of [
   })
 }
 
+t.test(
+  'an open call ends with the lifetime of its principal, even if the authenticator is failing',
+  async t => {
+    const { gate, clock, identify, asked } = gateWith(async () => {
+      if (asked.length > 1) throw new Error('down')
+      return { ...GUEST, lifetimeMs: 100_000 }
+    })
+    const refused: string[] = []
+    gate.hold({
+      identity: await identify('a'),
+      operation: 'LIST_EVENTS',
+      context: 'default',
+      refuse: ({ code }) => refused.push(code)
+    })
+    clock.advance(99_999)
+    await gate.recheck()
+    t.same([asked.length, refused], [2, []])
+    clock.advance(1)
+    await gate.recheck()
+    t.same(refused, ['AXONIQ-1001'])
+  }
+)
+
 t.test('a login through an authenticator expires after an hour', async t => {
   const { gate, clock } = gateWith(async ({ password }) => (password === 'wrong' ? undefined : GUEST))
   const identity = await gate.login('guest', 'right', '10.0.0.1')

@@ -10,6 +10,7 @@ import {
 } from '../../../src/wire/index.js'
 import { HTML_RESPONSE_DOC, pageResponse, redirect } from '../page-route.js'
 import { CROSS_ORIGIN_MESSAGE, isCrossOriginMutation } from './cross-origin.js'
+import type { ProviderLogins } from './provider-logins.js'
 import type { Sessions } from './sessions.js'
 
 const POLICY =
@@ -22,6 +23,15 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
   ],
   ['busy', 'The server is busy with other logins, so the password was not checked. Try again in a moment.'],
   ['origin', CROSS_ORIGIN_MESSAGE],
+  ['expired', 'The login took too long, or was not started in this browser on this node. Try again.'],
+  [
+    'denied',
+    'Your account has no access to this server. An administrator can find the reason in the audit log.'
+  ],
+  [
+    'failed',
+    'The login through the identity provider failed. Try again, or ask an administrator to check the audit log.'
+  ],
   ['logout', 'You are logged out.']
 ])
 
@@ -30,8 +40,14 @@ const COMMON = { operation: 'OPEN', group: 'Access control' } as const
 type LoginPage = Pick<BrowserPages, 'policy' | 'login'>
 
 /** Returns the routes with which browsers log in and out. */
-export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessions): HttpRoute[] {
+export function loginRoutes(
+  pages: LoginPage,
+  gate: AccessGate,
+  sessions: Sessions,
+  providers?: ProviderLogins
+): HttpRoute[] {
   return [
+    ...(providers?.routes() ?? []),
     defineRoute({
       ...COMMON,
       method: 'GET',
@@ -40,7 +56,7 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
       responses: { 200: HTML_RESPONSE_DOC },
       handle({ url }) {
         const [reason = ''] = new URLSearchParams(url.split('?')[1]).keys()
-        return pageResponse(pages.policy, pages.login(MESSAGES.get(reason) ?? ''))
+        return pageResponse(pages.policy, pages.login(MESSAGES.get(reason) ?? '', providers?.links ?? []))
       }
     }),
     defineRoute({
@@ -78,10 +94,17 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
         method,
         path: '/logout',
         summary: 'Log out',
-        responses: { 302: { description: 'Redirects to the login page' } },
+        responses: {
+          302: {
+            description:
+              'Redirects to the login page. After single sign-on, a page may continue to the provider instead'
+          }
+        },
         handle(request) {
+          const identity = sessions.identityOf(request)
           const cookie = sessions.end(request)
-          return redirect('login?logout', cookie === undefined ? {} : { 'Set-Cookie': cookie })
+          const headers = cookie === undefined ? {} : { 'Set-Cookie': cookie }
+          return providers?.logoutPage(identity, headers) ?? redirect('login?logout', headers)
         }
       })
     )
@@ -132,7 +155,7 @@ function messageKey({ code, cause }: ServerError): string {
 export function plainLoginPage(product: string): LoginPage {
   return {
     policy: POLICY,
-    login: message =>
+    login: (message, links) =>
       html`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -145,6 +168,7 @@ input, button { margin: .25rem 0 1rem; padding: .5rem }
 </style>
 <h1>${product}</h1>
 <p role="status">${message}</p>
+${links.map(({ label, href }) => html`<p><a href="${href}">Log in with ${label}</a></p>`)}
 <form method="post" action="login">
 <label>User name <input name="username" autocomplete="username" required autofocus></label>
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>

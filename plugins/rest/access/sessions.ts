@@ -60,15 +60,19 @@ export class Sessions {
     return this.#cookie(request, { value: '', maxAge: 0 })
   }
 
-  #cookie({ protocol }: SessionRequest, content: { value: string; maxAge?: number }): string {
-    const secure = this.isAlwaysSecure || protocol === 'https'
+  /** Returns whether cookies in the response to this request are marked `Secure`. */
+  isSecure({ protocol }: SessionRequest): boolean {
+    return this.isAlwaysSecure || protocol === 'https'
+  }
+
+  #cookie(request: SessionRequest, content: { value: string; maxAge?: number }): string {
     return stringifySetCookie({
       name: COOKIE,
       ...content,
       path: '/',
       httpOnly: true,
       sameSite: 'strict',
-      secure
+      secure: this.isSecure(request)
     })
   }
 }

@@ -2,6 +2,7 @@ import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
+import { isPluginListed } from './listed-plugins.js'
 import { findMalformedValues, findUnescapedWindowsPaths } from './malformed-values.js'
 import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
@@ -109,20 +110,21 @@ function interpret(
       ...security.warnings,
       ...security.exposures
     ],
-    notes: notesOf(resolved, env),
+    notes: notesOf(resolved, settings, env),
     otherKeys: unknown.others,
     effective: () => effectiveProperties(index.properties, resolved.set)
   }
 }
 
-function notesOf({ set }: ResolvedValues, env: NodeJS.ProcessEnv): string[] {
+function notesOf({ set }: ResolvedValues, settings: Settings, env: NodeJS.ProcessEnv): string[] {
   const notes: string[] = []
   if (env.AXONIQ_LICENSE !== undefined)
     notes.push('AXONIQ_LICENSE has no effect. Myelin does not need a license key.')
   for (const { match, where } of set.values()) {
-    if (match.property.noEffect !== undefined) {
-      notes.push(`${match.name} (${where}) has no effect. ${match.property.noEffect}`)
-    }
+    const { noEffect, plugin } = match.property
+    if (noEffect !== undefined) notes.push(`${match.name} (${where}) has no effect. ${noEffect}`)
+    else if (plugin !== undefined && !isPluginListed(settings, plugin))
+      notes.push(`${match.name} (${where}) has no effect. Add +${plugin} to myelin.plugins.`)
   }
   return notes
 }

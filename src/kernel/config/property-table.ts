@@ -15,12 +15,8 @@ import {
 } from './properties/messaging.js'
 import { MYELIN_PROPERTIES } from './properties/myelin.js'
 import { NODE_PROPERTIES } from './properties/node.js'
-import {
-  ACCESS_CONTROL_PROPERTIES,
-  LDAP_PROPERTIES,
-  OAUTH_PROPERTIES,
-  TLS_PROPERTIES
-} from './properties/security.js'
+import { OIDC_PROPERTIES } from './properties/oidc.js'
+import { ACCESS_CONTROL_PROPERTIES, LDAP_PROPERTIES, TLS_PROPERTIES } from './properties/security.js'
 import { STREAM_PROPERTIES } from './properties/streams.js'
 import type { Property } from './property.js'
 
@@ -45,7 +41,7 @@ const DECLARED = [
   ...FILE_NAME_PROPERTIES,
   ...GRPC_METRICS_PROPERTIES,
   ...LDAP_PROPERTIES,
-  ...OAUTH_PROPERTIES,
+  ...OIDC_PROPERTIES,
   ...MYELIN_PROPERTIES
 ]
 

@@ -30,6 +30,8 @@ export interface Property<Name extends string = string> {
   readonly max?: number
   /** Why the property has no effect in Myelin. Present only on properties that are accepted just for compatibility. */
   readonly noEffect?: string
+  /** The shipped plugin that reads the property, if that plugin is not loaded by default. */
+  readonly plugin?: string
 }
 
 export type PropertyOptions = Omit<Partial<Property>, 'name' | 'type' | 'default' | 'doc'>

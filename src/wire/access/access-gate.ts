@@ -25,6 +25,21 @@ export interface Identity {
   readonly roles?: readonly string[] | undefined
 }
 
+/** A caller that an authenticator or a login provider has identified. */
+export interface Principal {
+  /** The name that appears in the audit log and in errors; at most 255 characters. */
+  readonly name: string
+  /** Each entry is `ROLE@context`, or just `ROLE` for all contexts. */
+  readonly roles: readonly string[]
+  /** How long an authenticator's result may be cached. It cannot exceed `accesscontrol.cache-ttl`. */
+  readonly ttlMs?: number
+  /**
+   * How long the credentials remain valid. The caller then loses all permissions, even if the authenticator is failing. A login lasts at
+   * most an hour.
+   */
+  readonly lifetimeMs?: number
+}
+
 /** A long-running call that must be terminated if the caller's authorization is revoked. */
 export interface RevocableCall {
   readonly identity: Identity
@@ -46,6 +61,8 @@ export interface AccessGate {
   identify(credentials: Credentials): Identity | Promise<Identity>
   /** Authenticates a user by name and password. Asynchronous because password hashing is slow. */
   login(name: string, password: string, from: string): Promise<Identity>
+  /** Returns the identity of a user whom the named `LoginProvider` has authenticated. A gate without it supports no login providers. */
+  acceptLogin?(provider: string, principal: Principal, from: string): Identity
   /** Returns whether the identity is still valid and may perform the operation in `context`. An undefined `context` means any context. */
   may(identity: Identity, operation: Operation, context: string | undefined): boolean
   /** Like `may`, but throws AXONIQ-1001 instead of returning false. The error message lists the roles that would grant access. */

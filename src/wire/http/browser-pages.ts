@@ -10,7 +10,14 @@ export interface BrowserPages {
   /** Returns the HTML of `/`. */
   start(): string
   /** Returns an HTML form that posts `username` and `password` to `login`. `message` is plain text that explains a previous attempt. */
-  login(message: string): string
+  login(message: string, links: readonly LoginLink[]): string
+}
+
+/** A link that starts a login with a `LoginProvider`. It cannot be a form, because `form-action` also restricts redirects. */
+export interface LoginLink {
+  readonly label: string
+  /** Relative to the login page. */
+  readonly href: string
 }
 
 export const BrowserPages = token<BrowserPages>('wire/BrowserPages@1')

@@ -3,7 +3,7 @@ export class Html {
   constructor(readonly text: string) {}
 }
 
-type Value = Html | string | number
+type Value = Html | readonly Html[] | string | number
 
 /** A template tag for markup. Escapes every value that is not `Html`, which prevents injection. */
 export function html(strings: TemplateStringsArray, ...values: readonly Value[]): Html {
@@ -12,5 +12,6 @@ export function html(strings: TemplateStringsArray, ...values: readonly Value[])
 
 function render(value: Value): string {
   if (value instanceof Html) return value.text
+  if (Array.isArray(value)) return value.map(render).join('')
   return String(value).replace(/[&<>"']/g, character => `&#${character.charCodeAt(0)};`)
 }

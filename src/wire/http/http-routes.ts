@@ -87,7 +87,8 @@ export interface RouteInput {
 export interface HttpResponse<Json = unknown> {
   /** Defaults to 200. */
   readonly status?: number
-  readonly headers?: Readonly<Record<string, string>>
+  /** An array sends the header once for each element, as `Set-Cookie` requires. */
+  readonly headers?: Readonly<Record<string, string | string[]>>
   readonly json?: Json
   /** The media type. Defaults to JSON for `json` and to plain text for `body`, both in UTF-8. */
   readonly type?: string

@@ -151,31 +151,3 @@ export const LDAP_PROPERTIES = group('LDAP', 'axoniq.axonserver.enterprise.ldap'
   flag('.allowing-referrals', true, 'Follow LDAP referrals.', LDAP),
   path('.trust-manager-file', null, 'CA certificates (PEM) used to verify the LDAP server.', LDAP)
 ])
-
-const OAUTH = { noEffect: 'Myelin manages users itself and does not support OAuth2.' }
-const REGISTRATION = 'spring.security.oauth2.client.registration.<google|oidcclient>'
-
-export const OAUTH_PROPERTIES = group('OAuth2', 'axoniq.axonserver.enterprise.oauth2', [
-  flag(
-    '.enabled',
-    false,
-    'Authenticate dashboard users with an external identity provider. The server refuses to start if this is `true` and access control is disabled.',
-    OAUTH
-  ),
-  choice('.mode', ['google', 'oidc'], null, 'Type of identity provider.', OAUTH),
-  text('.authorization-uri', '/oauth2/authorization', 'URL path that starts an OAuth2 login.', OAUTH),
-  text('.username-map.<provider>', null, 'Claim that holds the user name.', OAUTH),
-  text('.request-params.<name>', null, 'Additional parameters for the redirect to the provider.', OAUTH),
-  flag('.force-oidc-logout', false, 'On logout, also end the session at the provider.', OAUTH),
-  text(`${REGISTRATION}.client-id`, null, 'OAuth2 client ID.', OAUTH),
-  text(`${REGISTRATION}.client-secret`, null, 'OAuth2 client secret.', { ...OAUTH, ...SECRET }),
-  text(`${REGISTRATION}.client-name`, null, 'OAuth2 client name.', OAUTH),
-  text(`${REGISTRATION}.provider`, null, 'ID of the provider.', OAUTH),
-  list(`${REGISTRATION}.scope`, null, 'Scopes to request.', OAUTH),
-  text(
-    'spring.security.oauth2.client.provider.keycloak.issuer-uri',
-    null,
-    'Issuer URI of the Keycloak realm.',
-    OAUTH
-  )
-])

@@ -4,6 +4,7 @@ import { isEndpointName } from './actuator-access.js'
 import {
   type ActiveProtections,
   evaluateNeedsAccessControl,
+  evaluateOidc,
   evaluateUnsupportedEncryption,
   evaluateUnsupportedLogin,
   isDisabledValue,
@@ -57,8 +58,9 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
           )
   },
   { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
+  { keys: /^axoniqaxonserverenterpriseoauth2enabled$|^myelinoidc/, evaluate: evaluateOidc },
   {
-    keys: /^axoniqaxonserverenterprise(ldap|oauth2)enabled$/,
+    keys: /^axoniqaxonserverenterpriseldapenabled$/,
     evaluate: ({ value }, protection) =>
       isDisabledValue(value) ? undefined : evaluateUnsupportedLogin(protection)
   },

@@ -1,4 +1,5 @@
 import type { Settings } from '../../settings.js'
+import { isPluginListed } from '../listed-plugins.js'
 
 /** A configured key and its effective value. */
 export interface SecuritySetting {
@@ -69,6 +70,24 @@ export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections
       )
     : refuse(
         `configures a login method that Myelin does not support, and access control is disabled, so anyone would have access. ${ACCESS_CONTROL_REMEDY}, and register users with myelin register-user`
+      )
+}
+
+/** Evaluates a setting that requests OpenID Connect, which needs both the `oidc` plugin and access control. */
+export function evaluateOidc(
+  { value }: SecuritySetting,
+  { settings, hasAccessControl }: ActiveProtections
+): RuleOutcome | undefined {
+  if (isDisabledValue(value)) return undefined
+  const isLoaded = isPluginListed(settings, 'oidc')
+  if (!hasAccessControl)
+    return refuse(
+      `configures OpenID Connect, but access control is disabled, so anyone would have access. ${ACCESS_CONTROL_REMEDY}${isLoaded ? '' : ', and add +oidc to myelin.plugins'}`
+    )
+  return isLoaded
+    ? undefined
+    : warn(
+        'has no effect without the plugin oidc, so only registered users and applications can log in. Add +oidc to myelin.plugins'
       )
 }
 

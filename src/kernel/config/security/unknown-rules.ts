@@ -1,4 +1,5 @@
 import { isWildcard } from '../../address.js'
+import { isPluginListed } from '../listed-plugins.js'
 import { suggestName } from '../suggestion.js'
 import { isEndpointAvailable } from './actuator-access.js'
 import {
@@ -147,7 +148,21 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
     keys: /^springsecurityfilter|^axoniqaxonserverenterprise(ldap|oauth2)/,
     evaluate: () => undefined
   },
-  { keys: /^springsecurityoauth2client|^springldap/, evaluate: evaluateNeedsAccessControl },
+  {
+    keys: /^springsecurityoauth2client/,
+    evaluate: (setting, protection) =>
+      isPluginListed(protection.settings, 'oidc') && setting.value !== 'authorization_code'
+        ? UNUSED
+        : evaluateNeedsAccessControl(setting, protection)
+  },
+  { keys: /^springldap/, evaluate: evaluateNeedsAccessControl },
+  {
+    keys: /^springsecurityoauth2resourceserver/,
+    evaluate: (_, { hasAccessControl }) =>
+      (hasAccessControl ? warn : refuse)(
+        'is not supported. To accept bearer tokens, enable access control, add +oidc to myelin.plugins, set myelin.oidc.issuer and myelin.oidc.audience, and remove this property'
+      )
+  },
   {
     keys: /^springsecurity|^security(basic|user|oauth2)/,
     evaluate: ({ value }, protection) =>

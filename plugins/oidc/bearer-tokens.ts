@@ -1,0 +1,54 @@
+import { decodeJwt, type JWTPayload } from 'jose'
+import {
+  type Authenticator,
+  type Clock,
+  type Logger,
+  type Principal,
+  ServerError
+} from '../../src/plugin-api.js'
+import { principalOf } from './claims.js'
+import type { Issuer } from './issuer.js'
+import type { OidcOptions } from './options.js'
+
+/** Returns the authenticator for access tokens in JWT format, sent as `AxonIQ-Access-Token` or as bearer tokens (RFC 6750). */
+export function bearerAuthenticator(
+  options: OidcOptions,
+  issuer: Issuer,
+  clock: Clock,
+  log: Logger
+): Authenticator {
+  async function verify(jwt: string, { exp }: JWTPayload): Promise<Principal> {
+    const remainingMs = () => (typeof exp === 'number' ? exp * 1000 - clock.now() : 0)
+    try {
+      // This needs no keys, so an expired token is rejected even while the provider is down.
+      if (remainingMs() <= 0)
+        throw new ServerError('AXONIQ-1001', 'the token has expired, or has no exp claim')
+      const claims = await issuer.verify(jwt, options.audience)
+      return { ...principalOf(claims, options.mapping), lifetimeMs: remainingMs() }
+    } catch (error) {
+      // Anyone can send tokens, so the reason is neither returned nor logged by default.
+      if (error instanceof ServerError) log.debug({ reason: error.message }, 'rejected a bearer token')
+      throw error
+    }
+  }
+
+  return {
+    name: 'oidc',
+    authenticate({ token, authorization }) {
+      const jwt = token || authorization?.match(/^bearer +(\S+)$/i)?.[1]
+      const unverified = jwt ? tryDecode(jwt) : undefined
+      if (!jwt || unverified === undefined) return undefined
+      if (unverified.iss === options.issuer) return verify(jwt, unverified)
+      log.debug({ reason: `its issuer is not ${options.issuer}` }, 'ignored a bearer token')
+      return undefined
+    }
+  }
+}
+
+function tryDecode(jwt: string): JWTPayload | undefined {
+  try {
+    return decodeJwt(jwt)
+  } catch {
+    return undefined
+  }
+}
