@@ -12,6 +12,9 @@ const POLICY = [
   "frame-ancestors 'none'"
 ].join('; ')
 
+const FIRST_USER_HINT = html`<p class="muted">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
+<pre>myelin register-user -u NAME -r ADMIN</pre>`
+
 /** The two HTML documents. The dashboard script renders into the first. The second is the login form, which works without JavaScript. */
 export const dashboardPages: BrowserPages = {
   policy: POLICY,
@@ -35,8 +38,7 @@ ${links.map(({ label, href }) => html`<a class="button provider" href="${href}">
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>
 <button class="primary">Log in</button>
 </form>
-<p class="muted">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
-<pre>myelin register-user -u NAME -r ADMIN</pre>
+${links.length === 0 ? FIRST_USER_HINT : ''}
 </main>
 <script type="module" src="dashboard/login.js"></script>`
     )

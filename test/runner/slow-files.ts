@@ -117,6 +117,7 @@ export const SLOW_FILES = [
   'test/plugins/grpc/over-grpc-js.test.ts',
   'test/plugins/journal/directory-lock.test.ts',
   'test/plugins/messaging/query-service.test.ts',
+  'test/plugins/oidc/bearer-tokens.test.ts',
   'test/plugins/oidc/browser.test.ts',
   'test/plugins/oidc/server.test.ts',
   'test/plugins/peers/fuzz.test.ts',

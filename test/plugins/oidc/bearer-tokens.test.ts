@@ -2,6 +2,8 @@ import { createSecretKey } from 'node:crypto'
 import type { RequestListener } from 'node:http'
 import { decodeJwt, UnsecuredJWT } from 'jose'
 import t from 'tap'
+import { CallRights, encodeCaller, forwardedRights } from '../../../src/wire/index.js'
+import { accessControl } from '../../support/access-control.js'
 import { until } from '../../support/cluster-processes.js'
 import { assemble } from './fixtures.js'
 import { IdentityProvider, newKey } from './identity-provider.js'
@@ -21,6 +23,18 @@ t.test(
     t.strictSame(await gate.identify({ authorization: `Bearer ${token}`, from: '10.0.0.1' }), expected)
     t.notOk(gate.may(await identify(token), 'LIST_EVENTS', 'own'))
     t.notOk(gate.may(await identify('shop'), 'LIST_EVENTS', 'default'))
+
+    const call = { operation: 'LIST_EVENTS', context: 'default' } as const
+    const caller = encodeCaller({
+      ...call,
+      rights: new CallRights(gate, await identify(token), call.operation)
+    })
+    const forwarded = forwardedRights(caller, call, accessControl({ 'oidc:shop': ['READ_EVENTS@own'] }).gate)
+    t.same(
+      [forwarded.may('default'), forwarded.may('own')],
+      [true, false],
+      'and on a node without the plugin'
+    )
   }
 )
 

@@ -1,8 +1,11 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { readOptions } from '../../../plugins/oidc/options.js'
 import { checkServerConfiguration } from '../../../src/kernel/check-server.js'
 import { createSettings } from '../../../src/kernel/config/configuration.js'
 import type { Settings } from '../../../src/plugin-api.js'
+import { repository } from '../../support/repository.js'
 
 const OAUTH2 = 'axoniq.axonserver.enterprise.oauth2'
 const REGISTRATION = 'spring.security.oauth2.client.registration'
@@ -59,6 +62,21 @@ t.test('myelin config check reports each mistake, and never shows the client sec
     t.match(text, expected, JSON.stringify(changes))
     t.notMatch(text, 'hunter2')
   }
+})
+
+t.test('the properties in the guide are valid', async t => {
+  const guide = readFileSync(join(repository, 'docs/how-to/use-openid-connect.md'), 'utf8')
+  const properties = [...guide.matchAll(/```properties([^`]+)```/g)].map(([, block]) => block).join('')
+  const { text } = await checkServerConfiguration({
+    argv: ['--axoniq.axonserver.accesscontrol.enabled=true'],
+    env: { OIDC_CLIENT_SECRET: 'hunter2' },
+    cwd: t.testdir({ 'axonserver.properties': properties })
+  })
+  t.match(text, 'myelin.oidc.roles./platform/operators')
+  t.notMatch(
+    text,
+    /Warnings:[\s\S]*(oidc|oauth2)[\s\S]*Properties set|Errors:[\s\S]*(oidc|oauth2)[\s\S]*Properties set|without effect|hunter2/
+  )
 })
 
 t.test("Axon Server's properties for Google need only a role mapping", async t => {

@@ -60,6 +60,11 @@ t.test(
       async () => (await send('/v1/public/user', `Bearer ${token}`)).status === 200
     )
     await connect(token).append('order', 0, 1)
+    t.equal(
+      await connect(await provider.craft({ padding: 'a'.repeat(9000) })).lastToken(),
+      0,
+      'a token of 12 KB'
+    )
     await t.rejects(connect(await provider.accessToken('urn:other')).lastToken(), /PERMISSION_DENIED/)
     t.match(server.output, /rejected a bearer token/)
 
