@@ -12,6 +12,9 @@ const POLICY = [
   "frame-ancestors 'none'"
 ].join('; ')
 
+const FIRST_USER_HINT = html`<p class="muted">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
+<pre>myelin register-user -u NAME -r ADMIN</pre>`
+
 /** The two HTML documents. The dashboard script renders into the first. The second is the login form, which works without JavaScript. */
 export const dashboardPages: BrowserPages = {
   policy: POLICY,
@@ -22,7 +25,7 @@ export const dashboardPages: BrowserPages = {
 <noscript>The dashboard requires JavaScript. Run <code>myelin cluster</code> in a shell to get the same health report.</noscript>
 <script type="module" src="dashboard/main.js"></script>`
     ),
-  login: message =>
+  login: (message, links) =>
     frame(
       'Log in – Myelin',
       html`<main class="login">
@@ -30,12 +33,12 @@ export const dashboardPages: BrowserPages = {
 <form method="post" action="login" class="panel padded">
 <h1>Log in</h1>
 <p role="status">${message}</p>
+${links.map(({ label, href }) => html`<a class="button provider" href="${href}">Log in with ${label}</a>`)}
 <label>User name <input name="username" autocomplete="username" required autofocus></label>
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>
 <button class="primary">Log in</button>
 </form>
-<p class="muted">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
-<pre>myelin register-user -u NAME -r ADMIN</pre>
+${links.length === 0 ? FIRST_USER_HINT : ''}
 </main>
 <script type="module" src="dashboard/login.js"></script>`
     )
