@@ -46,6 +46,23 @@ module.exports = {
       from: { path: area('api') },
       to: { pathNot: [area('api'), 'node_modules/@sinclair/typebox/'] }
     },
+    {
+      name: 'client-imports-nothing-of-the-server',
+      comment: 'applications load the client without the server',
+      severity: 'error',
+      from: { path: area('client') },
+      to: {
+        pathNot: [area('client'), '^src/wire/generated/', 'node_modules/@grpc/grpc-js/'],
+        dependencyTypesNot: ['core']
+      }
+    },
+    {
+      name: 'client-core-is-independent-of-grpc',
+      comment: 'the server imports src/client/index.ts, and supplies a Channel of its own',
+      severity: 'error',
+      from: { path: '^(src|plugins)/', pathNot: '^src/client/(grpc/|entry\\.ts$)' },
+      to: { path: '^src/client/(grpc/|entry\\.ts$)' }
+    },
     forbid(
       'kernel',
       [...upper, ...middle, 'peers', 'storage', 'wire'],
@@ -161,7 +178,7 @@ module.exports = {
     {
       name: 'io-libraries-only-in-plugins',
       severity: 'error',
-      from: { path: '^src/' },
+      from: { path: '^src/', pathNot: '^src/client/grpc/' },
       to: {
         path: 'node_modules/(@grpc/grpc-js|rocksdb|classic-level|@harperfast/rocksdb-js|fastify|node-forge|prom-client)/'
       }

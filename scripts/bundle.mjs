@@ -76,6 +76,18 @@ async function bundle() {
     },
     logLevel: 'warning'
   })
+  // `myelin/client` is built separately, so that it shares no chunk with the server. It imports its libraries as ordinary dependencies.
+  await build({
+    absWorkingDir: root,
+    entryPoints: { 'src/client': join(root, 'src/client/entry.ts') },
+    outdir: target,
+    bundle: true,
+    packages: 'external',
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    logLevel: 'warning'
+  })
   const libraries = bundledLibraries(metafile, root)
   writeFileSync(
     join(target, 'THIRD-PARTY-LICENSES.txt'),

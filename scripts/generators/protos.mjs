@@ -16,12 +16,12 @@ const run = promisify(execFile)
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const generated = 'src/wire/generated'
 
-/** Generates the codecs, descriptors and field tables in `src/wire/generated` from `proto/`. */
+/** Generates the codecs, descriptors, field tables and rpc table in `src/wire/generated` from `proto/`. */
 export async function outputs() {
   const directory = await mkdtemp(join(tmpdir(), 'myelin-protos-'))
   try {
     const files = await compile(directory)
-    return [...(await codecs(directory)), descriptors(files), fieldTables(files)]
+    return [...(await codecs(directory)), descriptors(files), fieldTables(files), rpcTable(files)]
   } finally {
     await rm(directory, { recursive: true })
   }
@@ -182,6 +182,63 @@ function fieldTables(files) {
     ''
   ].join('\n')
   return { path: `${generated}/fields.ts`, content }
+}
+
+/** Generates the path, kind and codecs of each rpc of the Axon Server protocol, for `src/client`. */
+function rpcTable(files) {
+  const protocol = files.filter(({ name }) => !name.startsWith('grpc/'))
+  const moduleOf = file => file.name.replace(/\.proto$/, '')
+  const aliasOf = file => moduleOf(file).replace(/\W(\w)/g, (_, letter) => letter.toUpperCase())
+  const codecNames = new Map(
+    protocol.flatMap(file =>
+      file.messageType.map(({ name }) => [`.${file.package}.${name}`, `${aliasOf(file)}.${name}`])
+    )
+  )
+  const services = protocol.flatMap(file =>
+    file.service.map(service => {
+      const methods = service.method.map(method => {
+        const path = `/${file.package}.${service.name}/${method.name}`
+        const isDuplex = method.clientStreaming && method.serverStreaming
+        const types = [method.inputType, method.outputType].map(type => codecNames.get(type))
+        return `    ${method.name}: rpc('${path}', ${isDuplex}, ${types.join(', ')})`
+      })
+      return `  ${service.name}: {\n${methods.join(',\n')}\n  }`
+    })
+  )
+  const used = protocol.filter(file => services.some(text => text.includes(` ${aliasOf(file)}.`)))
+  const content = `// Generated from proto/ by scripts/generators/protos.mjs.
+
+${used.map(file => `import * as ${aliasOf(file)} from './${moduleOf(file)}.js'`).join('\n')}
+
+export interface Codec<T> {
+  encode(message: T): { finish(): Uint8Array }
+  decode(bytes: Uint8Array): T
+}
+
+/** One method of a gRPC service. */
+export interface Rpc<Request, Response> {
+  readonly path: string
+  /** Whether both the requests and the responses are streams. */
+  readonly isDuplex: boolean
+  readonly request: Codec<Request>
+  readonly response: Codec<Response>
+}
+
+function rpc<Request, Response>(
+  path: string,
+  isDuplex: boolean,
+  request: Codec<Request>,
+  response: Codec<Response>
+): Rpc<Request, Response> {
+  return { path, isDuplex, request, response }
+}
+
+/** Every rpc of the protocol, by service and method. */
+export const rpcs = {
+${services.join(',\n')}
+}
+`
+  return { path: `${generated}/rpcs.ts`, content }
 }
 
 function buf(...args) {

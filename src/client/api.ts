@@ -1,0 +1,219 @@
+import type { Rpc } from '../wire/generated/rpcs.js'
+import type {
+  Abortable,
+  AggregateEvent,
+  AggregatePosition,
+  CommandTypes,
+  Condition,
+  Criteria,
+  DataOf,
+  Message,
+  NewEvent,
+  QueryTypes,
+  ReceivedMessage,
+  Reply,
+  ResultOf,
+  Schema,
+  Snapshot,
+  StoredEvent,
+  TypeIn,
+  Update
+} from './types.js'
+
+/** A client of one context. An iterable that it returns starts its call when iteration starts, and cancels it on `break`. */
+export interface Client<S = Schema> {
+  readonly events: Events<S>
+  readonly commands: Commands<CommandTypes<S>>
+  readonly queries: Queries<QueryTypes<S>>
+  /**
+   * Calls any rpc in `rpcs`, and yields its responses. Omitted fields of a request have their default values. The call is half-closed after
+   * the last request, except that an array leaves a duplex rpc open. Nothing is retried once it has been sent.
+   */
+  call<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    requests: Requests<Partial<NoInfer<Request>>>,
+    options?: Abortable
+  ): AsyncIterable<Response>
+  /** Calls the rpc at a path, with messages that are already encoded. */
+  call(path: string, requests: Requests<Uint8Array>, options?: Abortable): AsyncIterable<Buffer>
+  /** Stops the handlers and subscriptions, waits up to five seconds for the work in progress, and then ends all calls. */
+  close(): Promise<void>
+}
+
+export type Requests<Request> = readonly Request[] | AsyncIterable<Request>
+type Awaitable<T> = T | PromiseLike<T>
+
+export interface Events<S = Schema> {
+  /**
+   * Appends events atomically. Throws `ConflictError` if the condition or a sequence number fails. If the response is lost, an append that
+   * conflicts with itself is settled without being stored twice. Any other throws `OutcomeUnknownError`.
+   */
+  append(
+    events: readonly NewEvent<S>[],
+    options: AppendOptions<S> & { readonly condition: Condition<S> }
+  ): Promise<Appended & { readonly marker: number }>
+  append(events: readonly NewEvent<S>[], options?: AppendOptions<S>): Promise<Appended>
+  /** Reads the matching events, decides on new ones, and appends them if no other matching event was stored meanwhile. Otherwise repeats. */
+  decide<State>(decision: Decision<State, S>): Promise<Appended & { readonly marker: number }>
+  /** Yields the matching events of a DCB context, including all that were acknowledged before the read started. */
+  source(criteria: Criteria<S>, options?: ReadOptions): Sourced<S>
+  /** Yields an aggregate's events in order. `from` is a sequence number. */
+  aggregate(
+    id: string,
+    options?: ReadOptions & { readonly snapshot?: false }
+  ): AsyncIterable<AggregateEvent<S>>
+  /** Yields an aggregate's newest snapshot, if it has one, and then the events after it. */
+  aggregate(
+    id: string,
+    options: Abortable & { readonly snapshot: boolean }
+  ): AsyncIterable<AggregateEvent<S> | Snapshot>
+  /** Stores the state that an aggregate has after the event with the number `aggregate.sequence`. */
+  saveSnapshot(
+    snapshot: Message & { readonly aggregate: AggregatePosition },
+    options?: Abortable
+  ): Promise<void>
+  /** Returns the position that the next event will have. */
+  head(options?: Abortable): Promise<number>
+  /** Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates. */
+  stream(options?: StreamOptions<S>): AsyncIterable<StoredEvent<S>>
+  /**
+   * Handles the events of a persistent stream, at least once each, and creates the stream if it does not exist. A batch is acknowledged
+   * when `handle` returns, and repeated if it throws. Resolves once the signal is aborted or the client is closed.
+   */
+  subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions): Promise<void>
+}
+
+export interface AppendOptions<S = Schema> extends Abortable {
+  readonly condition?: Condition<S> | undefined
+}
+
+export interface Appended {
+  readonly ids: readonly string[]
+  /** The position after the last event. Only an append with tags or a condition has one. */
+  readonly marker: number | undefined
+}
+
+export interface Decision<State, S = Schema> extends Abortable {
+  readonly criteria: Criteria<S>
+  /** The state before the first event. Each attempt gets a `structuredClone` of it, or calls it if it is a function. */
+  readonly initial: State | (() => State)
+  readonly evolve: (state: State, event: StoredEvent<S>) => State
+  /** Returns the events to append, which may be none, or throws. It runs once per attempt, so it should have no side effects. */
+  readonly decide: (state: State) => Awaitable<readonly NewEvent<S>[]>
+  /** The number of conflicts after which `ConflictError` is thrown. Defaults to 10. */
+  readonly attempts?: number | undefined
+}
+
+export interface ReadOptions extends Abortable {
+  /** Where to start, inclusive. Defaults to 0. */
+  readonly from?: number | undefined
+}
+
+export interface Sourced<S = Schema> extends AsyncIterable<StoredEvent<S>> {
+  /** The marker for an append condition. Throws until all events have been read. */
+  readonly marker: number
+}
+
+export interface StreamOptions<S = Schema> extends ReadOptions {
+  /** Selects events. Needs a DCB context. */
+  readonly criteria?: Criteria<S> | undefined
+}
+
+/** Handles consecutive events of one segment. `signal` is aborted when the client has to give up the segment. */
+export type BatchHandler<S = Schema> = (
+  events: readonly (StoredEvent<S> & { readonly isReplay: boolean })[],
+  context: { readonly segment: number; readonly signal: AbortSignal }
+) => unknown
+
+/** All but `batchSize` and `signal` apply only when the persistent stream is created. */
+export interface SubscribeOptions extends Abortable {
+  /** The first position, or `head` for new events only. Defaults to 0. */
+  readonly from?: number | 'head' | undefined
+  /** The number of segments, which are handled in parallel and divided among the subscribers. Defaults to 1. */
+  readonly segments?: number | undefined
+  /** The sequencing policy, which keeps related events in one segment. Defaults to `SequentialPerAggregatePolicy`. */
+  readonly policy?: { readonly name: string; readonly parameters?: readonly string[] } | undefined
+  /** A condition in the search language, such as `payloadType = "Enrolled"`. */
+  readonly filter?: string | undefined
+  /** The maximum number of events per batch. Defaults to 100. */
+  readonly batchSize?: number | undefined
+}
+
+export interface Commands<T = CommandTypes<Schema>> {
+  /** Sends a command to one handler. It is never sent twice: if the reply is lost, this throws `OutcomeUnknownError`. */
+  dispatch<Type extends TypeIn<T>>(
+    command: Message<Type, DataOf<T[Type]>>,
+    options?: DispatchOptions
+  ): Promise<Reply<ResultOf<T[Type]>>>
+  /** Registers the handler of a command type, and resolves once the server routes to it. It is registered again after each reconnect. */
+  handle<Type extends TypeIn<T>>(
+    type: Type,
+    handler: Handler<Type, DataOf<T[Type]>, Awaitable<ResultOf<T[Type]>>>,
+    options?: HandleOptions
+  ): Promise<Registration>
+}
+
+export interface DispatchOptions extends Abortable {
+  /** Commands with the same key go to the same instance. Defaults to the command's id. */
+  readonly routingKey?: string | undefined
+  /** Waiting commands with a higher priority are delivered first. Defaults to 0. */
+  readonly priority?: number | undefined
+}
+
+/** Handles a command or a query. `signal` is aborted when the result can no longer reach the caller. */
+export type Handler<Type extends string = string, Data = unknown, Result = unknown> = (
+  message: ReceivedMessage<Type, Data>,
+  context: { readonly signal: AbortSignal }
+) => Result
+
+export interface HandleOptions {
+  /** Closes the registration. */
+  readonly signal?: AbortSignal | undefined
+  /** The `type` of the replies. Axon Framework 4 deserializes them to this class. Defaults to `java.lang.Object`. */
+  readonly resultType?: string | undefined
+}
+
+export interface Registration {
+  /** Unregisters the handler. The messages that it is handling still get their replies. */
+  close(): Promise<void>
+}
+
+export interface Queries<T = QueryTypes<Schema>> {
+  /** Yields the results of one instance of each application that handles the query. */
+  query<Type extends TypeIn<T>>(
+    query: Message<Type, DataOf<T[Type]>>,
+    options?: QueryOptions & {
+      /** Takes results only from the first handler that replies, and lifts the server's time limit. */
+      readonly streaming?: boolean | undefined
+    }
+  ): AsyncIterable<Reply<ResultOf<T[Type]>>>
+  /** Returns the first result of a query. Throws `HandlerError` if there is none. */
+  first<Type extends TypeIn<T>>(
+    query: Message<Type, DataOf<T[Type]>>,
+    options?: QueryOptions
+  ): Promise<Reply<ResultOf<T[Type]>>>
+  /** Yields an initial result and then updates. If updates were lost, it continues with a new initial result. */
+  subscribe<Type extends TypeIn<T>>(
+    query: Message<Type, DataOf<T[Type]>>,
+    options?: QueryOptions
+  ): AsyncIterable<Update<ResultOf<T[Type]>>>
+  /** Like `commands.handle`. A handler that returns an async iterable has many results, which are pulled as the caller reads them. */
+  handle<Type extends TypeIn<T>>(
+    type: Type,
+    handler: Handler<Type, DataOf<T[Type]>, Awaitable<ResultOf<T[Type]> | AsyncIterable<ResultOf<T[Type]>>>>,
+    options?: HandleOptions
+  ): Promise<QueryRegistration<Type, DataOf<T[Type]>, ResultOf<T[Type]>>>
+}
+
+export interface QueryOptions extends Abortable {
+  /** The Java class of the expected result, by which Axon Framework 4 selects its handler. Other handlers ignore it. */
+  readonly resultType?: string | undefined
+}
+
+export interface QueryRegistration<Type extends string = string, Data = unknown, Result = unknown>
+  extends Registration {
+  /** Sends an update to the subscription queries that pass the filter. Await it to respect backpressure. */
+  emit(update: Result, filter?: (query: ReceivedMessage<Type, Data>) => boolean): Promise<void>
+  /** Ends the subscription queries that pass the filter. */
+  complete(filter?: (query: ReceivedMessage<Type, Data>) => boolean): Promise<void>
+}

@@ -1,0 +1,75 @@
+import type { Rpc } from '../../wire/generated/rpcs.js'
+import type { Channel } from '../channel.js'
+import { ClosedError } from '../errors.js'
+import type { ResolvedOptions } from '../options.js'
+import { Call } from './call.js'
+import { Monitor, within } from './waiting.js'
+
+/** How long `close` waits for the work in progress. */
+const CLOSE_TIMEOUT_MS = 5_000
+
+/** What all operations of one client share: its channel, its options and its lifetime. */
+export class Session {
+  readonly #closing = new AbortController()
+  readonly #closed = new AbortController()
+  readonly #monitor = new Monitor()
+  #tasks = 0
+  #closure: Promise<void> | undefined
+
+  constructor(
+    private readonly channel: Channel,
+    readonly options: ResolvedOptions
+  ) {}
+
+  /** Aborted when handlers and subscriptions must stop taking work. The work that they have taken may still make calls. */
+  get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /** Aborted when all calls must end. */
+  get closed(): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /** Opens a call. A rejection guarantees that nothing was sent. */
+  open<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    signal?: AbortSignal
+  ): Promise<Call<Request, Response>> {
+    return Call.open(this.channel, rpc, [signal, this.closed])
+  }
+
+  /** Makes `close` wait for a task. */
+  async track<T>(task: Promise<T>): Promise<T> {
+    this.#tasks++
+    try {
+      return await task
+    } finally {
+      this.#tasks--
+      this.#monitor.notify()
+    }
+  }
+
+  /** Passes an error to the application's `onError`. An exception from that callback must not end the retry loop that reports. */
+  report(error: unknown): void {
+    try {
+      this.options.onError(error)
+    } catch (thrown) {
+      process.emitWarning(thrown instanceof Error ? thrown : String(thrown))
+    }
+  }
+
+  close(): Promise<void> {
+    this.#closure ??= this.#close()
+    return this.#closure
+  }
+
+  async #close(): Promise<void> {
+    const error = new ClosedError()
+    this.#closing.abort(error)
+    const idle = this.#monitor.until(() => this.#tasks === 0)
+    if (this.#tasks > 0) await within(this.options.clock, CLOSE_TIMEOUT_MS, idle)
+    this.#closed.abort(error)
+    await this.channel.close()
+  }
+}

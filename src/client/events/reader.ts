@@ -1,0 +1,138 @@
+import type { GetEventsRequest } from '../../wire/generated/event.js'
+import { type Rpc, rpcs } from '../../wire/generated/rpcs.js'
+import type { Sourced } from '../api.js'
+import type { Call } from '../calls/call.js'
+import { Permits } from '../calls/permits.js'
+import { EndlessRetry, failOnMove, resuming, retrying, TimedRetry } from '../calls/retry.js'
+import type { Session } from '../calls/session.js'
+import { ConnectionError } from '../errors.js'
+import type { AggregateEvent, Snapshot, StoredEvent } from '../types.js'
+import type { EncodedCriteria } from './criteria.js'
+import { fromAggregate, fromSequenced, fromTracked } from './stored-events.js'
+
+const STREAM_PERMITS = 4096
+
+/** Reads events. After a failure, each read continues behind the last event that it has yielded. */
+export class Reader {
+  /** The highest marker that the server has returned. An append that starts now is stored at or after it. */
+  knownHead = 0
+
+  constructor(private readonly session: Session) {}
+
+  source(criterion: EncodedCriteria, from: number, signal?: AbortSignal): Sourced {
+    let marker: number | undefined
+    const events = () => {
+      let next = from
+      const reader = this
+      marker = undefined
+      return resuming(new TimedRetry(this.session, signal), async function* () {
+        const call = await reader.#request(
+          rpcs.DcbEventStore.Source,
+          { fromSequence: next, criterion },
+          signal
+        )
+        let head: number | undefined
+        for await (const { result } of call) {
+          if (result?.$case === 'consistencyMarker') head = result.value
+          if (result?.$case !== 'event') continue
+          next = result.value.sequence + 1
+          yield fromSequenced(result.value)
+        }
+        if (head === undefined) throw new ConnectionError('The server ended a read without a marker')
+        reader.knownHead = Math.max(reader.knownHead, head)
+        marker = head
+      })
+    }
+    return {
+      [Symbol.asyncIterator]: events,
+      get marker() {
+        if (marker === undefined) throw new TypeError('Read all events of source() before you use its marker')
+        return marker
+      }
+    }
+  }
+
+  aggregate(
+    aggregateId: string,
+    from: number,
+    allowSnapshots: boolean,
+    signal?: AbortSignal
+  ): AsyncGenerator<AggregateEvent | Snapshot> {
+    const reader = this
+    // The server sends a snapshot only if the read starts at 0, which a resumed read does not.
+    const request = { aggregateId, initialSequence: from, allowSnapshots, maxSequence: 0, minToken: 0 }
+    return resuming(new TimedRetry(this.session, signal), async function* () {
+      for await (const event of await reader.#request(rpcs.EventStore.ListAggregateEvents, request, signal)) {
+        request.initialSequence = event.aggregateSequenceNumber + 1
+        yield fromAggregate(event)
+      }
+    })
+  }
+
+  head(signal?: AbortSignal): Promise<number> {
+    return retrying(new TimedRetry(this.session, signal), async () => {
+      const call = await this.session.open(rpcs.EventStore.GetLastToken, signal)
+      call.write({})
+      return (await call.response()).token + 1
+    })
+  }
+
+  /** Streams all events. It works in both kinds of context. */
+  streamAll(from: number, signal?: AbortSignal): AsyncGenerator<StoredEvent> {
+    const { session } = this
+    const request: GetEventsRequest = {
+      trackingToken: from,
+      numberOfPermits: 0,
+      clientId: session.options.clientId,
+      componentName: session.options.name,
+      processor: '',
+      blacklist: [],
+      forceReadFromLeader: false
+    }
+    return resuming(new EndlessRetry(session, signal), async function* () {
+      const call = failOnMove(await session.open(rpcs.EventStore.ListEvents, signal))
+      const permits = new Permits(STREAM_PERMITS, numberOfPermits =>
+        call.write({ ...request, numberOfPermits })
+      )
+      for await (const event of call) {
+        permits.received()
+        permits.processed()
+        request.trackingToken = event.token + 1
+        yield fromTracked(event)
+      }
+      throw streamEndedError()
+    })
+  }
+
+  /** Streams the matching events of a DCB context. This rpc has no permits, and relies on the channel's backpressure. */
+  streamMatching(
+    criterion: EncodedCriteria,
+    from: number,
+    signal?: AbortSignal
+  ): AsyncGenerator<StoredEvent> {
+    const reader = this
+    const request = { fromSequence: from, criterion }
+    return resuming(new EndlessRetry(this.session, signal), async function* () {
+      for await (const { event } of await reader.#request(rpcs.DcbEventStore.Stream, request, signal)) {
+        request.fromSequence = event!.sequence + 1
+        yield fromSequenced(event!)
+      }
+      throw streamEndedError()
+    })
+  }
+
+  async #request<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    request: Request,
+    signal: AbortSignal | undefined
+  ): Promise<Call<Request, Response>> {
+    const call = failOnMove(await this.session.open(rpc, signal))
+    call.write(request)
+    call.end()
+    return call
+  }
+}
+
+function streamEndedError(): ConnectionError {
+  return new ConnectionError('The server ended the event stream')
+}

@@ -1,0 +1,127 @@
+/** Checks and encodes an append once, so that every attempt sends the same bytes. */
+import { AppendEventsRequest, type TaggedEvent } from '../../wire/generated/dcb.js'
+import { Event } from '../../wire/generated/event.js'
+import { encode } from '../calls/call.js'
+import type { Session } from '../calls/session.js'
+import { checkArray, checkInteger, checkName, checkObject, invalid } from '../check.js'
+import { MESSAGE_MEMBERS, toEnvelope } from '../messages.js'
+import type { AggregatePosition, Condition, NewEvent } from '../types.js'
+import { type EncodedCriteria, encodeCriteria, encodeTags, matches } from './criteria.js'
+
+const EVENT_MEMBERS = [...MESSAGE_MEMBERS, 'tags', 'aggregate']
+/** Axon Framework 5 cannot read an event with an empty version. This is its own default. */
+const DEFAULT_VERSION = '0.0.1'
+
+export interface Transaction {
+  /** Whether `requests` are for DcbEventStore.Append, rather than for EventStore.AppendEvent. */
+  readonly isTagged: boolean
+  readonly requests: readonly Buffer[]
+  readonly ids: readonly string[]
+  /** What makes a second attempt fail if the first was stored. Without a guard, the append must not be resent. */
+  readonly guard: Guard | undefined
+}
+
+export type Guard =
+  | { readonly criteria: EncodedCriteria; readonly marker: number }
+  /** The first new event of each aggregate. */
+  | { readonly aggregates: readonly AggregatePosition[] }
+
+export function toTransaction(
+  session: Session,
+  events: readonly NewEvent[],
+  condition?: Condition
+): Transaction {
+  if (checkArray('events', events).length === 0)
+    throw invalid('events', 'an array of at least one event', events)
+  const isTagged = condition !== undefined || events.some(event => event?.tags !== undefined)
+  const transaction = isTagged ? tagged(session, events, condition) : classic(session, events)
+  if (new Set(transaction.ids).size < events.length) throw new TypeError('Each event must have its own id')
+  return transaction
+}
+
+/** Checks and converts an event or a snapshot for the EventStore service. */
+export function toClassicEvent(
+  session: Session,
+  name: string,
+  event: NewEvent,
+  members = EVENT_MEMBERS
+): Event {
+  const envelope = toEnvelope(session, name, event, members)
+  const { aggregate } = event
+  if (aggregate !== undefined) {
+    checkObject(`${name}.aggregate`, aggregate, ['type', 'id', 'sequence'])
+    checkName(`${name}.aggregate.type`, aggregate.type)
+    checkName(`${name}.aggregate.id`, aggregate.id)
+    checkInteger(`${name}.aggregate.sequence`, aggregate.sequence)
+  }
+  return Object.assign(envelope, {
+    aggregateType: aggregate?.type ?? '',
+    aggregateIdentifier: aggregate?.id ?? '',
+    aggregateSequenceNumber: aggregate?.sequence ?? 0,
+    snapshot: false
+  })
+}
+
+function classic(session: Session, events: readonly NewEvent[]): Transaction {
+  const converted = Array.from(events, (event, i) => toClassicEvent(session, `events[${i}]`, event))
+  const aggregates = new Map<string, { first: AggregatePosition; count: number }>()
+  for (const [i, { aggregate }] of events.entries()) {
+    if (aggregate === undefined) continue
+    const range = aggregates.get(aggregate.id) ?? { first: { ...aggregate }, count: 0 }
+    aggregates.set(aggregate.id, range)
+    const expected = range.first.sequence + range.count++
+    if (aggregate.sequence !== expected)
+      throw invalid(`events[${i}].aggregate.sequence`, `${expected}, the next number`, aggregate.sequence)
+  }
+  return {
+    isTagged: false,
+    requests: converted.map(event => encode(Event, event)),
+    ids: converted.map(event => event.messageIdentifier),
+    guard:
+      aggregates.size > 0 ? { aggregates: Array.from(aggregates.values(), ({ first }) => first) } : undefined
+  }
+}
+
+function tagged(
+  session: Session,
+  events: readonly NewEvent[],
+  condition: Condition | undefined
+): Transaction {
+  const converted = Array.from(events, (event, i) => toTaggedEvent(session, `events[${i}]`, event))
+  if (condition !== undefined) checkObject('condition', condition, ['criteria', 'marker'])
+  const guard = condition && {
+    criteria: encodeCriteria(condition.criteria),
+    marker: checkInteger('condition.marker', condition.marker)
+  }
+  const encodedCondition = guard && { criterion: guard.criteria, consistencyMarker: guard.marker }
+  const isGuarded = guard && converted.some(({ event, tag }) => matches(guard.criteria, event!.name, tag))
+  return {
+    isTagged: true,
+    // One message per event, because the server's limit on a message is lower than its limit on a transaction.
+    requests: converted.map((event, i) =>
+      encode(AppendEventsRequest, { condition: i === 0 ? encodedCondition : undefined, event: [event] })
+    ),
+    ids: converted.map(({ event }) => event!.identifier),
+    guard: isGuarded ? guard : undefined
+  }
+}
+
+function toTaggedEvent(session: Session, name: string, event: NewEvent): TaggedEvent {
+  const { messageIdentifier, timestamp, payload } = toEnvelope(session, name, event, EVENT_MEMBERS)
+  const { aggregate, tags = {}, metadata = {} } = event
+  const scope = 'in an append with tags or a condition'
+  if (aggregate !== undefined) throw invalid(`${name}.aggregate`, `omitted ${scope}`, aggregate)
+  for (const [key, value] of Object.entries(metadata))
+    if (typeof value !== 'string') throw invalid(`${name}.metadata.${key}`, `a string ${scope}`, value)
+  return {
+    event: {
+      identifier: messageIdentifier,
+      timestamp,
+      name: payload.type,
+      version: payload.revision || DEFAULT_VERSION,
+      payload: payload.data,
+      metadata: metadata as Record<string, string>
+    },
+    tag: encodeTags(`${name}.tags`, tags)
+  }
+}

@@ -1,0 +1,90 @@
+import { createSecureContext } from 'node:tls'
+import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
+import type { Client } from '../api.js'
+import { retrying, TimedRetry } from '../calls/retry.js'
+import { Session } from '../calls/session.js'
+import { abortable } from '../calls/waiting.js'
+import {
+  checkArray,
+  checkInteger,
+  checkName,
+  checkObject,
+  checkOptions,
+  checkString,
+  invalid
+} from '../check.js'
+import { createClient } from '../client.js'
+import { reasonOf } from '../errors.js'
+import { resolveOptions } from '../options.js'
+import type { Schema } from '../types.js'
+import { ClusterChannel } from './cluster-channel.js'
+import type { ConnectOptions, TlsOptions } from './connect-options.js'
+import { headersOf } from './headers.js'
+
+const MEMBERS = ['servers', 'context', 'token', 'tls', 'tags', 'connectTimeoutMs', 'heartbeatMs', 'signal']
+const ADDRESS = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i
+/** Limits a response. It is far above the server's default limit of 4 MiB, which an operator may raise. */
+const MESSAGE_BYTES_MAX = 256 * 1024 * 1024
+
+/**
+ * Connects to a node of a cluster, and resolves once that node has accepted the client. From then on, the client reconnects by itself.
+ * It keeps the process alive until it is closed. `signal` aborts only the connecting.
+ */
+export async function connect<S extends Schema = Schema>(options: ConnectOptions = {}): Promise<Client<S>> {
+  const resolved = resolveOptions(options, MEMBERS)
+  const { servers = ['localhost'], context = 'default', token, tls = false, tags = {} } = options
+  const { signal } = checkOptions({ signal: options.signal })
+  const retryTimeoutMs = checkInteger('connectTimeoutMs', options.connectTimeoutMs ?? 5_000)
+  const tlsOptions = typeof tls === 'boolean' ? undefined : checkObject('tls', tls)
+  const servername = tlsOptions?.servername && checkName('tls.servername', tlsOptions.servername)
+  if (checkArray('servers', servers).length === 0)
+    throw invalid('servers', 'an array of at least one address', servers)
+  for (const [key, value] of Object.entries(checkObject('tags', tags))) checkString(`tags.${key}`, value)
+  const channel = new ClusterChannel(servers.map(toAddress), {
+    client: resolved,
+    tags,
+    heartbeatMs: checkInteger('heartbeatMs', options.heartbeatMs ?? 2_000, 1, 3_600_000),
+    headers: headersOf(resolved, context, token),
+    credentials: tls ? secureCredentials(tlsOptions) : credentials.createInsecure(),
+    channelOptions: {
+      // The client decides itself what is safe to send again.
+      'grpc.enable_retries': 0,
+      // Without this, grpc-js would share a connection, and its reconnect backoff, with other channels to the same address.
+      'grpc.use_local_subchannel_pool': 1,
+      'grpc.enable_channelz': 0,
+      'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
+      ...(servername && { 'grpc.ssl_target_name_override': servername, 'grpc.default_authority': servername })
+    }
+  })
+  const connecting = new Session(channel, { ...resolved, retryTimeoutMs })
+  try {
+    signal?.throwIfAborted()
+    await retrying(new TimedRetry(connecting, signal), () => abortable(channel.connection(), [signal]))
+  } catch (error) {
+    await connecting.close()
+    throw error
+  }
+  return createClient<S>(channel, resolved)
+}
+
+function toAddress(server: string): string {
+  const [, host, port = '8124'] = (typeof server === 'string' && ADDRESS.exec(server)) || []
+  if (host === undefined || Number(port) > 65_535)
+    throw invalid('Each of servers', 'host or host:port', server)
+  return `${host}:${port}`
+}
+
+function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    const value = tls[name]
+    if (typeof value === 'string' && !value.includes('-----BEGIN'))
+      throw new TypeError(`tls.${name} must be the contents of a PEM file, not its path`)
+  }
+  if ((tls.cert === undefined) !== (tls.key === undefined))
+    throw new TypeError('tls.cert and tls.key must be given together')
+  try {
+    return credentials.createFromSecureContext(createSecureContext(tls))
+  } catch (cause) {
+    throw new TypeError(`tls is not valid: ${reasonOf(cause)}`, { cause })
+  }
+}

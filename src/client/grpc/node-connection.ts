@@ -1,0 +1,119 @@
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  Client,
+  type Metadata,
+  type StatusObject,
+  status
+} from '@grpc/grpc-js'
+import type { CallFailure, ChannelCall, ChannelListener } from '../channel.js'
+import { CONNECTION_FAILED, ConnectionError } from '../errors.js'
+import type { ResolvedOptions } from '../options.js'
+
+export interface ConnectionOptions {
+  readonly client: ResolvedOptions
+  readonly tags: Readonly<Record<string, string>>
+  readonly heartbeatMs: number
+  readonly headers: () => Metadata | Promise<Metadata>
+  readonly credentials: ChannelCredentials
+  readonly channelOptions: ChannelOptions
+}
+
+interface OpenCall {
+  readonly listener: ChannelListener
+  abort(failure: CallFailure): void
+}
+
+/** Matches the texts of Myelin and of grpc-js. Other causes of RESOURCE_EXHAUSTED say nothing about the outcome of a call. */
+const MESSAGE_TOO_LARGE = /message .*(exceeds|larger than max)/
+const identity = (bytes: Buffer) => bytes
+
+/** The calls to one node, over grpc-js. */
+export class NodeConnection {
+  readonly #client: Client
+  readonly #calls = new Set<OpenCall>()
+  #isUsable = true
+  #onCallEnded = () => {}
+
+  constructor(
+    readonly address: string,
+    private readonly options: ConnectionOptions
+  ) {
+    // The scheme prevents a host with a name such as `unix` from being read as one.
+    this.#client = new Client(`dns:${address}`, options.credentials, options.channelOptions)
+  }
+
+  /** Whether the connection takes new calls. */
+  get isUsable(): boolean {
+    return this.#isUsable
+  }
+
+  async open(path: string, listener: ChannelListener): Promise<ChannelCall> {
+    const headers = await this.options.headers()
+    if (!this.#isUsable) throw new ConnectionError(`The connection to ${this.address} has been closed`)
+    const stream = this.#client.makeBidiStreamRequest(path, identity, identity, headers)
+    const remove = () => {
+      const wasOpen = this.#calls.delete(call)
+      if (wasOpen) this.#onCallEnded()
+      return wasOpen
+    }
+    const finish = (failure?: CallFailure) => {
+      if (this.#calls.has(call)) listener.onEnd(failure)
+      remove()
+    }
+    const call: OpenCall = {
+      listener,
+      abort(failure) {
+        finish(failure)
+        stream.cancel()
+      }
+    }
+    this.#calls.add(call)
+    stream.on('data', listener.onMessage)
+    stream.on('drain', listener.onDrain)
+    // `status` reports the same failure. It comes before `end`, which waits until all responses have been read.
+    stream.on('error', () => {})
+    stream.on('status', result => result.code === status.OK || finish(this.#toFailure(result)))
+    stream.on('end', finish)
+    return {
+      write: message => stream.write(message),
+      end: () => stream.end(),
+      cancel: () => remove() && stream.cancel(),
+      pause: () => stream.pause(),
+      resume: () => stream.resume()
+    }
+  }
+
+  /** Takes no more calls, and asks the open ones to finish. Resolves once at most `remaining` are open. */
+  retire(remaining: number): Promise<void> {
+    this.#isUsable = false
+    return new Promise(resolve => {
+      this.#onCallEnded = () => this.#calls.size <= remaining && resolve()
+      for (const { listener } of this.#calls) listener.onMove()
+      this.#onCallEnded()
+    })
+  }
+
+  /** Fails the open calls, and closes the connection. */
+  close(reason = 'the client has left the node'): void {
+    this.#isUsable = false
+    for (const call of this.#calls) call.abort(this.#lost(reason))
+    this.#client.close()
+  }
+
+  #toFailure({ code, details: description, metadata }: StatusObject): CallFailure {
+    const [errorCode] = metadata.get('axoniq-errorcode')
+    if (typeof errorCode === 'string') return { errorCode, description }
+    if (code === status.UNIMPLEMENTED) return { errorCode: 'AXONIQ-1002', description }
+    if (code === status.RESOURCE_EXHAUSTED && MESSAGE_TOO_LARGE.test(description))
+      return { errorCode: 'AXONIQ-2001', description }
+    return this.#lost(description)
+  }
+
+  #lost(reason: string): CallFailure {
+    return {
+      errorCode: CONNECTION_FAILED,
+      description: `The connection to ${this.address} failed: ${reason}`
+    }
+  }
+}

@@ -1,0 +1,14 @@
+/** The client without a transport. The server may import this file, because it does not load grpc-js. */
+export { type Rpc, rpcs } from '../wire/generated/rpcs.js'
+export type * from './api.js'
+export type * from './channel.js'
+export { createClient } from './client.js'
+export {
+  ClosedError,
+  ConflictError,
+  ConnectionError,
+  HandlerError,
+  MyelinError,
+  OutcomeUnknownError
+} from './errors.js'
+export type * from './types.js'

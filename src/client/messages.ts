@@ -1,0 +1,100 @@
+/** Converts between the application's messages and the payloads and metadata of the protocol. */
+import { isUtf8 } from 'node:buffer'
+import type { MetaDataValue, SerializedObject } from '../wire/generated/common.js'
+import { asBuffer } from './calls/call.js'
+import type { Session } from './calls/session.js'
+import { checkInteger, checkName, checkObject, checkString, invalid } from './check.js'
+import { reasonOf } from './errors.js'
+import type { Message, Metadata, ReceivedMessage, Reply } from './types.js'
+
+export const MESSAGE_MEMBERS = ['type', 'version', 'data', 'metadata', 'id', 'timestamp']
+const EMPTY: Buffer = Buffer.alloc(0)
+/** The bytes that a JSON text can start with. Testing for them avoids the cost of an exception for most other payloads. */
+const JSON_START = new Set(Buffer.from('{["-0123456789tfn \t\r\n'))
+
+/** The fields that events, commands and queries have in common in the protocol. */
+export interface Envelope {
+  readonly messageIdentifier: string
+  readonly timestamp: number
+  readonly payload: SerializedObject | undefined
+  readonly metaData: Record<string, MetaDataValue>
+}
+
+/** Checks and encodes a message, and assigns its id and timestamp. `name` is what error messages call it. */
+export function toEnvelope(
+  { options }: Session,
+  name: string,
+  message: Message,
+  members = MESSAGE_MEMBERS
+): Envelope & { readonly payload: SerializedObject } {
+  const { type, version = '', data, metadata = {}, id, timestamp } = checkObject(name, message, members)
+  const entries = Object.entries(checkObject(`${name}.metadata`, metadata))
+  return {
+    messageIdentifier: id === undefined ? options.randomId() : checkName(`${name}.id`, id),
+    timestamp: timestamp === undefined ? options.clock.now() : checkInteger(`${name}.timestamp`, timestamp),
+    payload: {
+      type: checkName(`${name}.type`, type),
+      revision: checkString(`${name}.version`, version),
+      data: encodeData(`${name}.data`, data)
+    },
+    metaData: Object.fromEntries(
+      entries.map(([key, value]) => [key, toValue(`${name}.metadata.${key}`, value)])
+    )
+  }
+}
+
+export function encodeData(name: string, data: unknown): Buffer {
+  if (data === undefined) return EMPTY
+  if (data instanceof Uint8Array) return asBuffer(data)
+  let json: string | undefined
+  try {
+    json = JSON.stringify(data)
+  } catch (cause) {
+    throw new TypeError(`${name} cannot be converted to JSON: ${reasonOf(cause)}`, { cause })
+  }
+  // JSON.stringify silently turns these into an empty object.
+  const isOpaque =
+    data instanceof Map || data instanceof Set || data instanceof Promise || data instanceof ArrayBuffer
+  if (json === undefined || isOpaque) throw invalid(name, 'a JSON value or a Uint8Array', data)
+  return Buffer.from(json)
+}
+
+export function decodeData(bytes: Buffer): unknown {
+  if (bytes.length === 0) return undefined
+  if (!JSON_START.has(bytes[0]!) || !isUtf8(bytes)) return bytes
+  try {
+    return JSON.parse(bytes.toString())
+  } catch {
+    return bytes
+  }
+}
+
+export function toReply({ messageIdentifier, payload, metaData }: Omit<Envelope, 'timestamp'>): Reply {
+  const bytes = payload?.data ?? EMPTY
+  const metadata: Record<string, Metadata[string]> = {}
+  for (const [key, { data }] of Object.entries(metaData))
+    if (data !== undefined) metadata[key] = data.$case === 'bytesValue' ? data.value.data : data.value
+  return {
+    id: messageIdentifier,
+    type: payload?.type ?? '',
+    version: payload?.revision ?? '',
+    data: decodeData(bytes),
+    bytes,
+    metadata
+  }
+}
+
+/** A command or a query is routed by its name, which `type` supplies, because it may differ from the type of its payload. */
+export function toReceived(envelope: Envelope, type = envelope.payload?.type ?? ''): ReceivedMessage {
+  return Object.assign(toReply(envelope), { type, timestamp: envelope.timestamp })
+}
+
+export function toValue(name: string, value: unknown): MetaDataValue {
+  if (typeof value === 'string') return { data: { $case: 'textValue', value } }
+  if (typeof value === 'boolean') return { data: { $case: 'booleanValue', value } }
+  if (typeof value === 'number')
+    return { data: { $case: Number.isSafeInteger(value) ? 'numberValue' : 'doubleValue', value } }
+  if (value instanceof Uint8Array)
+    return { data: { $case: 'bytesValue', value: { type: '', revision: '', data: asBuffer(value) } } }
+  throw invalid(name, 'a string, a number, a boolean or a Uint8Array', value)
+}

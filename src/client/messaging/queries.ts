@@ -1,0 +1,171 @@
+import { ProcessingKey } from '../../wire/generated/common.js'
+import type { QueryRequest, SubscriptionQuery } from '../../wire/generated/query.js'
+import { rpcs } from '../../wire/generated/rpcs.js'
+import type { HandleOptions, Handler, QueryOptions, QueryRegistration } from '../api.js'
+import { Permits } from '../calls/permits.js'
+import { EndlessRetry, failOnMove, isTransient, resuming, TimedRetry } from '../calls/retry.js'
+import type { Session } from '../calls/session.js'
+import { checkName, checkOptions } from '../check.js'
+import { ConnectionError, HandlerError, hasCode } from '../errors.js'
+import { encodeData, toEnvelope, toReply, toValue } from '../messages.js'
+import type { Message, Reply, Update } from '../types.js'
+import { QUERY_TIMEOUT_MS, QueryHandlers } from './query-handlers.js'
+import { errorIn } from './replies.js'
+
+/** The server does not buffer updates: it ends a subscription query whose permits have run out. */
+const UPDATE_PERMITS = 4096
+const RESPONSE_TYPE = 'org.axonframework.messaging.responsetypes.InstanceResponseType'
+
+/** Implements `Queries`, which documents the methods. */
+export class QueriesClient {
+  readonly #handlers: QueryHandlers
+
+  constructor(private readonly session: Session) {
+    this.#handlers = new QueryHandlers(session)
+  }
+
+  query(
+    message: Message,
+    options: QueryOptions & { readonly streaming?: boolean } = {}
+  ): AsyncIterable<Reply> {
+    const { session } = this
+    const { signal, resultType, streaming = false } = checkOptions(options, 'resultType', 'streaming')
+    const nextRequest = this.#prepare(message, resultType, streaming)
+    return {
+      [Symbol.asyncIterator]() {
+        let hasResult = false
+        // A query changes nothing, so it can be repeated, but only until that would repeat a result.
+        const isRetryable = (error: unknown) => !hasResult && isInterruption(error)
+        return resuming(new TimedRetry(session, signal, isRetryable), async function* () {
+          const call = await session.open(rpcs.QueryService.Query, signal)
+          call.write(nextRequest())
+          call.end()
+          for await (const response of call) {
+            const error = errorIn(response)
+            if (error !== undefined) throw error
+            hasResult = true
+            yield toReply(response)
+          }
+        })
+      }
+    }
+  }
+
+  async first(message: Message, options: QueryOptions = {}): Promise<Reply> {
+    const results = this.query(message, checkOptions(options, 'resultType'))
+    const takeFirst = async () => {
+      for await (const reply of results) return reply
+      throw new HandlerError(`The query ${message.type} had no result`, { code: 'AXONIQ-5001' })
+    }
+    return this.session.track(takeFirst())
+  }
+
+  subscribe(message: Message, options: QueryOptions = {}): AsyncIterable<Update> {
+    const { signal, resultType } = checkOptions(options, 'resultType')
+    const nextRequest = this.#prepare(message, resultType, false)
+    return {
+      [Symbol.asyncIterator]: () => {
+        let hasResult = false
+        // After a failover, the subscriber may be back before the handler.
+        const isRetryable = (error: unknown) =>
+          isInterruption(error) || (hasResult && hasCode(error, 'AXONIQ-5000'))
+        const onResult = () => {
+          hasResult = true
+        }
+        return resuming(new EndlessRetry(this.session, signal, isRetryable), () =>
+          this.#follow(nextRequest(), signal, onResult)
+        )
+      }
+    }
+  }
+
+  handle(type: string, handler: Handler, options: HandleOptions = {}): Promise<QueryRegistration> {
+    return this.#handlers.register(type, handler, options)
+  }
+
+  /** Runs one Subscription call. It subscribes before it asks for the initial result, so that no update falls between the two. */
+  async *#follow(
+    queryRequest: QueryRequest,
+    signal: AbortSignal | undefined,
+    onResult: () => void
+  ): AsyncGenerator<Update> {
+    const call = failOnMove(await this.session.open(rpcs.QueryService.Subscription, signal))
+    const subscription: SubscriptionQuery = {
+      subscriptionIdentifier: queryRequest.messageIdentifier,
+      numberOfPermits: 0,
+      queryRequest,
+      updateResponseType: queryRequest.responseType
+    }
+    const permits = new Permits(UPDATE_PERMITS, numberOfPermits =>
+      call.write({
+        request: {
+          $case: 'flowControl',
+          value: { ...subscription, queryRequest: undefined, numberOfPermits }
+        }
+      })
+    )
+    call.write({ request: { $case: 'subscribe', value: subscription } })
+    call.write({ request: { $case: 'getInitialResult', value: subscription } })
+    // Updates that overtake the initial result wait for it, and keep their permits meanwhile.
+    const pending: Update[] = []
+    let hasInitial = false
+    let isComplete = false
+    for await (const { response } of call) {
+      permits.received()
+      if (response?.$case === 'complete') isComplete = true
+      else if (response === undefined || (response.$case === 'initialResult' && hasInitial))
+        permits.processed()
+      else {
+        const error = errorIn(response.value)
+        if (error !== undefined) throw error
+        if (response.$case === 'completeExceptionally')
+          throw new HandlerError('The subscription query failed')
+        const update = Object.assign(toReply(response.value), {
+          isInitial: response.$case === 'initialResult'
+        })
+        if (update.isInitial) pending.unshift(update)
+        else pending.push(update)
+        hasInitial ||= update.isInitial
+      }
+      if (!hasInitial) continue
+      onResult()
+      permits.processed(pending.length)
+      yield* pending.splice(0)
+      if (isComplete) return
+    }
+    throw new ConnectionError('The server ended the subscription query')
+  }
+
+  /** Checks a query, and returns a function that creates the request for each attempt. */
+  #prepare(message: Message, resultType: string | undefined, isStreaming: boolean): () => QueryRequest {
+    const { clientId, name: componentName, randomId } = this.session.options
+    const instruction = (key: ProcessingKey, value: unknown) => ({ key, value: toValue('streaming', value) })
+    const request: QueryRequest = {
+      ...toEnvelope(this.session, 'query', message),
+      query: message.type,
+      clientId,
+      componentName,
+      responseType:
+        resultType === undefined
+          ? undefined
+          : {
+              type: RESPONSE_TYPE,
+              revision: '',
+              data: encodeData('resultType', { expectedResponseType: checkName('resultType', resultType) })
+            },
+      processingInstructions: [
+        instruction(ProcessingKey.NR_OF_RESULTS, 1),
+        instruction(ProcessingKey.TIMEOUT, QUERY_TIMEOUT_MS),
+        instruction(ProcessingKey.CLIENT_SUPPORTS_STREAMING, isStreaming)
+      ]
+    }
+    let attempts = 0
+    // The server may not have noticed yet that the previous attempt has ended, and would refuse its id as a duplicate.
+    return () => (attempts++ === 0 ? request : { ...request, messageIdentifier: randomId() })
+  }
+}
+
+/** AXONIQ-4001 means that the connection to the handler was lost. */
+function isInterruption(error: unknown): boolean {
+  return isTransient(error) || hasCode(error, 'AXONIQ-4001')
+}

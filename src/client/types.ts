@@ -1,0 +1,152 @@
+/**
+ * Describes an application's messages to the compiler. It is not checked at run time. Each section is optional.
+ *
+ * ```ts
+ * interface Courses {
+ *   events: { Enrolled: { student: string } }
+ *   commands: { Enrol(data: { student: string }): void }
+ *   queries: { CountStudents(data: { course: string }): number }
+ * }
+ * ```
+ */
+export interface Schema {
+  /** The data of each event type. */
+  readonly events?: object
+  /** The data and the result of each command type, as a function signature. */
+  readonly commands?: object
+  /** The data and the result of each query type, as a function signature. Updates have the type of the result. */
+  readonly queries?: object
+}
+
+type Section<S, Name extends string, Untyped> = S extends Record<Name, infer T> ? T : Record<string, Untyped>
+export type EventTypes<S> = Section<S, 'events', unknown>
+export type CommandTypes<S> = Section<S, 'commands', (data: unknown) => unknown>
+export type QueryTypes<S> = Section<S, 'queries', (data: unknown) => unknown>
+export type TypeIn<T> = keyof T & string
+export type DataOf<F> = F extends (...data: infer Data) => unknown
+  ? Data extends []
+    ? undefined
+    : Data[0]
+  : never
+export type ResultOf<F> = F extends (...data: never) => infer Result ? Result : never
+
+/** Metadata of a message. An append with tags or a condition accepts only strings. */
+export type Metadata = Readonly<Record<string, string | number | boolean | Uint8Array>>
+/** Tags, such as `{ course: 'logic' }`. An array gives a key several values. */
+export type Tags = Readonly<Record<string, string | readonly string[]>>
+
+/** An event, a snapshot, a command or a query to send. `data` is sent unchanged if it is a `Uint8Array`, and otherwise as JSON. */
+export type Message<Type extends string = string, Data = unknown> = {
+  readonly type: Type
+  /** The revision of the data's format. */
+  readonly version?: string | undefined
+  readonly metadata?: Metadata | undefined
+  /** Must be unique. Defaults to a random UUID. */
+  readonly id?: string | undefined
+  /** Milliseconds since the Unix epoch. Defaults to now. */
+  readonly timestamp?: number | undefined
+} & (undefined extends Data ? { readonly data?: Data } : { readonly data: Data })
+
+/** The result of a command or a query. Received messages have the same members. */
+export interface Reply<Data = unknown> {
+  readonly id: string
+  readonly type: string
+  readonly version: string
+  /** The payload, parsed as JSON. It is `bytes` if the payload is not JSON, and undefined if it is empty. */
+  readonly data: Data
+  /** The payload as it was sent. */
+  readonly bytes: Buffer
+  readonly metadata: Metadata
+}
+
+/** A result of a subscription query. */
+export interface Update<Data = unknown> extends Reply<Data> {
+  /** Whether this is an initial result, which replaces everything before it. */
+  readonly isInitial: boolean
+}
+
+export interface ReceivedMessage<Type extends string = string, Data = unknown> extends Reply<Data> {
+  readonly type: Type
+  /** Milliseconds since the Unix epoch, by the sender's clock. */
+  readonly timestamp: number
+}
+
+/** An aggregate, and the sequence number of an event within it. */
+export interface AggregatePosition {
+  readonly type: string
+  readonly id: string
+  readonly sequence: number
+}
+
+type Sent<T> = { [Type in TypeIn<T>]: Message<Type, T[Type]> }[TypeIn<T>]
+type Received<T> = { [Type in TypeIn<T>]: ReceivedMessage<Type, T[Type]> }[TypeIn<T>]
+
+/** An event to append. It may have tags, which need a DCB context, or belong to an aggregate, but not both. */
+export type NewEvent<S = Schema> = Sent<EventTypes<S>> & {
+  readonly tags?: Tags | undefined
+  readonly aggregate?: AggregatePosition | undefined
+}
+
+/** An event that was read by position. The protocol returns no tags, and no aggregate if the read has criteria. */
+export type StoredEvent<S = Schema> = Received<EventTypes<S>> & {
+  readonly position: number
+  readonly aggregate?: AggregatePosition
+}
+
+/** An event that was read by aggregate. The protocol returns no position. */
+export type AggregateEvent<S = Schema> = Received<EventTypes<S>> & {
+  readonly aggregate: AggregatePosition
+  readonly isSnapshot: false
+}
+
+/** The state of an aggregate after the event with the number `aggregate.sequence`. */
+export interface Snapshot extends ReceivedMessage {
+  readonly aggregate: AggregatePosition
+  readonly isSnapshot: true
+}
+
+/** Matches the events that have all of the tags and any of the types. */
+export interface Criterion<S = Schema> {
+  readonly types?: readonly TypeIn<EventTypes<S>>[] | undefined
+  readonly tags?: Tags | undefined
+}
+
+/** Matches the events that match any criterion. An empty list matches every event. */
+export type Criteria<S = Schema> = readonly Criterion<S>[]
+
+/** Lets an append succeed only if no event at or after the position `marker` matches the criteria. */
+export interface Condition<S = Schema> {
+  readonly criteria: Criteria<S>
+  readonly marker: number
+}
+
+export interface Abortable {
+  readonly signal?: AbortSignal | undefined
+}
+
+/** A source of time and timers. */
+export interface Clock {
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. */
+  now(): number
+  /** Returns a monotonic time in milliseconds. */
+  monotonicMs(): number
+  after(delayMs: number, task: () => void): { cancel(): void }
+}
+
+export interface ClientOptions {
+  /** The name of the application, which all its instances share. A query goes to one instance of each. Defaults to `node`. */
+  readonly name?: string | undefined
+  /** Identifies this instance. Defaults to the name and a random suffix. */
+  readonly clientId?: string | undefined
+  /** How long an append, a read or a registration is retried after its first failure. Defaults to 20,000. */
+  readonly retryTimeoutMs?: number | undefined
+  /** How many commands, and how many queries, this client handles at a time. Defaults to 256. */
+  readonly concurrency?: number | undefined
+  /** Receives the errors that streams, subscriptions and handlers recover from by retrying. Defaults to `process.emitWarning`. */
+  readonly onError?: ((error: unknown) => void) | undefined
+  readonly clock?: Clock | undefined
+  /** Returns a number from 0 up to but excluding 1, for jitter. */
+  readonly random?: (() => number) | undefined
+  /** Returns a unique message id. */
+  readonly randomId?: (() => string) | undefined
+}

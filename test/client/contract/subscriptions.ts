@@ -1,0 +1,96 @@
+import type { Test } from 'tap'
+import { type BatchHandler, type Client, rpcs, type SubscribeOptions } from '../../../src/client/index.js'
+import { until } from '../../support/cluster-processes.js'
+import { collect, failure, gate, range, unique } from '../support/helpers.js'
+import type { OpenClient } from './open-client.js'
+
+export async function testSubscriptions(t: Test, open: OpenClient): Promise<void> {
+  const client = await open(t)
+  const append = (...values: unknown[]) =>
+    client.events.append(values.map(data => ({ type: 'Counted', data })))
+  const start = ({ events }: Client, name: string, handle: BatchHandler, options: SubscribeOptions) => {
+    const controller = new AbortController()
+    const running = events.subscribe(name, handle, { ...options, signal: controller.signal })
+    return () => {
+      controller.abort()
+      return running
+    }
+  }
+
+  await t.test('a subscription finishes its batch when it stops, and continues after it', async t => {
+    const name = unique('stream')
+    const options = { from: await client.events.head(), batchSize: 10 }
+    await append(...range(95))
+    const batches: unknown[][] = []
+    const slow = gate()
+    const handle: BatchHandler = async events => {
+      if (batches.push(events.map(({ data }) => data)) === 3) await slow.opened
+    }
+    const stopFirst = start(client, name, handle, options)
+    await until('the third batch is being handled', () => batches.length === 3)
+    const stopped = stopFirst()
+    slow.open()
+    await stopped
+    t.equal(batches.length, 3)
+    const stopSecond = start(client, name, handle, options)
+    await until('all events are handled', () => batches.flat().length >= 95)
+    await stopSecond()
+    t.strictSame(batches.flat(), range(95))
+    t.ok(batches.every(batch => batch.length <= 10))
+  })
+
+  await t.test('a batch is repeated while its handler throws', async t => {
+    const errors: unknown[] = []
+    const failing = await open(t, 'classic', { onError: error => errors.push(error) })
+    const from = await client.events.head()
+    await append('poison')
+    const seen: unknown[] = []
+    const handle: BatchHandler = ([event]) => {
+      if (seen.push(event?.data) < 3) throw new Error('not yet')
+    }
+    const stop = start(failing, unique('stream'), handle, { from })
+    await until('the third attempt', () => seen.length === 3)
+    await append('next')
+    await until('the next event', () => seen.length === 4)
+    await stop()
+    t.strictSame(seen, ['poison', 'poison', 'poison', 'next'])
+    t.match(errors, [{ message: 'not yet' }, { message: 'not yet' }])
+  })
+
+  await t.test('two subscribers share the segments, and get only what passes the filter', async t => {
+    const name = unique('stream')
+    const options = {
+      from: await client.events.head(),
+      segments: 4,
+      policy: { name: 'FullConcurrencyPolicy' },
+      filter: 'payloadType = "Counted"'
+    }
+    const seen: unknown[][] = [[], []]
+    const join = (subscriber: Client, i: number) =>
+      start(subscriber, name, events => seen[i]!.push(...events.map(({ data }) => data)), options)
+    const stops = [join(client, 0), join(await open(t), 1)]
+    let count = 0
+    await until('both handle events', async () => {
+      await client.events.append([{ type: 'Ignored' }])
+      await append(...range(8).map(() => count++))
+      return seen.every(values => values.length > 0)
+    })
+    await until('all events are handled', () => seen.flat().length >= count)
+    await Promise.all(stops.map(stop => stop()))
+    t.strictSame(
+      (seen.flat() as number[]).sort((a, b) => a - b),
+      range(count)
+    )
+  })
+
+  await t.test('a subscription fails if its filter is invalid, or its stream is deleted', async t => {
+    const invalid = client.events.subscribe(unique('stream'), () => {}, { filter: '(' })
+    t.match(await failure(invalid), { code: 'AXONIQ-2511' })
+    const streamId = unique('stream')
+    let isHandling = false
+    const ended = failure(client.events.subscribe(streamId, () => (isHandling = true), { from: 'head' }))
+    await until('the stream is open', async () => (await append(0)) && isHandling)
+    await collect(client.call(rpcs.PersistentStreamService.DeleteStream, [{ streamId }]))
+    t.match(await ended, { message: /has been deleted/ })
+  })
+}
