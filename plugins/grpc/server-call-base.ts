@@ -145,6 +145,11 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.guarded(() => this.release())
   }
 
+  /** Aborts a call that may be at any stage, because its memory is needed or its caller's rights have been revoked. */
+  protected interrupt(error: ServerError): void {
+    this.abort(error)
+  }
+
   /** Runs service code and catches its exceptions, so that they fail only this call. */
   protected guarded(run: () => void): void {
     try {
@@ -161,7 +166,7 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   }
 
   #evict(reason: string): void {
-    this.abort(new ServerError('AXONIQ-1900', reason))
+    this.interrupt(new ServerError('AXONIQ-1900', reason))
     this.call.evict()
   }
 
@@ -208,7 +213,7 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     const context = anyContext ? undefined : this.context
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
-    this.#unwatch = this.rights.hold(context, error => this.abort(error))
+    this.#unwatch = this.rights.hold(context, error => this.interrupt(error))
   }
 
   #close(): void {

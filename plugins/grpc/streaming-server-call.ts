@@ -6,7 +6,7 @@ import {
   streamClosedError
 } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
-import { admit, GrpcStatus, retainableSlice, SlicePacker } from '../../src/wire/index.js'
+import { admit, GrpcStatus, retainableSlice, ServerError, SlicePacker } from '../../src/wire/index.js'
 import type { MethodCounters } from './method-table.js'
 import { messageCountError, ServerCallBase, type ServerCallOptions } from './server-call-base.js'
 
@@ -99,6 +99,13 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     // Do not resume during `open`. Messages may have been buffered during authentication, and there is no listener for them yet.
     if (this.#listener !== undefined) this.call.resume()
     else queueMicrotask(() => this.isPaused || this.call.resume())
+  }
+
+  /** A client stream commits at its half-close, and aborting the call does not undo that. A refusal would imply that nothing was stored. */
+  protected override interrupt(error: ServerError): void {
+    const isCommitting = this.#isHalfClosed && this.#method.kind === 'clientStream'
+    const message = `Outcome unknown: the call was interrupted while it was being committed. ${error.message}`
+    this.abort(isCommitting ? new ServerError('AXONIQ-10003', message) : error)
   }
 
   protected override release(): boolean {

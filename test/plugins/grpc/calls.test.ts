@@ -280,3 +280,24 @@ t.test('a service sees the first value of each header, and the peer address', as
   t.match(seen[3], /^127\.0\.0\.1:\d+$/)
   t.strictSame(seen.slice(0, 3), ['7@host', undefined, undefined])
 })
+
+t.test('a transaction that is interrupted after its half-close has an unknown outcome', async t => {
+  const { method, calls } = recorder('/test.Service/Append', 'clientStream')
+  const session = connect(t, (await serve(t, [method])).port)
+  for (const [isHalfClosed, errorCode] of [
+    [false, 'AXONIQ-1900'],
+    [true, 'AXONIQ-10003']
+  ] as const) {
+    const stream = request(session, method.path)
+    const response = readResponse(stream)
+    stream.write(frame(Buffer.from('event')))
+    if (isHalfClosed) stream.end()
+    await eventually(
+      () => calls[0]?.messages.length === 1 && calls[0].events.length === Number(isHalfClosed),
+      'the service has the request'
+    )
+    calls.pop()!.call.memory.evict('the node needs the memory')
+    stream.end()
+    t.equal((await response).errorCode, errorCode)
+  }
+})
