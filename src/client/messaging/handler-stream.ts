@@ -7,6 +7,8 @@ import type { Session } from '../calls/session.js'
 import { Monitor } from '../calls/waiting.js'
 import { ConnectionError, MyelinError } from '../errors.js'
 
+const ACK_TIMEOUT_MS = 10_000
+
 /** A message on an `OpenStream` rpc, with the members of its `oneof`. */
 interface Instruction<Request> {
   request: Request | undefined
@@ -107,7 +109,13 @@ export class HandlerStream<Out, In> {
     const id = this.session.options.randomId()
     this.#acks.set(id, undefined)
     void this.send(this.protocol.subscription(action, type, id), id)
+    const timer = this.session.options.clock.after(ACK_TIMEOUT_MS, () =>
+      this.call.cancel(
+        new ConnectionError(`The server did not acknowledge the request to ${action} to ${type}`)
+      )
+    )
     await this.#monitor.until(() => this.#acks.get(id) !== undefined || this.ended.aborted)
+    timer.cancel()
     const { success = true, error } = this.#acks.get(id) ?? {}
     this.#acks.delete(id)
     if (!success)

@@ -1,0 +1,33 @@
+/** A program that enrols students until its standard input ends, and prints each enrolment. Arguments: its name, the seats per course, and the servers. */
+import { connect } from '../../../src/client/entry.js'
+
+interface Courses {
+  events: { Enrolled: { course: string; student: string } }
+}
+
+const [name, seats, ...servers] = process.argv.slice(2)
+const client = await connect<Courses>({ servers, name, context: 'default', retryTimeoutMs: 60_000 })
+let isStopped = false
+process.stdin.on('end', () => (isStopped = true)).resume()
+let students = 0
+// All loops of both programs compete for the first course that is not full.
+let firstOpen = 0
+const enrol = async () => {
+  while (!isStopped) {
+    const index = firstOpen
+    const data = { course: `course-${index}`, student: `${name}-${students++}` }
+    const tags = { course: data.course }
+    // The decision ignores whether the student is enrolled, so only the client prevents a second enrolment.
+    const { ids } = await client.events.decide({
+      criteria: [{ tags }],
+      initial: 0,
+      evolve: taken => taken + 1,
+      decide: taken => (taken < Number(seats) ? [{ type: 'Enrolled', tags, data }] : []),
+      attempts: 100
+    })
+    if (ids.length === 0) firstOpen = Math.max(firstOpen, index + 1)
+    else console.log(`enrolled ${data.student}`)
+  }
+}
+await Promise.all([enrol(), enrol(), enrol()])
+await client.close()
