@@ -8,6 +8,8 @@ import { reasonOf } from './errors.js'
 import type { Message, Metadata, ReceivedMessage, Reply } from './types.js'
 
 export const MESSAGE_MEMBERS = ['type', 'version', 'data', 'metadata', 'id', 'timestamp']
+/** Axon Framework 5 fails on a message without a version, and a query without one even breaks its handlers' stream. This is its default. */
+export const DEFAULT_VERSION = '0.0.1'
 const EMPTY: Buffer = Buffer.alloc(0)
 /** The bytes that a JSON text can start with. Testing for them avoids the cost of an exception for most other payloads. */
 const JSON_START = new Set(Buffer.from('{["-0123456789tfn \t\r\n'))
@@ -27,7 +29,14 @@ export function toEnvelope(
   message: Message,
   members = MESSAGE_MEMBERS
 ): Envelope & { readonly payload: SerializedObject } {
-  const { type, version = '', data, metadata = {}, id, timestamp } = checkObject(name, message, members)
+  const {
+    type,
+    version = DEFAULT_VERSION,
+    data,
+    metadata = {},
+    id,
+    timestamp
+  } = checkObject(name, message, members)
   const entries = Object.entries(checkObject(`${name}.metadata`, metadata))
   return {
     messageIdentifier: id === undefined ? options.randomId() : checkName(`${name}.id`, id),

@@ -38,7 +38,7 @@ export type Tags = Readonly<Record<string, string | readonly string[]>>
 /** An event, a snapshot, a command or a query to send. `data` is sent unchanged if it is a `Uint8Array`, and otherwise as JSON. */
 export type Message<Type extends string = string, Data = unknown> = {
   readonly type: Type
-  /** The revision of the data's format. */
+  /** The revision of the data's format. Defaults to `0.0.1`, but to none for snapshots, and for appends without tags or a condition. */
   readonly version?: string | undefined
   readonly metadata?: Metadata | undefined
   /** Must be unique. Defaults to a random UUID. */

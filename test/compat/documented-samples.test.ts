@@ -13,7 +13,7 @@ import { testDirectory } from '../support/test-directory.js'
 
 const PREFIX = 'axoniq.axonserver'
 const TOKEN = 'the-token-of-the-shop'
-const APPENDED = { code: 0, output: 'Opened by Ada\n' }
+const CONNECTED = { code: 0, output: /^The context has \d+ events\n$/ }
 
 t.test('the samples in the documentation work with a secured node', async t => {
   const directory = testDirectory(t)
@@ -36,21 +36,21 @@ t.test('the samples in the documentation work with a secured node', async t => {
     writeFileSync(join(directory, name), text)
     return join(directory, name)
   }
+  // This sample has no type annotations, and the directory is inside the package that it imports.
   const client = (port: number, token = TOKEN) =>
-    run([process.execPath, write('client.cjs', sample('docs/tutorials/node-client.md', 'js'))], {
+    run([process.execPath, write('client.mjs', sample('docs/reference/client.md', 'ts'))], {
       cwd: repository,
       env: {
         SERVER: `localhost:${port}`,
         CA_FILE: authority.file,
-        TOKEN: token,
-        NODE_PATH: join(repository, 'node_modules')
+        TOKEN: token
       },
       deadlineMs: 30_000
     })
 
-  await t.test('the client in the Node.js tutorial uses TLS and sends its token', async t => {
-    t.match(await client(server.grpcPort), APPENDED)
-    t.match(await client(server.grpcPort, ''), { code: 1, output: /requires an access token/ })
+  await t.test('the TypeScript client uses TLS and sends its token', async t => {
+    t.match(await client(server.grpcPort), CONNECTED)
+    t.match(await client(server.grpcPort, 'wrong'), { code: 1, output: /AXONIQ-1001/ })
   })
 
   const site = write('site.pem', readFileSync(certificate, 'utf8') + readFileSync(key, 'utf8'))
@@ -111,7 +111,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
         t.match(page, /JSESSIONID=.*; Secure/)
         t.match(page, /<div id="app">/)
         await server.waitFor(new RegExp(`\\[${name}\\] logged in.*127\\.0\\.0\\.7`), 10_000)
-        t.match(await client(grpc!), APPENDED)
+        t.match(await client(grpc!), CONNECTED)
       }
     )
   }

@@ -70,18 +70,8 @@ export class Call<Request, Response> {
 
   /** Returns the next response, or undefined once the call has succeeded. Throws once it has failed. */
   async read(): Promise<Response | undefined> {
-    if (this.#unread.length === 0) await this.#monitor.until(() => this.#unread.length > 0 || !this.isOpen)
-    const message = this.#unread.shift()
-    if (message === undefined) {
-      this.#throwIfFailed()
-      return undefined
-    }
-    this.#unreadBytes -= message.length + MESSAGE_OVERHEAD_BYTES
-    if (this.#isPaused && this.#unreadBytes < UNREAD_BYTES_MAX / 2 && this.isOpen) {
-      this.#isPaused = false
-      this.#transport!.resume()
-    }
-    return this.rpc.response.decode(message)
+    if (this.#unread.length === 0) await this.#readable()
+    return this.#take()
   }
 
   /** Half-closes the call, and returns its only response. */
@@ -97,9 +87,10 @@ export class Call<Request, Response> {
     return {
       next: async () => {
         try {
+          if (this.#unread.length === 0) await this.#readable()
           // A call that has ended no longer listens to its signals, but may still have unread responses.
           if (!this.isOpen) for (const signal of this.signals) signal?.throwIfAborted()
-          const value = await this.read()
+          const value = this.#take()
           return value === undefined ? { done: true, value } : { value }
         } catch (error) {
           this.cancel(error)
@@ -159,6 +150,24 @@ export class Call<Request, Response> {
     } catch (error) {
       this.cancel(error)
     }
+  }
+
+  #readable(): Promise<void> {
+    return this.#monitor.until(() => this.#unread.length > 0 || !this.isOpen)
+  }
+
+  #take(): Response | undefined {
+    const message = this.#unread.shift()
+    if (message === undefined) {
+      this.#throwIfFailed()
+      return undefined
+    }
+    this.#unreadBytes -= message.length + MESSAGE_OVERHEAD_BYTES
+    if (this.#isPaused && this.#unreadBytes < UNREAD_BYTES_MAX / 2 && this.isOpen) {
+      this.#isPaused = false
+      this.#transport!.resume()
+    }
+    return this.rpc.response.decode(message)
   }
 
   #receive(message: Buffer): void {

@@ -8,10 +8,10 @@ const BACKOFF_MS_MAX = 2_000
 /** A call that lasted this long was working, even if it delivered nothing. */
 const HEALTHY_AFTER_MS = 10_000
 
-/** Interrupts a call whose connection is about to close. This is routine, so it is not reported. */
+/** Ends a call that the client replaces with a new one, usually because its connection is about to close. It is not reported. */
 export class MovedError extends ConnectionError {
   constructor() {
-    super('The node asked the client to reconnect')
+    super('The call was interrupted in order to reconnect')
   }
 }
 

@@ -9,8 +9,6 @@ import type { AggregatePosition, Condition, NewEvent } from '../types.js'
 import { type EncodedCriteria, encodeCriteria, encodeTags, matches } from './criteria.js'
 
 const EVENT_MEMBERS = [...MESSAGE_MEMBERS, 'tags', 'aggregate']
-/** Axon Framework 5 cannot read an event with an empty version. This is its own default. */
-const DEFAULT_VERSION = '0.0.1'
 
 export interface Transaction {
   /** Whether `requests` are for DcbEventStore.Append, rather than for EventStore.AppendEvent. */
@@ -47,7 +45,9 @@ export function toClassicEvent(
   members = EVENT_MEMBERS
 ): Event {
   const envelope = toEnvelope(session, name, event, members)
-  const { aggregate } = event
+  const { aggregate, version = '' } = event
+  // The upcasters of Axon Framework 4 expect no revision by default. The server adds one for readers that need it.
+  envelope.payload.revision = version
   if (aggregate !== undefined) {
     checkObject(`${name}.aggregate`, aggregate, ['type', 'id', 'sequence'])
     checkName(`${name}.aggregate.type`, aggregate.type)
@@ -118,7 +118,7 @@ function toTaggedEvent(session: Session, name: string, event: NewEvent): TaggedE
       identifier: messageIdentifier,
       timestamp,
       name: payload.type,
-      version: payload.revision || DEFAULT_VERSION,
+      version: payload.revision,
       payload: payload.data,
       metadata: metadata as Record<string, string>
     },

@@ -1,9 +1,8 @@
 import type { HandleOptions, Handler, Registration } from '../api.js'
-import { EndlessRetry, retrying, TimedRetry } from '../calls/retry.js'
+import { EndlessRetry, MovedError, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { abortable, onAbort } from '../calls/waiting.js'
 import { checkFunction, checkName, checkOptions } from '../check.js'
-import { ConnectionError } from '../errors.js'
 import { type HandlerProtocol, HandlerStream } from './handler-stream.js'
 import { DEFAULT_RESULT_TYPE } from './replies.js'
 
@@ -56,9 +55,12 @@ export class HandlerRegistry<Out, In> {
     }
     if (!this.#isSupervised) void this.#supervise()
     let closure: Promise<void> | undefined
-    const close = () => (closure ??= this.#unregister(type, registered))
+    const close = (): Promise<void> => {
+      closure ??= this.#unregister(type, registered).then(() => stopListening())
+      return closure
+    }
     const stopListening = onAbort(signals, close)
-    return { ...registered, close: () => close().then(stopListening) }
+    return { ...registered, close }
   }
 
   async #subscribe(type: string): Promise<void> {
@@ -76,8 +78,7 @@ export class HandlerRegistry<Out, In> {
   }
 
   #drainIfUnused(): void {
-    if (this.#handlers.size === 0 && this.#leaving.size === 0)
-      this.#stream?.drain(new ConnectionError('The stream has no handlers'))
+    if (this.#handlers.size === 0 && this.#leaving.size === 0) this.#stream?.drain(new MovedError())
   }
 
   /** Replaces the stream whenever it is lost or has to move. No caller could catch an error here, so every error is retried. */

@@ -3,7 +3,7 @@ import type { ErrorMessage, SerializedObject } from '../../wire/generated/common
 import type { QueryResponse } from '../../wire/generated/query.js'
 import type { Session } from '../calls/session.js'
 import { HandlerError, MyelinError, reasonOf } from '../errors.js'
-import { decodeData, encodeData } from '../messages.js'
+import { DEFAULT_VERSION, decodeData, encodeData } from '../messages.js'
 
 /** The `location` of the errors that the server generates. It has some codes in common with handlers. */
 const SERVER_LOCATION = 'AxonServer'
@@ -17,11 +17,10 @@ const ERROR_CHARACTERS_MAX = 4000
 export type Response = QueryResponse
 
 export function toPayload(type: string, result: unknown): SerializedObject {
-  return {
-    type: result === undefined ? EMPTY_TYPE : type,
-    revision: '',
-    data: encodeData('The result', result)
-  }
+  const data = encodeData('The result', result)
+  return result === undefined
+    ? { type: EMPTY_TYPE, revision: '', data }
+    : { type, revision: DEFAULT_VERSION, data }
 }
 
 export function toResponse(

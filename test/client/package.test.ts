@@ -1,0 +1,117 @@
+import { execFileSync } from 'node:child_process'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import t from 'tap'
+import * as sources from '../../src/client/index.js'
+import { run } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { allSettled } from '../support/cluster-processes.js'
+import { freePorts } from '../support/free-ports.js'
+import { repository } from '../support/repository.js'
+import { becomes } from '../support/retry.js'
+import { ServerProcess } from '../support/server-process.js'
+import { Walkthrough } from '../support/walkthrough.js'
+import { addDcbContext } from './support/servers.js'
+
+/** Installs the packed package in a project outside the repository. Its libraries are linked, so that the test needs no registry. */
+function install(directory: string): void {
+  const modules = join(directory, 'node_modules')
+  const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', directory]
+  const tarball = execFileSync('npm', pack, { cwd: repository, encoding: 'utf8' }).trim()
+  mkdirSync(join(modules, '.bin'), { recursive: true })
+  execFileSync('tar', ['-xzf', tarball], { cwd: directory })
+  renameSync(join(directory, 'package'), join(modules, 'myelin'))
+  for (const name of ['@grpc/grpc-js', '@bufbuild/protobuf', '@types/node']) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true })
+    symlinkSync(join(repository, 'node_modules', name), join(modules, name))
+  }
+  symlinkSync(join(repository, 'node_modules/typescript/bin/tsc'), join(modules, '.bin/tsc'))
+  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
+}
+
+t.test('the packed package', { timeout: 300_000 }, async t => {
+  const [port] = await freePorts(1)
+  const properties = { 'axoniq.axonserver.port': `${port}` }
+  let server = await ServerProcess.start({ properties })
+  const directory = mkdtempSync(join(tmpdir(), 'myelin-application-'))
+  t.teardown(async () => {
+    await server.remove()
+    rmSync(directory, { recursive: true })
+  })
+  install(directory)
+  const bundle = join(directory, 'node_modules/myelin/dist/bundle/src/client.js')
+  const env = { PATH: `${join(directory, 'node_modules/.bin')}:${process.env.PATH}`, SERVER: server.address }
+  const shell = (command: string) =>
+    run(['bash', '-c', command], { cwd: directory, env, deadlineMs: 120_000 })
+
+  await t.test('the client is one file that has nothing of the server', async t => {
+    const text = readFileSync(bundle, 'utf8')
+    const unique = (pattern: RegExp) =>
+      [...new Set(Array.from(text.matchAll(pattern), match => match[1]!))].sort()
+    const imports = unique(/\b(?:from |import ?\(?|require\()"([^"]+)"/g).filter(
+      name => !name.startsWith('node:')
+    )
+    t.strictSame(imports, ['@bufbuild/protobuf/wire', '@grpc/grpc-js'])
+    // esbuild names each source file in a comment.
+    t.strictSame(unique(/^\/\/ (src\/client|src\/wire\/generated|\S+\.[cm]?[jt]s$)/gm), [
+      'src/client',
+      'src/wire/generated'
+    ])
+  })
+
+  await t.test('instanceof works across copies of the package', async t => {
+    const packed = (await import(pathToFileURL(bundle).href)) as typeof sources
+    const error = new packed.ConflictError('from another copy')
+    class Special extends sources.ConflictError {}
+    t.not(packed.ConflictError, sources.ConflictError)
+    t.ok(error instanceof sources.ConflictError && error instanceof sources.MyelinError)
+    t.notOk([sources.OutcomeUnknownError, Special].some(type => error instanceof type))
+    t.notOk(new packed.MyelinError('AXONIQ-2000', '') instanceof sources.ConflictError)
+  })
+
+  await t.test('the tutorial works as shown', async t => {
+    const page = new Walkthrough('tutorials/node-client.md', {
+      directory,
+      env,
+      localise: text => text.replaceAll('8124', `${port}`).replaceAll('8024', `${server.httpPort}`)
+    })
+    await page.runUntil('npm install')
+    await page.runUntil('node service.js')
+    const service = new ClientProgram([process.execPath, join(directory, 'service.js')])
+    t.teardown(() => service.end(0))
+    await service.printed('Ready', 1, 30_000)
+    await page.finish()
+    await server.stop('SIGINT')
+    server = await ServerProcess.start({ directory: server.directory, properties })
+    await allSettled(server.url)
+    await becomes(
+      'the service is back',
+      async () => (await shell('node main.js')).output,
+      /^Ada is.*Students: Ada, Alan\n$/s
+    )
+    t.match(service.output, /MyelinWarning/)
+  })
+
+  await t.test('the examples of the reference compile, and print what their comments say', async t => {
+    await addDcbContext(server, 'bank')
+    const page = readFileSync(join(repository, 'docs/reference/client.md'), 'utf8')
+    const program = Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), match => match[1]).join('\n')
+    writeFileSync(join(directory, 'reference.ts'), program)
+    cpSync(join(repository, 'test/client/support/type-errors.txt'), join(directory, 'type-errors.ts'))
+    const compile = 'tsc --strict --module nodenext --target es2022 --types node reference.ts type-errors.ts'
+    const comments = Array.from(program.matchAll(/console\.log\(.* \/\/ (.*)/g), match => match[1])
+    const output = ['The context has 0 events', ...comments, ''].join('\n')
+    t.strictSame(await shell(`${compile} && node reference.js`), { code: 0, output })
+  })
+})
