@@ -4,7 +4,7 @@ import { connect } from '../../src/client/entry.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
-import { collect } from './support/helpers.js'
+import { collect, range } from './support/helpers.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']
 const SEATS = 5
@@ -38,7 +38,16 @@ t.test('enrolments, subscriptions, streams and handlers survive the loss of each
     (await cluster.clients('node-3')).includes('visitor'),
     'a client goes to the node that the cluster assigns'
   )
-  await visitor.close()
+  await visitor.queries.handle('Numbers', async function* () {
+    yield* range(200)
+  })
+  const remote = await connect({ servers, tags: { node: 'node-1' } })
+  await becomes(
+    'results flow between nodes',
+    async () => (await collect(remote.queries.query({ type: 'Numbers' }))).length,
+    200
+  )
+  await Promise.all([visitor.close(), remote.close()])
 
   const projected = new Set<string>()
   await projector.commands.handle('Ping', () => 'pong')

@@ -1,5 +1,7 @@
+import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { ConnectionError, type ConnectOptions, connect } from '../../src/client/entry.js'
+import { ManualClock } from '../../src/kernel/manual-clock.js'
 import { until } from '../support/cluster-processes.js'
 import { freePorts } from '../support/free-ports.js'
 import { FaultyProxy } from './support/faulty-proxy.js'
@@ -30,6 +32,44 @@ t.test('the connection to a node', async t => {
     })
     const signal = AbortSignal.timeout(20)
     t.match(await failure(connect({ servers: down, signal })), { name: 'TimeoutError' })
+  })
+
+  await t.test('neither a token function nor a handler can make the client wait for good', async t => {
+    const clock = new ManualClock()
+    const advancing = <T>(byMs: number, operation: Promise<T>) => {
+      const timer = setInterval(() => clock.advance(byMs), 1)
+      return operation.finally(() => clearInterval(timer))
+    }
+    const clientId = unique('client')
+    let isStuck = false
+    const token = () => (isStuck ? new Promise<string>(() => {}) : 'token')
+    const { proxy, client, direct } = await setUp(t, {
+      clock,
+      clientId,
+      token,
+      retryTimeoutMs: 0,
+      heartbeatMs: 3_600_000
+    })
+    isStuck = true
+    t.match(await advancing(1000, failure(client.events.head())), {
+      message: /token function took more than/
+    })
+    const silent = connect({ servers: [proxy.address], clock, token, connectTimeoutMs: 0 })
+    t.match(await advancing(1000, failure(silent)), { message: /did not respond within 5000 ms/ })
+    isStuck = false
+    const [type, started, moved] = [unique('Stuck'), gate(), gate()]
+    await client.commands.handle(type, (_, { signal }) => {
+      started.open()
+      return once(signal, 'abort').then(moved.open)
+    })
+    const failed = failure(direct.commands.dispatch({ type }))
+    await started.opened
+    await fetch(`${server.url}/v1/instructions?client=${clientId}&context=${CONTEXTS.dcb}`, {
+      method: 'PATCH'
+    })
+    await advancing(1000, moved.opened)
+    t.match(await failed, { name: 'OutcomeUnknownError' })
+    await advancing(1000, client.close())
   })
 
   await t.test('every kind of read continues where its connection broke', async t => {

@@ -16,6 +16,7 @@ export const SLOW_FILES = [
   'test/cli/quarantine.test.ts',
   'test/cli/security-settings.test.ts',
   'test/cli/start-scripts.test.ts',
+  'test/client/contract.test.ts',
   'test/client/failover.test.ts',
   'test/client/java.test.ts',
   'test/client/package.test.ts',

@@ -1,4 +1,6 @@
 import type { Test } from 'tap'
+import { rpcs } from '../../../src/client/index.js'
+import { ProcessingKey } from '../../../src/wire/generated/common.js'
 import { until } from '../../support/cluster-processes.js'
 import { collect, failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
@@ -39,6 +41,24 @@ export async function testQueries(t: Test, open: OpenClient): Promise<void> {
       t.match(await failure(collect(caller.subscribe({ type }))), thrown)
     }
   )
+
+  await t.test('a stuck handler is aborted at the timeout of its query, and frees its permit', async t => {
+    const client = await open(t, 'classic', { concurrency: 1 })
+    const query = unique('Stuck')
+    const signals: AbortSignal[] = []
+    await client.queries.handle(query, (_, { signal }) =>
+      signals.push(signal) === 1 ? gate().opened : 'next'
+    )
+    const timeout = {
+      key: ProcessingKey.TIMEOUT,
+      value: { data: { $case: 'numberValue', value: 200 } }
+    } as const
+    const request = { query, messageIdentifier: unique('id'), processingInstructions: [timeout] }
+    const responses = await collect(client.call(rpcs.QueryService.Query, [request]))
+    t.match(responses, [{ errorMessage: { message: /did not reply in time/ } }])
+    t.ok(signals[0]?.aborted)
+    t.equal((await caller.first({ type: query })).data, 'next')
+  })
 
   for (const streaming of [false, true]) {
     await t.test(
