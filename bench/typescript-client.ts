@@ -31,7 +31,7 @@ try {
   const contenders = [await withStubs(stub), await withClient(client)]
   await client.events.append(Array.from({ length: STREAMED_EVENTS }, newEvent))
   console.log(
-    '| operation | in flight | stubs per second | client per second | ratio |\n|---|---|---|---|---|'
+    '| operation | in flight | stubs per second | client per second | ratio | CPU time ratio |\n|---|---|---|---|---|---|'
   )
   await compare(contenders, 'append', 1)
   await compare(contenders, 'append', 64)
@@ -46,6 +46,7 @@ try {
 
 async function compare(contenders: Contender[], operation: keyof Contender, inFlight: number, items = 1) {
   const rates: number[][] = [[], []]
+  const costs: number[][] = [[], []]
   for (let round = 0; round < Number(values.rounds); round++) {
     const load = {
       inFlight,
@@ -54,12 +55,27 @@ async function compare(contenders: Contender[], operation: keyof Contender, inFl
       serverPid: undefined
     }
     for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) {
-      const row = await measure(operation, '', load, async () => void (await contenders[i]![operation]()))
+      const before = process.cpuUsage()
+      let count = 0
+      const row = await measure(operation, '', load, async () => {
+        await contenders[i]![operation]()
+        count++
+      })
+      const { user, system } = process.cpuUsage(before)
+      costs[i]!.push((user + system) / count)
       rates[i]!.push(row.perSecond * items)
     }
   }
-  const ratio = median(rates[1]!.map((rate, round) => rate / rates[0]![round]!))
-  const cells = [operation, inFlight, ...rates.map(rate => Math.round(median(rate))), ratio.toFixed(2)]
+  const ratioOf = ([stubs, client]: number[][]) =>
+    median(client!.map((value, round) => value / stubs![round]!))
+  const ratio = ratioOf(rates)
+  const cells = [
+    operation,
+    inFlight,
+    ...rates.map(rate => Math.round(median(rate))),
+    ratio.toFixed(2),
+    ratioOf(costs).toFixed(2)
+  ]
   console.log(`| ${cells.join(' | ')} |`)
   if (ratio < RATIO_MIN) process.exitCode = 1
 }

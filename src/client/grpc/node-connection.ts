@@ -107,7 +107,9 @@ export class NodeConnection {
     if (code === status.UNIMPLEMENTED) return { errorCode: 'AXONIQ-1002', description }
     if (code === status.RESOURCE_EXHAUSTED && MESSAGE_TOO_LARGE.test(description))
       return { errorCode: 'AXONIQ-2001', description }
-    return this.#lost(description)
+    return this.#lost(
+      description.replace(/^No connection established\. Last error: (Error: )?|\.? Resolution note: $/g, '')
+    )
   }
 
   #lost(reason: string): CallFailure {
