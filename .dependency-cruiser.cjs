@@ -8,7 +8,7 @@ const forbid = (from, to, comment) => ({
   from: { path: area(from) },
   to: { path: to.map(area) }
 })
-const upper = ['activation', 'cluster', 'cli', 'access']
+const upper = ['activation', 'local-client', 'cluster', 'cli', 'access']
 const middle = ['eventstore', 'messaging', 'consensus']
 // The layers of src/cluster, lowest first. The top-level files of src/cluster assemble them and may import any of them.
 const clusterLayers = [
@@ -152,7 +152,7 @@ module.exports = {
       name: 'shipped-plugins-import-only-the-public-api',
       comment: 'these plugins prove that a third party could have written them',
       severity: 'error',
-      from: { path: '^plugins/(encryption|oidc|webhook)/' },
+      from: { path: '^plugins/(encryption|oidc|rest-messages|webhook)/' },
       to: { path: '^src/', pathNot: '^src/plugin-api\\.ts$' }
     },
     {

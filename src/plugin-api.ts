@@ -1,13 +1,5 @@
 /** `myelin/plugin`: everything that a third-party plugin may import. */
 
-export {
-  ContextConfig,
-  ContextInfo,
-  definePlugin,
-  type PerContext,
-  PluginState,
-  PluginStates
-} from './activation/per-context.js'
 export { type AuthenticationRequest, Authenticator } from './access/authenticator.js'
 export {
   type LoginCallback,
@@ -16,9 +8,29 @@ export {
   type LoginRequest,
   type LoginResult
 } from './access/login-provider.js'
+export {
+  ContextConfig,
+  ContextInfo,
+  definePlugin,
+  type PerContext,
+  PluginState,
+  PluginStates
+} from './activation/per-context.js'
+export { ContextHeader } from './api/common.js'
 export type { Infer } from './api/infer.js'
 export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
+export {
+  ClosedError,
+  ConflictError,
+  HandlerError,
+  MyelinError,
+  OutcomeUnknownError,
+  type Rpc,
+  rpcs
+} from './client/index.js'
+export type { Message, NewEvent, ReceivedMessage, Reply, Schema, StoredEvent } from './client/types.js'
+export type { Reservation } from './kernel/admission/reservation.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export type { PropertyType } from './kernel/config/property.js'
 export { type Binding, contribute, provide } from './kernel/di/binding.js'
@@ -26,6 +38,7 @@ export { all, type Dependency, lazy, optional, type Resolved } from './kernel/di
 export { type ExtensionPoint, extensionPoint, type Token, token } from './kernel/di/token.js'
 export { Fatal } from './kernel/fatal.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './kernel/health.js'
+export { sleep, TIMED_OUT, withTimeout, yieldToEventLoop } from './kernel/index.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
 export { counter, gauge } from './kernel/measurements.js'
@@ -38,6 +51,7 @@ export type {
   PropertyDeclaration
 } from './kernel/plugin.js'
 export { PluginSettings as Settings } from './kernel/settings.js'
+export { type Caller, Client, Clients, type PluginClientOptions } from './local-client/clients.js'
 export { FileSystem, type OpenFile } from './storage/file-system.js'
 export {
   type KeyRange,
@@ -99,6 +113,7 @@ export {
   type ReadonlyMessage,
   type RequestScope
 } from './wire/intercept/interceptor.js'
+export * as Protobuf from './wire/protobuf.js'
 export type { ScannedCommand, ScannedQuery } from './wire/scan/request-scan.js'
 export { ServerError } from './wire/server-error.js'
 export { type PortTls, Tls, type TlsPort } from './wire/tls.js'

@@ -1,4 +1,4 @@
-/** `myelin/testing`: a test kernel, fakes, and conformance suites for plugins that replace a service. */
+/** `myelin/testing`: a real server, a test kernel, fakes, and conformance suites for plugins that replace a service. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { Kernel } from './kernel/kernel.js'
 import { ManualClock } from './kernel/manual-clock.js'
 import type { Plugin } from './kernel/plugin.js'
 import type { Settings } from './kernel/settings.js'
+import { collectLog, type LogEntry } from './test-server.js'
 
 export { silentLogger } from './kernel/logger.js'
 export { ManualClock } from './kernel/manual-clock.js'
@@ -18,7 +19,8 @@ export {
   type SuiteTest,
   testKeyValueStore
 } from './storage/testing/key-value-store-suite.js'
-export type { ServiceInstance }
+export { startServer, type TestServer, type TestServerOptions } from './test-server.js'
+export type { LogEntry, ServiceInstance }
 
 export interface TestKernelOptions {
   /** The only plugins to load, as plugin objects or as entries in the format of `myelin.plugins`. */
@@ -28,13 +30,6 @@ export interface TestKernelOptions {
   readonly services?: readonly ServiceInstance[]
   /** The base directory for relative paths, including plugin paths. Defaults to a temporary directory. */
   readonly cwd?: string
-}
-
-export interface LogEntry {
-  readonly level: string
-  readonly logger: string
-  readonly message: string
-  readonly [field: string]: unknown
 }
 
 /** Pairs a token with a fake instance, for `TestKernelOptions.services`. */
@@ -89,21 +84,15 @@ export class TestKernel {
       env: {},
       cwd: cwd ?? this.directory,
       plugins,
-      services: services,
+      services,
       clock: this.clock,
       fatal: {
         end(reason, cause) {
           throw new Error(reason, { cause })
         }
       },
-      output: { write: (line, done) => this.#collect(line, done) }
+      output: collectLog(this.log)
     })
-  }
-
-  #collect(line: string, done?: () => void): boolean {
-    if (line !== '') this.log.push(JSON.parse(line) as LogEntry)
-    done?.()
-    return true
   }
 
   #removeDirectory(): Promise<void> {

@@ -1,8 +1,15 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type ActivationDeps, PluginState, PluginStates } from '../../src/activation/index.js'
+import {
+  type ActivationDeps,
+  type ActivationScope,
+  PluginState,
+  PluginStates,
+  perContextOf
+} from '../../src/activation/index.js'
 import { inject, injectable } from '../../src/kernel/di/decorators.js'
 import { all, Clock, ContextPlugin, type ServiceInstance, Settings } from '../../src/kernel/index.js'
+import { Client, Clients } from '../../src/local-client/index.js'
 
 /** What an activation needs from this node. The members are properties, so that they survive being spread into other options. */
 @injectable()
@@ -12,6 +19,7 @@ export class ActivationServices implements ActivationDeps {
   constructor(
     @inject(all(ContextPlugin)) readonly plugins: readonly ContextPlugin[],
     @inject(PluginStates) private readonly states: PluginStates,
+    @inject(Clients) private readonly clients: Clients,
     @inject(Settings) private readonly settings: Settings,
     @inject(Clock) readonly clock: Clock
   ) {
@@ -29,7 +37,12 @@ export class ActivationServices implements ActivationDeps {
     return secret
   }
 
-  readonly servicesFor = (plugin: ContextPlugin, context: string): ServiceInstance[] => [
-    { token: PluginState, instance: this.states.open(plugin.manifest.name, context) }
-  ]
+  readonly servicesFor = (plugin: ContextPlugin, scope: ActivationScope): ServiceInstance[] => {
+    const { name } = plugin.manifest
+    const { roles = [] } = perContextOf(plugin)
+    return [
+      { token: Client, instance: this.clients.open({ ...scope, name, roles }) },
+      { token: PluginState, instance: this.states.open(name, scope.context) }
+    ]
+  }
 }

@@ -6,22 +6,14 @@ import {
   TIMED_OUT,
   withTimeout
 } from '../../src/kernel/index.js'
+import type { LocalTransport } from '../../src/local-client/index.js'
 import type { CallForwarder } from '../../src/peers/index.js'
-import {
-  type ContextGate,
-  contextRefusal,
-  type GrpcEndpoint,
-  type GrpcMethod,
-  type GrpcService,
-  type LocalCaller,
-  type LocalCalls
-} from '../../src/wire/grpc/index.js'
-import { type AccessGate, ServerError } from '../../src/wire/index.js'
+import type { ContextGate, GrpcEndpoint, GrpcMethod, GrpcService } from '../../src/wire/grpc/index.js'
+import type { AccessGate } from '../../src/wire/index.js'
 import { withContextFromMessage } from './context-from-message.js'
 import { grpcMeasurements } from './grpc-metrics.js'
 import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
 import { HealthService } from './health-service.js'
-import { LocalServerCall } from './local-server-call.js'
 import { ReflectionService } from './reflection-service.js'
 
 export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access'> {
@@ -36,16 +28,17 @@ export interface GatewayDeps {
   readonly access?: AccessGate | undefined
   /** Undefined on a node without a cluster, which serves every call itself. */
   readonly forwarding?: CallForwarder | undefined
+  readonly local?: LocalTransport | undefined
 }
 
 /** Minimum time for clients to receive their last responses, even if the services have used up the drain timeout. */
 const CLOSING_MS = 500
 
 /** The gRPC port of a node. It serves the services of all plugins, plus health checking and reflection. */
-export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
+export class Gateway implements GrpcEndpoint, MetricsSource {
   #server: GrpcServer | undefined
   #services: readonly GrpcService[] = []
-  #gate: ContextGate | undefined
+  #local: LocalTransport | undefined
   #health: HealthService | undefined
   #forwarding: CallForwarder | undefined
 
@@ -61,7 +54,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     const isServed = (service: string): boolean => served().includes(service)
     const health = new HealthService({ isServed, checks: dependencies.checks, clock, log })
     const services = [...dependencies.services, health, new ReflectionService(served)]
-    const { access, gate, forwarding } = dependencies
+    const { access, gate, forwarding, local } = dependencies
     for (const { methods } of services) methods.forEach(requireOperation)
     const routed = forwarding === undefined ? services : services.map(service => forwarding.apply(service))
     const named = routed.map(({ methods }) => ({
@@ -71,37 +64,14 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     await server.start()
     this.#server = server
     this.#services = services
-    this.#gate = gate
+    this.#local = local
     this.#health = health
     this.#forwarding = forwarding
     health.setServing(true)
+    local?.serve({ dispatch: server.dispatch, messageBytesMax: this.options.messageBytesMax })
     log.info(
       `Axon Server Gateway started on port: ${server.port} - ${this.options.tls === undefined ? 'no SSL' : 'SSL enabled'}`
     )
-  }
-
-  call(path: string, requests: readonly Buffer[], caller: LocalCaller): AsyncIterable<Buffer> {
-    const method = this.#server?.methods.paths.get(path)?.method
-    if (method === undefined)
-      throw new ServerError(
-        'AXONIQ-1500',
-        `This node does not serve ${path}. Add the plugin that provides it to myelin.plugins`
-      )
-    const { rights, context } = caller
-    if (!rights.may(method.anyContext ? undefined : context, method.operation))
-      throw new ServerError(
-        'AXONIQ-1001',
-        `${rights.identity.name} is not authorized for ${method.operation} in context ${context}`
-      )
-    const { messageBytesMax } = this.options
-    if (requests.some(({ length }) => length > messageBytesMax))
-      throw new ServerError(
-        'AXONIQ-2001',
-        `The message exceeds the maximum of ${messageBytesMax} bytes (axoniq.axonserver.max-message-size)`
-      )
-    const refusal = contextRefusal(method, context, this.#gate)
-    if (refusal !== undefined) throw refusal
-    return LocalServerCall.run(method, requests, caller)
   }
 
   async stop(): Promise<void> {
@@ -109,12 +79,14 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     if (this.#server === undefined) return
     const endMs = clock.monotonicMs() + drainMs
     this.#health?.setServing(false)
+    this.#local?.drain()
     // Keep accepting connections during this step. Another node may have just redirected clients here, and they need a new redirect.
     await this.#runShutdownStep(service => service.leave?.(drainMs))
     this.#server.connections.stopAccepting()
     await this.#runShutdownStep(service => service.drain?.())
     this.#forwarding?.drain()
     await this.#server.stop(Math.max(CLOSING_MS, endMs - clock.monotonicMs()))
+    this.#local?.close()
     log.info('Axon Server Gateway stopped')
   }
 

@@ -9,6 +9,7 @@ import {
   optional,
   Settings
 } from '../../src/kernel/index.js'
+import { type LocalTransport, LocalTransportToken } from '../../src/local-client/index.js'
 import { CallForwarder, ClientMethods, NodeCalls } from '../../src/peers/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import {
@@ -37,6 +38,7 @@ export class GrpcPort {
     @inject(optional(RouteResolver)) private readonly routes: RouteResolver | undefined,
     @inject(optional(NodeCalls)) private readonly calls: NodeCalls | undefined,
     @inject(optional(ClientMethods)) private readonly forwarded: ClientMethods | undefined,
+    @inject(optional(LocalTransportToken)) private readonly local: LocalTransport | undefined,
     @inject(Admission) private readonly admission: AdmissionControl,
     @inject(Settings) private readonly settings: Settings,
     @inject(Clock) private readonly clock: Clock,
@@ -52,7 +54,8 @@ export class GrpcPort {
       checks,
       gate,
       access: activeAccessGate(access, settings),
-      forwarding
+      forwarding,
+      local: this.local
     })
     // Peers forward appends here until this node has transferred leadership of all its groups. The client port may be closed by then.
     this.forwarded?.serve(

@@ -42,6 +42,8 @@ export class GrpcServer {
   readonly methods: MethodTable
   readonly connections: TcpListener
   readonly transport: Transport
+  /** Hands a call to its method. Returns false for an unknown path. */
+  readonly dispatch: (path: string, call: TransportCall) => boolean
   readonly #callers: CallerRegistry
 
   constructor(private readonly options: GrpcServerOptions) {
@@ -49,6 +51,7 @@ export class GrpcServer {
     const { admission = new AdmissionControl(), access, connectionsMax: max } = options
     const slots = admission.slots({ name: 'gRPC connections', max, property: 'myelin.grpc.max-connections' })
     this.#callers = new CallerRegistry(new ConnectionShares(slots, peer => this.connections.trust(peer)))
+    this.dispatch = createCallDispatcher(this.methods, { ...options, callers: this.#callers })
     const transportOptions = {
       ...options,
       clock: options.clock ?? systemClock,
@@ -56,7 +59,7 @@ export class GrpcServer {
       isUnauthenticated: (peer: string) => access !== undefined && this.#callers.isUnauthenticated(peer),
       ownerOf: (peer: string) => this.#callers.ownerOf(peer),
       sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
-      serve: createCallDispatcher(this.methods, { ...options, callers: this.#callers })
+      serve: this.dispatch
     }
     this.transport =
       options.transport === 'own'
@@ -99,7 +102,6 @@ export class GrpcServer {
   }
 }
 
-/** Creates the function that dispatches a transport's calls to service methods. The dispatcher returns false for an unknown path. */
 function createCallDispatcher(methods: MethodTable, options: ServerCallOptions) {
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)

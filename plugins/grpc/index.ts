@@ -11,7 +11,7 @@ import {
   provide,
   Settings
 } from '../../src/kernel/index.js'
-import { GrpcEndpoint, LocalCalls, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
 import {
   createPortCheck,
   Interceptor,
@@ -44,7 +44,6 @@ export default definePlugin({
         })
     ),
     provide(GrpcEndpoint, Gateway),
-    provide(LocalCalls, Gateway),
     contribute(MetricsSource, Gateway)
   ],
   // Services run the interceptors, so the plugins that contribute them must start before the first call.

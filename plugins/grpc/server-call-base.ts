@@ -170,10 +170,11 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.call.evict()
   }
 
-  /** Authenticates the caller. Returns undefined if access control is disabled or the method is open to everyone. */
+  /** Authenticates the caller. Returns undefined if access control is disabled, the method is open to everyone, or the call is local. */
   #identify(): Identity | Promise<Identity> | undefined {
     const { access, callers } = this.options
-    if (access === undefined || this.subject.operation === 'OPEN') return undefined
+    if (access === undefined || this.subject.operation === 'OPEN' || this.call.rights !== undefined)
+      return undefined
     const { metadata, peer } = this.call
     return access.identify({
       token: metadata.get('axoniq-access-token') ?? metadata.get('access-token'),
@@ -195,12 +196,15 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
   }
 
   #admit(identity: Identity | undefined): void {
-    if (identity !== undefined) this.#checkRights(identity)
+    const { operation = 'AUTHENTICATED' } = this.subject
+    const local = this.call.rights
+    if (identity !== undefined) this.#checkRights(new CallRights(this.options.access!, identity, operation))
+    else if (local !== undefined && operation !== 'OPEN') this.#checkRights(local.forOperation(operation))
     const refusal = contextRefusal(this.subject, this.context, this.options.gate)
     if (refusal !== undefined) throw refusal
-    if (this.subject.operation !== 'OPEN') {
+    if (operation !== 'OPEN') {
       const owner = ownerOf(this.subject.anyContext ? undefined : this.context, this.rights, this.peer)
-      this.options.callers.markAuthenticated(owner)
+      if (local === undefined) this.options.callers.markAuthenticated(owner)
       const client = clientOf(this.peer, this.subject)
       this.memory.transfer(client === this.peer ? owner : { ...owner, client })
     }
@@ -208,10 +212,9 @@ export abstract class ServerCallBase implements ServerCall, CallListener {
     this.onAdmitted()
   }
 
-  #checkRights(identity: Identity): void {
-    const { anyContext, operation = 'AUTHENTICATED' } = this.subject
-    const context = anyContext ? undefined : this.context
-    this.rights = new CallRights(this.options.access!, identity, operation)
+  #checkRights(rights: CallRights): void {
+    const context = this.subject.anyContext ? undefined : this.context
+    this.rights = rights
     this.rights.check(context)
     this.#unwatch = this.rights.hold(context, error => this.interrupt(error))
   }

@@ -1,9 +1,15 @@
-import { ContextHeader, Type } from '../../src/api/index.js'
-import { type Clock, yieldToEventLoop } from '../../src/kernel/index.js'
-import type { LocalCalls } from '../../src/wire/grpc/index.js'
-import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import {
+  type Clients,
+  type Clock,
+  ContextHeader,
+  defineRoute,
+  type HttpRoute,
+  rpcs,
+  Type,
+  yieldToEventLoop
+} from '../../src/plugin-api.js'
+import { call, singleResponse } from './calls.js'
 import { encodeEvent, type LosslessMessage, parseLossless } from './message-json.js'
-import { METHODS, singleResponse } from './methods.js'
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
 
 /** Encoding this many events takes a few milliseconds. */
@@ -27,7 +33,7 @@ const APPEND = {
 } as const
 
 /** Returns the routes that append events and snapshots. */
-export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
+export function appendRoutes(clients: Clients, clock: Clock): HttpRoute[] {
   const snapshotRoute = (path: string, summary: string) =>
     defineRoute({
       ...APPEND,
@@ -40,7 +46,7 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       }),
       async handle(request) {
         const snapshot = encodeEvent(request.body, parseLossless(request.text), clock.now())
-        await singleResponse(calls.call(METHODS.appendSnapshot, [snapshot], request))
+        await singleResponse(call(clients, request, rpcs.EventStore.AppendSnapshot, [snapshot]))
         return {}
       }
     })
@@ -64,7 +70,7 @@ export function appendRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
           if (i % EVENTS_PER_SLICE === EVENTS_PER_SLICE - 1) await yieldToEventLoop(clock)
           events.push(encodeEvent(json, () => exact().messages[i]!, clock.now()))
         }
-        await singleResponse(calls.call(METHODS.appendEvent, events, request))
+        await singleResponse(call(clients, request, rpcs.EventStore.AppendEvent, events))
         return {}
       }
     }),

@@ -1,11 +1,17 @@
-import { ContextHeader, Type } from '../../src/api/index.js'
-import type { Clock, Reservation } from '../../src/kernel/index.js'
-import type { LocalCalls } from '../../src/wire/grpc/index.js'
-import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import {
+  type Clients,
+  type Clock,
+  ContextHeader,
+  defineRoute,
+  type HttpRoute,
+  type Reservation,
+  rpcs,
+  Type
+} from '../../src/plugin-api.js'
+import { call, singleResponse } from './calls.js'
 import { chunksOfEach, describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
 import { CHUNK_LENGTH, jsonChunks } from './json-chunks.js'
 import { encodeCommand, encodeQuery, parseLossless, responseJson } from './message-json.js'
-import { METHODS, singleResponse } from './methods.js'
 import { CommandJson, Payload, QueryJson } from './schemas.js'
 
 const ResponseJson = Type.Object({
@@ -40,7 +46,7 @@ const DISPATCH = {
 } as const
 
 /** Returns the routes that send commands and queries. */
-export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
+export function dispatchRoutes(clients: Clients, clock: Clock): HttpRoute[] {
   return [
     defineRoute({
       ...DISPATCH,
@@ -57,7 +63,7 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       },
       async handle(request) {
         const command = encodeCommand(request.body, parseLossless(request.text), clock.now())
-        const response = await singleResponse(calls.call(METHODS.dispatch, [command], request))
+        const response = await singleResponse(call(clients, request, rpcs.CommandService.Dispatch, [command]))
         return { type: 'application/json; charset=utf-8', body: commandBody(response, request.memory) }
       }
     }),
@@ -75,7 +81,7 @@ export function dispatchRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       },
       handle(request) {
         const query = encodeQuery(request.body, parseLossless(request.text), clock.now())
-        const events = chunksOfEach(calls.call(METHODS.query, [query], request), response =>
+        const events = chunksOfEach(call(clients, request, rpcs.QueryService.Query, [query]), response =>
           jsonSse(responseJson(response), request.memory)
         )
         return sseResponse(events, clock)

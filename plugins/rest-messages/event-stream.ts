@@ -1,6 +1,12 @@
-import { type Clock, type Reservation, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
-import { toCallStatus } from '../../src/wire/grpc/index.js'
-import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
+import {
+  type Clock,
+  type ContentDescription,
+  type HttpResponse,
+  MyelinError,
+  type Reservation,
+  TIMED_OUT,
+  withTimeout
+} from '../../src/plugin-api.js'
 import { jsonChunks } from './json-chunks.js'
 
 /** Idle time before an SSE comment is sent. The first comment flushes the headers; later comments keep proxies from closing the stream. */
@@ -62,7 +68,8 @@ export async function* chunksOfEach(
 
 /** Formats an error as a server-sent event of type `error`. */
 export function formatSseError(error: unknown): string {
-  return formatSse(toCallStatus(error).description, 'error')
+  const code = error instanceof MyelinError ? `[${error.code}] ` : ''
+  return formatSse(`${code}${(error as Error).message}`, 'error')
 }
 
 async function* withKeepAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {

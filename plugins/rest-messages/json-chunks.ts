@@ -1,5 +1,5 @@
 import { StringDecoder } from 'node:string_decoder'
-import type { Reservation } from '../../src/kernel/index.js'
+import type { Reservation } from '../../src/plugin-api.js'
 
 export const CHUNK_LENGTH = 64 * 1024
 /** Estimated memory of one member or element, excluding its characters. */

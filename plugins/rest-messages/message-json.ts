@@ -1,26 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import type { Infer } from '../../src/api/index.js'
-import { Command } from '../../src/wire/generated/command.js'
-import {
-  ErrorMessage,
-  type ProcessingInstruction,
-  ProcessingKey,
-  type SerializedObject
-} from '../../src/wire/generated/common.js'
-import { Event } from '../../src/wire/generated/event.js'
-import { QueryRequest } from '../../src/wire/generated/query.js'
-import {
-  decodeMessage,
-  ENTRIES_MAX,
-  encodeMessage,
-  encodeTypedMap,
-  LastFields,
-  readEventContent,
-  readPayload,
-  readTypedMap,
-  type TypedValue
-} from '../../src/wire/index.js'
-import { REST_CLIENT } from './methods.js'
+import { type Infer, Protobuf, rpcs } from '../../src/plugin-api.js'
+import { encode, REST_CLIENT } from './calls.js'
 import type { CommandJson, EventJson, MessageJson, QueryJson } from './schemas.js'
 
 /** A message parsed by `parseLossless`. The numbers in its metadata are text, because `JSON.parse` would round large integers. */
@@ -28,6 +8,12 @@ export interface LosslessMessage {
   readonly metaData?: Readonly<Record<string, string>>
 }
 
+type SerializedObject = ReturnType<typeof Protobuf.readPayload>
+type TypedValue = Protobuf.TypedValue
+
+const { ENTRIES_MAX, encodeTypedMap, LastFields, readEventContent, readPayload, readTypedMap } = Protobuf
+/** Values of the enum in common.proto. */
+const ProcessingKey = { ROUTING_KEY: 0, PRIORITY: 1, TIMEOUT: 2, NR_OF_RESULTS: 3 } as const
 /** Field numbers of `meta_data`. Use `event` for events, and `message` for commands, queries and their responses. */
 const META_DATA = { event: 7, message: 5 }
 /** Protobuf tags that `CommandResponse` and `QueryResponse` share. Their generated codecs would copy the payload. */
@@ -55,7 +41,7 @@ export function encodeEvent(
   exact: () => LosslessMessage,
   nowMs: number
 ): Buffer {
-  const event = encodeMessage(Event, {
+  const event = encode(rpcs.EventStore.AppendEvent, {
     ...commonFields(json, nowMs),
     aggregateIdentifier: json.aggregateIdentifier ?? '',
     aggregateSequenceNumber: clampInteger(json.aggregateSequenceNumber ?? 0),
@@ -71,7 +57,7 @@ export function encodeCommand(
   exact: () => LosslessMessage,
   nowMs: number
 ): Buffer {
-  const command = encodeMessage(Command, {
+  const command = encode(rpcs.CommandService.Dispatch, {
     ...commonFields(json, nowMs),
     ...REST_CLIENT,
     name: json.name,
@@ -86,7 +72,7 @@ export function encodeQuery(
   exact: () => LosslessMessage,
   nowMs: number
 ): Buffer {
-  const query = encodeMessage(QueryRequest, {
+  const query = encode(rpcs.QueryService.Query, {
     ...commonFields(json, nowMs),
     ...REST_CLIENT,
     query: json.query,
@@ -117,9 +103,7 @@ export function eventJson(bytes: Buffer): object {
 /** Converts an encoded `CommandResponse` or `QueryResponse` to the input of `jsonChunks`. */
 export function responseJson(bytes: Buffer): object {
   const fields = new LastFields(bytes)
-  const error = fields.has(ResponseTag.error)
-    ? decodeMessage(ErrorMessage, fields.message(ResponseTag.error))
-    : undefined
+  const error = fields.has(ResponseTag.error) ? decodeError(fields.message(ResponseTag.error)) : undefined
   const payload = fields.has(ResponseTag.payload)
     ? readPayload(fields.message(ResponseTag.payload))
     : undefined
@@ -134,6 +118,12 @@ export function responseJson(bytes: Buffer): object {
     payload: payloadJson(payload),
     metaData: Object.fromEntries(readTypedMap(bytes, META_DATA.message))
   }
+}
+
+/** The public API has codecs only for the messages of rpcs, so this decodes a response that has nothing but the error. */
+function decodeError(error: Buffer) {
+  return rpcs.CommandService.Dispatch.response.decode(Protobuf.wrapMessage(ResponseTag.error >>> 3, error))
+    .errorMessage
 }
 
 function commonFields({ messageIdentifier, timestamp, payload }: MessageJson, nowMs: number) {
@@ -175,11 +165,10 @@ function payloadJson(payload: SerializedObject | undefined) {
   return payload === undefined ? null : { type: payload.type, data: payload.data, revision: payload.revision }
 }
 
-function instruction(key: ProcessingKey, value: string | number): ProcessingInstruction {
-  return {
-    key,
-    value: {
-      data: typeof value === 'string' ? { $case: 'textValue', value } : { $case: 'numberValue', value }
-    }
-  }
+function instruction(key: (typeof ProcessingKey)[keyof typeof ProcessingKey], value: string | number) {
+  const data =
+    typeof value === 'string'
+      ? ({ $case: 'textValue', value } as const)
+      : ({ $case: 'numberValue', value } as const)
+  return { key, value: { data } }
 }

@@ -1,22 +1,17 @@
-import { ContextHeader, Type } from '../../src/api/index.js'
-import type { Clock } from '../../src/kernel/index.js'
 import {
-  GetAggregateEventsRequest,
-  GetAggregateSnapshotsRequest,
-  GetEventsRequest
-} from '../../src/wire/generated/event.js'
-import type { LocalCalls } from '../../src/wire/grpc/index.js'
-import {
+  type Clients,
+  type Clock,
+  ContextHeader,
   defineRoute,
-  encodeMessage,
   type HttpRoute,
-  LastFields,
+  Protobuf,
   type RouteRequest,
-  scanEvent
-} from '../../src/wire/index.js'
+  rpcs,
+  Type
+} from '../../src/plugin-api.js'
+import { call, encode, REST_CLIENT } from './calls.js'
 import { chunksOfEach, describeSse, formatSse, jsonSse, sseResponse } from './event-stream.js'
 import { clampInteger, eventJson } from './message-json.js'
-import { METHODS, REST_CLIENT } from './methods.js'
 import { EXAMPLE_EVENT } from './schemas.js'
 
 const END = ':End of stream\n\n'
@@ -69,7 +64,7 @@ const SnapshotsQuery = Type.Object({
 type EventsRequest = RouteRequest<unknown, typeof EventsQuery>
 
 /** Returns the routes that read events and snapshots. */
-export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
+export function readRoutes(clients: Clients, clock: Clock): HttpRoute[] {
   return [
     defineRoute({
       ...READ,
@@ -81,7 +76,7 @@ export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       query: EventsQuery,
       handle: request =>
         sseResponse(
-          request.query.aggregateId ? aggregateEvents(request, calls) : allEvents(request, calls, clock),
+          request.query.aggregateId ? aggregateEvents(request, clients) : allEvents(request, clients, clock),
           clock
         )
     }),
@@ -91,21 +86,21 @@ export function readRoutes(calls: LocalCalls, clock: Clock): HttpRoute[] {
       operation: 'LIST_SNAPSHOTS',
       summary: 'Read the snapshots of an aggregate, newest first',
       query: SnapshotsQuery,
-      handle: request => sseResponse(snapshots(request, calls), clock)
+      handle: request => sseResponse(snapshots(request, clients), clock)
     })
   ]
 }
 
-async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): AsyncGenerator<string> {
+async function* aggregateEvents(request: EventsRequest, clients: Clients): AsyncGenerator<string> {
   const { aggregateId = '', initialSequence, allowSnapshots } = request.query
-  const message = encodeMessage(GetAggregateEventsRequest, {
+  const message = encode(rpcs.EventStore.ListAggregateEvents, {
     aggregateId,
     initialSequence: clampInteger(initialSequence),
     allowSnapshots,
     maxSequence: 0,
     minToken: 0
   })
-  yield* chunksOfEach(calls.call(METHODS.listAggregateEvents, [message], request), event =>
+  yield* chunksOfEach(call(clients, request, rpcs.EventStore.ListAggregateEvents, [message]), event =>
     jsonSse(eventJson(event), request.memory)
   )
   if (!request.signal.aborted) yield END
@@ -113,29 +108,31 @@ async function* aggregateEvents(request: EventsRequest, calls: LocalCalls): Asyn
 
 async function* snapshots(
   request: RouteRequest<unknown, typeof SnapshotsQuery>,
-  calls: LocalCalls
+  clients: Clients
 ): AsyncGenerator<string> {
   const { query } = request
   const maxSequence = query.maxSequence < 0 ? Number.MAX_SAFE_INTEGER : clampInteger(query.maxSequence)
-  const message = encodeMessage(GetAggregateSnapshotsRequest, {
+  const message = encode(rpcs.EventStore.ListAggregateSnapshots, {
     aggregateId: query.aggregateId,
     initialSequence: clampInteger(query.initialSequence),
     maxSequence,
     maxResults: 0
   })
-  yield* chunksOfEach(calls.call(METHODS.listAggregateSnapshots, [message], request), snapshot =>
+  yield* chunksOfEach(call(clients, request, rpcs.EventStore.ListAggregateSnapshots, [message]), snapshot =>
     // The gRPC method treats a `maxSequence` of 0 as no limit.
-    scanEvent(snapshot).sequenceNumber <= maxSequence ? jsonSse(eventJson(snapshot), request.memory) : []
+    Protobuf.readEventContent(snapshot).event.aggregateSequenceNumber <= maxSequence
+      ? jsonSse(eventJson(snapshot), request.memory)
+      : []
   )
   if (!request.signal.aborted) yield END
 }
 
-async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Clock): AsyncGenerator<string> {
+async function* allEvents(request: EventsRequest, clients: Clients, clock: Clock): AsyncGenerator<string> {
   const { query, headers } = request
   const lastEventId = String(headers['last-event-id'])
   const eventsMax = clampInteger(query.maxEvents)
   if (eventsMax <= 0) return
-  const message = encodeMessage(GetEventsRequest, {
+  const message = encode(rpcs.EventStore.ListEvents, {
     ...REST_CLIENT,
     trackingToken: /^\d{1,15}$/.test(lastEventId) ? Number(lastEventId) : clampInteger(query.trackingToken),
     numberOfPermits: eventsMax,
@@ -147,12 +144,12 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   const timer = clock.after(Math.max(0, Math.min(TIMER_MS_MAX, 1000 * query.timeout)), () => timeout.abort())
   const caller = { ...request, signal: AbortSignal.any([request.signal, timeout.signal]) }
   const toChunks = (response: Buffer) => {
-    const fields = new LastFields(response)
+    const fields = new Protobuf.LastFields(response)
     const id = `id:${fields.int64(WithTokenTag.token) + 1}\n`
     return jsonSse(eventJson(fields.message(WithTokenTag.event)), request.memory, id)
   }
   try {
-    yield* chunksOfEach(calls.call(METHODS.listEvents, [message], caller), toChunks, eventsMax)
+    yield* chunksOfEach(call(clients, caller, rpcs.EventStore.ListEvents, [message]), toChunks, eventsMax)
   } finally {
     timer.cancel()
   }

@@ -1,4 +1,4 @@
-import { type Infer, Type } from '../../src/api/index.js'
+import { type Infer, Type } from '../../src/plugin-api.js'
 
 export const Payload = Type.Object({
   type: Type.Optional(Type.String({ description: 'Usually a class name', examples: ['java.lang.String'] })),

@@ -1,22 +1,21 @@
-import { type Infer, Type } from '../../src/api/index.js'
-import type { Clock, Reservation } from '../../src/kernel/index.js'
-import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
-import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
-  decodeMessage,
+  type Clients,
+  type Clock,
   defineRoute,
-  encodeMessage,
   type HttpRoute,
+  type Infer,
+  Protobuf,
+  type Reservation,
   type RouteRequest,
-  readEmbeddedMessage,
-  readTypedList,
-  readTypedMap
-} from '../../src/wire/index.js'
+  rpcs,
+  Type
+} from '../../src/plugin-api.js'
+import { call, encode } from './calls.js'
 import { chunksOfEach, describeSse, formatSse, formatSseError, jsonSse, sseResponse } from './event-stream.js'
-import { METHODS } from './methods.js'
 
-/** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
-const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
+/** The protobuf tag of `QueryEventsResponse.row`, and the field numbers of `RowResponse` (event.proto). */
+const ROW_TAG = 18
+const FIELDS = { id: 1, sort: 2, values: 3 }
 const DONE = formatSse('Done', 'done')
 const INCOMPLETE =
   'The search ended before it had read all events. Either it timed out (axoniq.axonserver.query.timeout), or the node stopped serving the context. Narrow the query, for example with "last hour"'
@@ -48,7 +47,7 @@ const SearchQuery = Type.Object({
 })
 
 /** Returns the search route. It reports search errors as events, because an `EventSource` cannot read the body of an error response. */
-export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
+export function searchRoute(clients: Clients, clock: Clock): HttpRoute {
   const running = new Map<string, AbortController>()
 
   async function* search(request: RouteRequest<unknown, typeof SearchQuery>): AsyncGenerator<string> {
@@ -61,7 +60,7 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
     const signal = AbortSignal.any([request.signal, replaced.signal])
     try {
       let isComplete = false
-      const responses = calls.call(METHODS.queryEvents, [message], { ...request, signal })
+      const responses = call(clients, { ...request, signal }, rpcs.EventStore.QueryEvents, [message])
       for await (const chunk of chunksOfEach(responses, response =>
         toServerEvent(response, request.memory)
       )) {
@@ -101,7 +100,7 @@ export function searchRoute(calls: LocalCalls, clock: Clock): HttpRoute {
 
 function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
   const stages = [parameters.query ?? '', parameters.timewindow.replace(/^custom$/i, '')]
-  return encodeMessage(QueryEventsRequest, {
+  return encode(rpcs.EventStore.QueryEvents, {
     query: stages.filter(stage => stage.trim() !== '').join(' | '),
     // Backpressure from the HTTP connection replaces permits.
     numberOfPermits: Number.MAX_SAFE_INTEGER,
@@ -113,11 +112,13 @@ function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
 }
 
 function toServerEvent(response: Buffer, memory: Reservation): Iterable<string> {
-  const row = readEmbeddedMessage(response, FIELDS.row)
-  if (row === undefined) {
-    const { data } = decodeMessage(QueryEventsResponse, response)
+  const fields = new Protobuf.LastFields(response)
+  if (!fields.has(ROW_TAG)) {
+    const { data } = rpcs.EventStore.QueryEvents.response.decode(response)
     return data?.$case === 'columns' ? jsonSse(data.value.column, memory, 'event:metadata\n') : [DONE]
   }
+  const { readTypedList, readTypedMap } = Protobuf
+  const row = fields.message(ROW_TAG)
   const values = readTypedMap(row, FIELDS.values)
   const content =
     values.size === 0

@@ -1,7 +1,16 @@
 import { STATUS_CODES } from 'node:http'
 import { EpochMs, type Infer, Type } from '../../src/api/index.js'
+import { ConnectionError, MyelinError } from '../../src/client/index.js'
 import type { Logger } from '../../src/kernel/index.js'
-import { ERROR_CODES, type HttpResponse, type HttpRoute, html, ServerError } from '../../src/wire/index.js'
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  type HttpResponse,
+  type HttpRoute,
+  html,
+  isErrorCode,
+  ServerError
+} from '../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, requestPath } from './incoming-request.js'
 
 export interface ErrorResponseOptions {
@@ -22,7 +31,7 @@ export const SpringErrorJson = Type.Object({
   product: Type.String({ examples: ['Myelin'] })
 })
 
-/** Builds error responses. A `ServerError` becomes plain text with its code. Any other error becomes JSON, or HTML for a browser. */
+/** Builds error responses. An error of the server or of a client becomes plain text with its code. Any other error becomes JSON, or HTML for a browser. */
 export class ErrorResponses {
   #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 
@@ -33,12 +42,12 @@ export class ErrorResponses {
 
   /** Returns the response for an error. An error that has neither an error code nor a 4xx `statusCode` is logged and gets status 500. */
   forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
-    if (error instanceof ServerError) {
-      const { code, message } = error
+    const code = errorCodeOf(error)
+    if (code !== undefined) {
       return {
         status: ERROR_CODES[code].httpStatus,
         headers: { 'AxonIQ-ErrorCode': code },
-        body: `[${code}] ${message}`
+        body: `[${code}] ${error.message}`
       }
     }
     const status = Math.min(error.statusCode ?? 500, 500)
@@ -85,4 +94,11 @@ export class ErrorResponses {
 function toPattern(path: string): RegExp {
   const escaped = path.replace(/[.+*^${}()|[\]\\]/g, '\\$&')
   return new RegExp(`^${escaped.replace(/:[^/]+/g, '[^/]+').replace(/\\\*$/, '.*')}$`)
+}
+
+function errorCodeOf(error: unknown): ErrorCode | undefined {
+  if (error instanceof ConnectionError) return 'AXONIQ-1500'
+  return (error instanceof ServerError || error instanceof MyelinError) && isErrorCode(error.code)
+    ? error.code
+    : undefined
 }

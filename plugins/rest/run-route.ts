@@ -66,7 +66,7 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
     )
   } catch (error) {
     // It is not an error if the handler aborted because the caller disconnected.
-    if (signal.aborted && (error as Error | undefined)?.name === 'AbortError') return {}
+    if (signal.aborted && /^(Abort|Closed)Error$/.test((error as Error | undefined)?.name ?? '')) return {}
     throw error
   } finally {
     release()

@@ -10,6 +10,7 @@ import {
   TIMED_OUT,
   withTimeout
 } from '../kernel/index.js'
+import { retryLogger } from '../local-client/index.js'
 import { checkHooks, type Hooks, type NamedHooks, ServerError } from '../wire/index.js'
 import { perContextOf, redactError, resolveConfiguration, type SecretReader } from './configuration.js'
 import { ContextConfig, ContextInfo } from './per-context.js'
@@ -17,15 +18,19 @@ import { ContextConfig, ContextInfo } from './per-context.js'
 export interface ActivationDeps {
   readonly plugins: readonly ContextPlugin[]
   readonly readSecret: SecretReader
-  /** Returns the services of an activation that need the rest of the server. They are no longer used once `signal` is aborted. */
-  readonly servicesFor: (
-    plugin: ContextPlugin,
-    context: string,
-    signal: AbortSignal
-  ) => readonly ServiceInstance[]
+  /** Returns the services of an activation that need the rest of the server. */
+  readonly servicesFor: (plugin: ContextPlugin, activation: ActivationScope) => readonly ServiceInstance[]
   /** The deadline for starting. */
   readonly timeoutMs: number
   readonly clock: Clock
+}
+
+export interface ActivationScope {
+  readonly context: string
+  /** Aborted when the activation's services are no longer used. */
+  readonly signal: AbortSignal
+  /** Logs an error after which the activation's client retries. */
+  readonly onError: (error: unknown) => void
 }
 
 const BACKOFF_MS_MIN = 250
@@ -96,11 +101,12 @@ export class Activation {
       )
     const config = await resolveConfiguration(plugin, record, deps.readSecret, this.#secrets)
     this.#log = plugin.log.child({ context })
+    const logRetry = retryLogger(this.#log, deps.clock)
     const injected = plugin.inject([
       { token: ContextConfig, instance: config },
       { token: ContextInfo, instance: { name: context, versionRange: record.version } },
       { token: Logger, instance: this.#log },
-      ...deps.servicesFor(plugin, context, signal)
+      ...deps.servicesFor(plugin, { context, signal, onError: error => logRetry(this.#redact(error)) })
     ]) as never
     if (perContext.lead !== undefined) this.#lead = async leading => perContext.lead!(injected, leading)
     if (perContext.intercept === undefined) return undefined

@@ -1,4 +1,4 @@
-export { type ActivationDeps, matchesVersion } from './activation.js'
+export { type ActivationDeps, type ActivationScope, matchesVersion } from './activation.js'
 export { perContextOf } from './configuration.js'
 export { PluginState, PluginStates } from './per-context.js'
 export { PluginAdministration, type PluginTarget } from './plugin-administration.js'

@@ -23,6 +23,11 @@ export interface ChannelCall {
   /** Asks the server to stop sending until `resume`. Messages that are under way may still arrive. */
   pause(): void
   resume(): void
+  /**
+   * Asks for one response or the end of the call, and says that the previous response is no longer needed. A channel that has this method
+   * may deliver nothing before it is called.
+   */
+  pull?(): void
 }
 
 /** The receiving side of a call. Its methods never throw, and may be called at any time, even before `open` has resolved. */

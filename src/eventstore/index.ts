@@ -21,8 +21,7 @@ export {
   type ContextPlugins,
   interceptorKey,
   NO_PLUGINS,
-  type PluginRecord,
-  requiredPlugins
+  type PluginRecord
 } from './core/plugin-records.js'
 export { Sequencer } from './core/ports.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './core/preserved/preserved-state.js'

@@ -55,8 +55,7 @@ export { type Envelope, READ, ROUTED, WRITTEN } from './intercept/envelopes.js'
 export {
   andThen,
   type InterceptedCall,
-  type MaybePromise,
-  type MessageOrigin
+  type MaybePromise
 } from './intercept/intercepted-call.js'
 export { InterceptedStream } from './intercept/intercepted-stream.js'
 export { Interception, InterceptionToken } from './intercept/interception.js'

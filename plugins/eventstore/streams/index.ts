@@ -5,10 +5,8 @@ import {
   StreamStatistics
 } from '../../../src/eventstore/index.js'
 import { contribute, HealthCheck, provide, type Settings } from '../../../src/kernel/index.js'
-import { RestRouteFactory } from '../../../src/wire/grpc/index.js'
 import { contributeContextMetrics, contributeService } from '../service-options.js'
 import { streamHealth } from './stream-health.js'
-import { streamRoutes } from './stream-routes.js'
 import { streamService } from './stream-service.js'
 import { streamMetrics, streamStatistics } from './stream-statistics.js'
 
@@ -19,7 +17,6 @@ const PROGRESS_DELAY_MS = 10
 /** The gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
 export const STREAM_BINDINGS = [
   contributeService(streamService),
-  contribute(RestRouteFactory, {}, () => streamRoutes),
   contribute(HealthCheck, EventStoreToken, streamHealth),
   contributeContextMetrics(streamMetrics),
   provide(StreamStatistics, EventStoreToken, eventStore => () => streamStatistics(eventStore.stores()))

@@ -38,12 +38,25 @@ export function callAnyRpc(
     if (!(isList && rpc.isDuplex)) call.end()
   }
 
+  async function open(): Promise<AsyncIterator<unknown>> {
+    const call = await retrying(new TimedRetry(session, signal), () => session.open(rpc, signal))
+    // Cancel instead of half-closing, which would commit an incomplete transaction.
+    send(call).catch(error => call.cancel(error))
+    return call[Symbol.asyncIterator]()
+  }
+
   return {
-    async *[Symbol.asyncIterator]() {
-      const call = await retrying(new TimedRetry(session, signal), () => session.open(rpc, signal))
-      // Cancel instead of half-closing, which would commit an incomplete transaction.
-      send(call).catch(error => call.cancel(error))
-      yield* call
+    // Not a generator, whose suspended frame would retain one response while it waits for the next.
+    [Symbol.asyncIterator]() {
+      let opened: ReturnType<typeof open> | undefined
+      return {
+        next() {
+          opened ??= open()
+          return opened.then(responses => responses.next())
+        },
+        return: async () =>
+          (await opened?.catch(() => undefined))?.return?.() ?? { done: true, value: undefined }
+      }
     }
   }
 }

@@ -79,6 +79,7 @@ export class Call<Request, Response> {
     this.end()
     const response = await this.read()
     if (response === undefined) throw new ConnectionError(`${this.rpc.path} ended without a response`)
+    if (this.isOpen) this.#transport!.pull?.()
     return response
   }
 
@@ -153,6 +154,7 @@ export class Call<Request, Response> {
   }
 
   #readable(): Promise<void> {
+    if (this.isOpen) this.#transport!.pull?.()
     return this.#monitor.until(() => this.#unread.length > 0 || !this.isOpen)
   }
 

@@ -20,7 +20,7 @@ export interface ContextPlugins {
 export const NO_PLUGINS: ContextPlugins = { revision: 0, records: [] }
 
 /** Returns the plugins without which no node may serve the context. */
-export function requiredPlugins({ records }: ContextPlugins): PluginRecord[] {
+function requiredPlugins({ records }: ContextPlugins): PluginRecord[] {
   return records.filter(({ isActive, intercepts }) => isActive && intercepts)
 }
 

@@ -33,6 +33,11 @@ export class CallRights {
     this.gate.check(this.identity, this.operation, context)
   }
 
+  /** Returns the same caller's rights for a call with another operation. */
+  forOperation(operation: Operation): CallRights {
+    return this.isIdentified ? new CallRights(this.gate, this.identity, operation) : this
+  }
+
   /** Returns whether listings should show the context to this caller. */
   sees(context: string): boolean {
     return this.gate.may(this.identity, 'AUTHENTICATED', context)

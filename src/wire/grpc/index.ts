@@ -1,7 +1,6 @@
 export { CallDecorator } from './call-decorator.js'
 export { ERROR_CODE_TRAILER, streamClosedError, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
-export { type LocalCaller, LocalCalls, RestRouteFactory } from './local-calls.js'
 export { HANDLER_BYTES, listStreamMethod, unaryMethod } from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { CallerRegistry } from '../../../plugins/grpc/caller-registry.js'
 import { Gateway, type GatewayDeps } from '../../../plugins/grpc/gateway.js'
 import { ReflectionService } from '../../../plugins/grpc/reflection-service.js'
-import { type Health, ManualClock, silentLogger, unlimitedReservation } from '../../../src/kernel/index.js'
+import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -18,13 +18,7 @@ import {
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { type GrpcService, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
-import {
-  ALL_RIGHTS,
-  ConnectionShares,
-  decodeMessage,
-  encodeMessage,
-  NO_RIGHTS
-} from '../../../src/wire/index.js'
+import { ConnectionShares, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
 import { smallAdmission } from '../../support/admission.js'
 import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
@@ -245,22 +239,6 @@ t.test('methods that require no token accept only small messages, compressed or 
 t.test('refuses to start if a method declares no operation', async t => {
   const services = [{ methods: [unaryMethod('/test.Open/Echo', message => message)] }]
   await t.rejects(gateway(t, { services }), { message: /test\.Open\/Echo must declare an operation/ })
-})
-
-t.test('an in-process call is subject to the same checks as a call from a client', async t => {
-  const started = await gateway(t)
-  const caller = {
-    context: 'default',
-    memory: unlimitedReservation(),
-    from: 'here',
-    signal: new AbortController().signal
-  }
-  const call = (path: string, bytes: number, rights = ALL_RIGHTS) =>
-    started.call(path, [Buffer.alloc(bytes)], { ...caller, rights })
-  t.throws(() => call('/no.Such/Method', 1), { code: 'AXONIQ-1500' })
-  t.throws(() => call(echo.path, 1, NO_RIGHTS), { code: 'AXONIQ-1001' })
-  t.throws(() => call(echo.path, defaults.messageBytesMax + 1), { code: 'AXONIQ-2001' })
-  t.doesNotThrow(() => call(echo.path, defaults.messageBytesMax))
 })
 
 t.test('a health check that throws counts as down', async t => {

@@ -1,8 +1,11 @@
 import t from 'tap'
 import { dispatchRoutes } from '../../../plugins/rest-messages/dispatch-routes.js'
+import { rpcs } from '../../../src/client/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'
+import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { encodeMessage, readEmbeddedMessage, readPayload, readTypedMap } from '../../../src/wire/index.js'
+import { clientsOf } from '../../support/local-clients.js'
 import { serve } from './fixtures.js'
 
 /** Field numbers of `Command`. */
@@ -12,17 +15,17 @@ t.test('a command and its response keep their content, whether or not the respon
   const errorMessage = { location: 'here', message: 'failed', details: ['why'] }
   const texts = { messageIdentifier: 'response', requestIdentifier: 'request', errorCode: 'AXONIQ-4002' }
   let exact: unknown
-  async function* call(_path: string, [command]: readonly Buffer[]) {
-    exact = readTypedMap(command!, FIELDS.metaData).get('exact')
-    yield encodeMessage(CommandResponse, {
+  const dispatch = unaryMethod(rpcs.CommandService.Dispatch.path, command => {
+    exact = readTypedMap(command, FIELDS.metaData).get('exact')
+    return encodeMessage(CommandResponse, {
       ...texts,
       errorMessage: { ...errorMessage, errorCode: '' },
-      payload: readPayload(readEmbeddedMessage(command!, FIELDS.payload)!),
+      payload: readPayload(readEmbeddedMessage(command, FIELDS.payload)!),
       metaData: { key: { data: { $case: 'textValue', value: 'value' } } },
       processingInstructions: []
     })
-  }
-  const app = await serve(t, dispatchRoutes({ call }, systemClock))
+  })
+  const app = await serve(t, dispatchRoutes(clientsOf(t, [dispatch]).clients, systemClock))
   for (const data of ['é"', 'é"'.repeat(100_000)]) {
     const payload = { type: 'T', data, revision: '2' }
     const response = await app.inject({

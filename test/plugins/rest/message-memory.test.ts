@@ -1,15 +1,17 @@
 import t from 'tap'
-import { LocalServerCall } from '../../../plugins/grpc/local-server-call.js'
 import { dispatchRoutes } from '../../../plugins/rest-messages/dispatch-routes.js'
 import { readRoutes } from '../../../plugins/rest-messages/read-routes.js'
 import { searchRoute } from '../../../plugins/rest-messages/search-route.js'
+import { rpcs } from '../../../src/client/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'
 import { Event, EventWithToken, QueryEventsResponse } from '../../../src/wire/generated/event.js'
-import type { GrpcMethod, LocalCalls, StreamCall, UnaryCall } from '../../../src/wire/grpc/index.js'
+import type { GrpcMethod, StreamCall, UnaryCall } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, encodeMessage, type HttpRequest } from '../../../src/wire/index.js'
 import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
 import { liveBytes } from '../../support/live-memory.js'
+import { clientsOf } from '../../support/local-clients.js'
+import { eventually } from '../grpc/fixture.js'
 
 const SIZE = 4 * MIB
 const SLACK = SIZE / 4
@@ -73,18 +75,20 @@ for (const { path, query = {}, body = {}, encode, isUnary } of CASES)
         onHalfClose() {},
         onCancel() {}
       })
-      const calls: LocalCalls = {
-        call: (path, requests, caller) =>
-          LocalServerCall.run({ path, kind: 'serverStream', open } as unknown as GrpcMethod, requests, caller)
-      }
+      const all = [rpcs.EventStore, rpcs.CommandService, rpcs.QueryService].flatMap(Object.values)
+      const { clients } = clientsOf(
+        t,
+        all.map(({ path }) => ({ path, kind: 'serverStream', open }))
+      )
       const route = [readRoutes, searchRoute, dispatchRoutes]
-        .flatMap(routes => routes(calls, systemClock))
+        .flatMap(routes => routes(clients, systemClock))
         .find(route => route.path === path)!
       const { memory } = smallAdmission(100 * SIZE)
       const closed = new AbortController()
       t.teardown(() => closed.abort())
       const request = {
         headers: {},
+        context: 'default',
         rights: ALL_RIGHTS,
         memory: memory.reserve(testOwner()),
         signal: closed.signal,
@@ -118,22 +122,23 @@ t.test('a service that keeps a cancelled call does not keep the HTTP request in 
     handle: (_, call) => void kept.push(call)
   }
   const { memory } = smallAdmission(100 * SIZE)
+  const { clients } = clientsOf(t, [method])
   const baseBytes = await liveBytes()
   async function callAndDisconnect(): Promise<void> {
     const closed = new AbortController()
     const request = {
       context: 'default',
       rights: ALL_RIGHTS,
-      from: '127.0.0.1',
       memory: memory.reserve(testOwner()),
       signal: closed.signal,
       body: Buffer.alloc(SIZE)
     }
     request.memory.onEvict(() => request.body.fill(0))
-    const next = LocalServerCall.run(method, [], request).next()
+    const next = clients.for(request).call(method.path, [Buffer.of()])[Symbol.asyncIterator]().next()
+    await eventually(() => kept.length > 0, 'the service has the call')
     closed.abort()
     request.memory.close()
-    await next
+    await next.catch(() => {})
   }
 
   await callAndDisconnect()

@@ -2,6 +2,7 @@ import { choice, dataSize, duration, flag, group, int, list, path, text } from '
 
 /** The built-in plugins that are loaded by default. */
 export const DEFAULT_PLUGINS: readonly string[] = [
+  'clients',
   'grpc',
   'tls',
   'journal',

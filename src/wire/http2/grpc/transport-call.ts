@@ -1,4 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
+import type { CallRights } from '../../access/call-rights.js'
 import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.js'
 import type { GrpcStatus } from '../../grpc-status.js'
 
@@ -18,10 +19,12 @@ export interface CallListener {
   onOversize?(error: Error): OversizeReader | undefined
 }
 
-/** A call as both transports expose it: messages in each direction, followed by one status. */
+/** A call as every transport exposes it: messages in each direction, followed by one status. */
 export interface TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
+  /** Set for an in-process call, whose caller has already been authenticated. */
+  readonly rights?: CallRights
   /** See `ServerCall.memory`. It starts out charged to the unauthenticated owner of the connection. */
   readonly memory: Reservation
   /** Whether the stream has closed, so that further writes are discarded. */

@@ -1,21 +1,18 @@
-import { ContextHeader, Type } from '../../../src/api/index.js'
-import {
-  DeleteStreamRequest,
-  type ResetStreamConfiguration,
-  ResetStreamRequest,
-  StreamStatus,
-  UpdateStreamRequest
-} from '../../../src/wire/generated/persistent-streams.js'
-import type { LocalCaller, LocalCalls } from '../../../src/wire/grpc/index.js'
 import {
   BadRequest,
-  decodeMessage,
+  type Caller,
+  type Clients,
+  ContextHeader,
   defineRoute,
-  encodeMessage,
-  type HttpRoute
-} from '../../../src/wire/index.js'
+  type HttpRoute,
+  type Rpc,
+  rpcs,
+  Type
+} from '../../src/plugin-api.js'
 
-const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
+const { DeleteStream, ListStreams, ResetStream, UpdateStream } = rpcs.PersistentStreamService
+type StreamStatus = ReturnType<typeof ListStreams.response.decode>
+
 const INT32_MAX = 2 ** 31 - 1
 const EXAMPLE: StreamStatus = {
   streamId: 'orders',
@@ -37,20 +34,17 @@ const CHANGE = {
 } as const
 
 /** Returns the HTTP routes for managing persistent streams. No route creates a stream, because only applications create streams. */
-export function streamRoutes(calls: LocalCalls): HttpRoute[] {
-  const call = async (method: string, message: Buffer, caller: LocalCaller) => {
-    for await (const _ of calls.call(`${SERVICE}/${method}`, [message], caller));
-    // A cancelled call ends without an error, just like a successful call, so check for cancellation explicitly.
-    caller.signal.throwIfAborted()
+export function streamRoutes(clients: Clients): HttpRoute[] {
+  const call = async <Request>(rpc: Rpc<Request, unknown>, message: NoInfer<Request>, caller: Caller) => {
+    for await (const _ of clients.for(caller).call(rpc, [message]));
   }
   /** Yields the JSON array stream by stream, so that a response that nobody reads holds little memory. */
-  async function* listAsJson(caller: LocalCaller): AsyncGenerator<string> {
+  async function* listAsJson(caller: Caller): AsyncGenerator<string> {
     let separator = '['
-    for await (const response of calls.call(`${SERVICE}/ListStreams`, [Buffer.alloc(0)], caller)) {
-      yield separator + JSON.stringify(decodeMessage(StreamStatus, response))
+    for await (const status of clients.for(caller).call(ListStreams, [{}])) {
+      yield separator + JSON.stringify(status)
       separator = ','
     }
-    caller.signal.throwIfAborted()
     yield separator === '[' ? '[]' : ']'
   }
   return [
@@ -85,7 +79,7 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
         if (segments === 0 && name === '')
           throw new BadRequest("At least one of the parameters 'segments' and 'name' is required")
         const update = { streamId: request.params.id, segments, streamName: name }
-        await call('UpdateStream', encodeMessage(UpdateStreamRequest, update), request)
+        await call(UpdateStream, update, request)
         return {}
       }
     }),
@@ -103,7 +97,7 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
       }),
       async handle(request) {
         const reset = { streamId: request.params.id, options: { type: parsePosition(request.query.to) } }
-        await call('ResetStream', encodeMessage(ResetStreamRequest, reset), request)
+        await call(ResetStream, reset, request)
         return {}
       }
     }),
@@ -113,22 +107,19 @@ export function streamRoutes(calls: LocalCalls): HttpRoute[] {
       path: '/v1/persistent-streams/:id',
       summary: 'Delete a persistent stream and its positions',
       async handle(request) {
-        await call(
-          'DeleteStream',
-          encodeMessage(DeleteStreamRequest, { streamId: request.params.id }),
-          request
-        )
+        await call(DeleteStream, { streamId: request.params.id }, request)
         return {}
       }
     })
   ]
 }
 
-function parsePosition(to: string): ResetStreamConfiguration['type'] {
-  if (to === 'head' || to === 'tail') return { $case: to, value: {} }
-  if (/^\d+$/.test(to)) return { $case: 'position', value: Math.min(Number(to), Number.MAX_SAFE_INTEGER) }
+function parsePosition(to: string) {
+  if (to === 'head' || to === 'tail') return { $case: to, value: {} } as const
+  if (/^\d+$/.test(to))
+    return { $case: 'position', value: Math.min(Number(to), Number.MAX_SAFE_INTEGER) } as const
   if (/^\d{4}-[\d-]+T[\d:.]+(Z|[+-][\d:]+)$/.test(to) && !Number.isNaN(Date.parse(to)))
-    return { $case: 'datetime', value: Date.parse(to) }
+    return { $case: 'datetime', value: Date.parse(to) } as const
   throw new BadRequest(
     "The parameter 'to' must be tail, head, a token, or a time with a time zone, such as 2026-01-31T12:00:00Z"
   )

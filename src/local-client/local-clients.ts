@@ -1,0 +1,92 @@
+import { rightsOfRoles } from '../access/index.js'
+import { type Channel, createClient, type Schema } from '../client/index.js'
+import { type AdmissionControl, type Clock, type Logger, reasonOf } from '../kernel/index.js'
+import { ownerOf } from '../wire/index.js'
+import type { Caller, Client, Clients, PluginClientOptions } from './clients.js'
+import type { LocalTransport } from './local-transport.js'
+
+export interface LocalClientsDeps {
+  readonly transport: LocalTransport
+  readonly admission: AdmissionControl
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/** The name under which HTTP callers appear in metrics and client lists. */
+const HTTP_CLIENT = 'REST'
+/** How long a client does not log an error again that it has just logged. */
+const REPEAT_MS = 60_000
+
+export class LocalClients implements Clients {
+  readonly #open = new Set<Pick<Client, 'close'>>()
+
+  constructor(private readonly deps: LocalClientsDeps) {}
+
+  /** Does not keep the request, which may be large. A service may hold a cancelled call for minutes, without a charge. */
+  for<S extends Schema>({ context, rights, memory, signal }: Caller): Client<S> {
+    const { transport, clock } = this.deps
+    const origin = { context, rights, memory }
+    const channel: Channel = {
+      open: (path, listener) => transport.open(path, origin, listener),
+      close: async () => {}
+    }
+    const client = createClient<S>(channel, {
+      name: HTTP_CLIENT,
+      clientId: HTTP_CLIENT,
+      retryTimeoutMs: 0,
+      clock
+    })
+    closeOnAbort(client, signal)
+    return client
+  }
+
+  open<S extends Schema>({ name, context, roles, signal, onError }: PluginClientOptions): Client<S> {
+    if (typeof name !== 'string' || typeof context !== 'string' || !Array.isArray(roles))
+      throw new TypeError('Clients.open needs a name, a context and an array of roles')
+    const { transport, admission, clock, log } = this.deps
+    const caller = `plugin/${name}`
+    const rights = rightsOfRoles(
+      caller,
+      roles.map(role => `${role}@${context}`)
+    )
+    const origin = { context, rights, memory: admission.memory.reserve(ownerOf(context, rights, caller)) }
+    const channel: Channel = {
+      open: (path, listener) => transport.open(path, origin, listener),
+      close: async () => {
+        origin.memory.close()
+        this.#open.delete(client)
+      }
+    }
+    const report = onError ?? retryLogger(log.child({ plugin: name, context }), clock)
+    const client = createClient<S>(channel, {
+      name: caller,
+      clock,
+      // A stopping node ends all streams, which is no reason for a warning.
+      onError: error => transport.isStopping || report(error)
+    })
+    this.#open.add(client)
+    if (signal !== undefined) closeOnAbort(client, signal)
+    return client
+  }
+
+  /** Closes the clients that their plugins have left open. */
+  async close(): Promise<void> {
+    await Promise.all(Array.from(this.#open, client => client.close()))
+  }
+}
+
+/** Returns a function that logs the errors after which a client retries, without repeating itself. */
+export function retryLogger(log: Logger, clock: Clock): (error: unknown) => void {
+  let last = { reason: '', loggedMs: 0 }
+  return error => {
+    const reason = reasonOf(error)
+    if (reason === last.reason && clock.monotonicMs() - last.loggedMs < REPEAT_MS) return
+    last = { reason, loggedMs: clock.monotonicMs() }
+    log.warn({ reason }, "plugin's stream or handler failed; retrying")
+  }
+}
+
+function closeOnAbort(client: Pick<Client, 'close'>, signal: AbortSignal): void {
+  if (signal.aborted) void client.close()
+  else signal.addEventListener('abort', () => void client.close(), { once: true })
+}
