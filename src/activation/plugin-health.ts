@@ -11,20 +11,20 @@ export function pluginHealth(cluster: Pick<Cluster, 'view'>, nodeLocal: readonly
 
 /** A backup node needs no plugin until it serves clients, and a messaging node only those with interceptors. */
 function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem> {
-  const { node, metadata, reports } = view
+  const { node, metadata, reports, connected } = view
   for (const { contextId, failing } of reports.plugins.on(node)?.contexts ?? []) {
     const record = metadata().findById(contextId)
     if (record === undefined) continue
     const { name: context } = record
     const members = metadata().membersOf(record)
     const role = members.find(member => member.node === node)?.role
-    const isOffline = members.every(
-      member => member.role !== 'PRIMARY' || reports.plugins.lacks(member.node, contextId)
-    )
+    const isAble = (name: string) =>
+      (name === node || connected().includes(name)) && !reports.plugins.lacks(name, contextId)
+    const isOffline = !members.some(member => member.role === 'PRIMARY' && isAble(member.node))
     for (const { plugin, reason, isBlocking } of failing) {
       if (role !== 'PRIMARY' && !(role === 'MESSAGING_ONLY' && isBlocking)) continue
       const blocked = isOffline
-        ? 'No primary can run it, so the context is unavailable'
+        ? 'No connected primary can run it, so the context is unavailable'
         : 'The node does not serve the context'
       yield {
         kind: 'pluginUnavailable',

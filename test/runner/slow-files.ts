@@ -3,6 +3,8 @@
  * Add a file here if it takes more than about five seconds.
  */
 export const SLOW_FILES = [
+  'test/activation/cluster.test.ts',
+  'test/activation/lifecycle.test.ts',
   'test/access/access-control.test.ts',
   'test/access/admin-rpcs.test.ts',
   'test/access/authenticators.test.ts',

@@ -20,7 +20,7 @@ const EVENT_MEMORY_BYTES_MIN = 128
 const EXTRA_MESSAGES_MAX = 2
 /** Maximum protobuf overhead per event or condition within a message. */
 const FIELD_BYTES_MAX = 8
-const ENVELOPE = inStoredEvent(WRITTEN.taggedEvent)
+export const STORED_TAGGED_EVENT = inStoredEvent(WRITTEN.taggedEvent)
 
 /** Checks the count and total size of an append's messages without decoding them. The exact limits are enforced during decoding. */
 export function checkMessageLimits(
@@ -79,7 +79,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     const request = this.#request
     const { appends } = store.feature(dcbFeature)
     const write = () =>
-      this.#interception.write(call, ENVELOPE, request.events, (events, key) => {
+      this.#interception.write(call, STORED_TAGGED_EVENT, request.events, (events, key) => {
         request.replaceEvents(events, key)
         return store.stats.appends.measure(
           () => appends.commit(request, call),

@@ -1,6 +1,6 @@
 import { pick, randomFor } from '../world/randoms.js'
 import { KNOWN_FAILURES } from './known-failures.js'
-import { isIncident, isVariant, TRIGGERS, type Trigger } from './triggers.js'
+import { isIncident, isOptional, isVariant, TRIGGERS, type Trigger } from './triggers.js'
 
 export const STEP_MS = 100
 /** Default length of the fault phase, in steps. */
@@ -37,6 +37,7 @@ export interface ClusterConfig {
 export function drawClusterConfig(request: ClusterRequest): ClusterConfig {
   const { seed, steps, without = [], with: forced = [] } = request
   const isDrawn = (trigger: Trigger) =>
+    !isOptional(trigger) &&
     KNOWN_FAILURES.every(known => known.trigger !== trigger) &&
     !(!forced.every(isVariant) && isIncident(trigger)) &&
     randomFor(seed, trigger).chance(0.5)

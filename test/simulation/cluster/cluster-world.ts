@@ -13,6 +13,7 @@ import type { Server } from './machines/server.js'
 import { DurabilityOracle } from './oracle/durability-oracle.js'
 import { Ledger } from './oracle/ledger.js'
 import { MetadataOracle } from './oracle/metadata-oracle.js'
+import { StampOracle } from './plugins/stamp-oracle.js'
 import type { Trigger } from './triggers.js'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e']
@@ -35,6 +36,7 @@ export class ClusterWorld {
   readonly ledger = new Ledger(this)
   readonly durability = new DurabilityOracle(this)
   readonly metadata = new MetadataOracle()
+  readonly stamps = new StampOracle()
   readonly machines: readonly Machine[]
   readonly counts = {
     elections: 0,

@@ -12,6 +12,14 @@ t.test('clusters violate no invariant under faults and changes, and converge aft
   )
 })
 
+t.test('no write bypasses an active plugin, despite partitions and a node that lacks it', async t => {
+  const seeds = String(Math.ceil(SEEDS / 3))
+  t.match(
+    await simulate('--level', 'cluster', '--seeds', seeds, '--with', 'plugins,partition', '--quiet'),
+    /^\d+ runs, .*; 0 failed\n$/
+  )
+})
+
 t.test('a seed always produces the same trace, regardless of what ran before it', async t => {
   const traceOfLast = async (first: number, seeds: number) => {
     const output = await simulate(

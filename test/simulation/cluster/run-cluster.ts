@@ -10,6 +10,7 @@ import { Nemesis } from './nemesis.js'
 import { Operator } from './operator/operator.js'
 import { isAboutQuarantine } from './operator/remedy-follower.js'
 import { FinalAudit } from './oracle/final-audit.js'
+import { startPluginOperator } from './plugins/plugin-operator.js'
 
 /** Runs one seed at level `cluster`: complete servers with clients, an operator and faults. `print` receives the trace. */
 export async function runCluster(
@@ -45,6 +46,7 @@ async function play(world: ClusterWorld): Promise<void> {
     `${JSON.stringify({ ...world.config, triggers: [...world.config.triggers].join(), emphasized: undefined })}`
   )
   world.spawn(new Nemesis(world).run())
+  const stopPluginOperator = world.has('plugins') ? startPluginOperator(world) : undefined
   const stopWorkload = startWorkload(world)
   const backups = new BackupJob(world)
   if (world.has('backups')) backups.start()
@@ -54,7 +56,10 @@ async function play(world: ClusterWorld): Promise<void> {
   world.note('the faults stop')
   world.network.heal()
   await operator.restoreHealth()
+  if (stopPluginOperator !== undefined) await stopPluginOperator()
   await Promise.all([stopWorkload(), backups.stop()])
   await new FinalAudit(world, () => operator.remedies.follow(isAboutQuarantine)).run()
+  world.stamps.check()
+  if (world.has('plugins')) world.note(`${world.stamps.checked} events had the right stamp`)
   if (world.has('backups') && world.has('restores')) await rehearseRestore(operator)
 }

@@ -68,19 +68,29 @@ const VARIANTS = {
   restores: 'at the end, a backup is restored into a new context'
 } as const
 
+/** Triggers that are enabled only on request. */
+const OPTIONAL = {
+  plugins: 'a plugin with a slow interceptor is activated, reconfigured and paused, while one node lacks it'
+} as const
+
 /** Everything that can be enabled or disabled in a run at level `cluster`. */
 export const TRIGGER_DESCRIPTIONS = {
   ...BACKGROUND_FAULTS,
   ...INCIDENTS,
   ...VARIANTS,
   ...OPERATOR_ACTIONS,
-  ...CLIENT_ACTIONS
+  ...CLIENT_ACTIONS,
+  ...OPTIONAL
 }
 export type Trigger = keyof typeof TRIGGER_DESCRIPTIONS
 export const TRIGGERS = Object.keys(TRIGGER_DESCRIPTIONS) as Trigger[]
 
 export function isVariant(trigger: string): boolean {
-  return trigger in VARIANTS
+  return trigger in VARIANTS || isOptional(trigger)
+}
+
+export function isOptional(trigger: string): boolean {
+  return trigger in OPTIONAL
 }
 
 export function isIncident(trigger: Trigger): boolean {

@@ -86,6 +86,8 @@ export type Invariant =
   | 'restorable backup'
   /** The status recommends quorum-loss recovery only when a quorum has been lost. */
   | 'correct remedies'
+  /** An event that is stored after the activation of a plugin has passed its interceptor, with the configuration of that activation. */
+  | 'intercepted writes'
   /** A context that keeps failing does not block metadata checkpoints. */
   | 'failure isolation'
   /** No process exits, fails to start or throws an internal error, unless a fault explains it. */

@@ -101,7 +101,6 @@ export const pluginCommands: readonly AdminCommand[] = [
   {
     name: 'upload-plugin',
     summary: 'explain how to install a plugin, because Myelin accepts no uploads',
-    isLocal: true,
     options: [{ flags: '-f, --file <path>', description: 'ignored' }],
     run: async () => {
       throw new HttpStatusError(

@@ -1,3 +1,4 @@
+import { STORED_TAGGED_EVENT } from '../../../../plugins/eventstore/dcb/tagged-transaction.js'
 import { isConflict } from '../../../../src/eventstore/features/dcb/conflicts.js'
 import {
   aggregateFeature,
@@ -6,13 +7,15 @@ import {
   scheduleFeature
 } from '../../../../src/eventstore/index.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
-import { ServerError } from '../../../../src/wire/index.js'
+import { ALL_RIGHTS, type Envelope, ServerError, WRITTEN } from '../../../../src/wire/index.js'
+import type { Commit } from '../../../../src/wire/intercept/interception.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import type { EventRecord, History } from '../oracle/history.js'
 import { checkEntity, checkEvent } from '../oracle/read-checks.js'
+import { stampIn } from '../plugins/server-plugins.js'
 import { classicEvent, conditionalAppend, dcbSnapshot } from './messages.js'
 import { type Replica, route } from './routing.js'
 
@@ -75,7 +78,7 @@ export class EntityClient {
     if (result.isOk && history.isDcb && random.chance(0.1)) {
       const snapshot = { sequence: BigInt(events[0]!.sequence), snapshot: dcbSnapshot(events[0]!) }
       await world.request(server, () =>
-        store.feature(keyedSnapshotFeature).add(Buffer.from(entity), snapshot, true)
+        store.feature(keyedSnapshotFeature).add(Buffer.from(entity), snapshot, true, store.fence.key)
       )
     }
     return result.isOk
@@ -125,7 +128,7 @@ export class EntityClient {
     const event = world.ledger.newEvent(leader.history, '', 0)
     const dueMs = world.wallMs + pick(random, [0, 500, 3000])
     const { isOk } = await world.request(leader.server, () =>
-      leader.store.feature(scheduleFeature).schedule(dueMs, classicEvent(event))
+      leader.store.feature(scheduleFeature).schedule(dueMs, classicEvent(event), '', leader.store.fence.key)
     )
     event.isScheduled = isOk
   }
@@ -150,14 +153,34 @@ export async function readEntity({ store, history }: Replica, entity: string) {
 
 /** Appends events. Resolves with the first token, which only a DCB context returns. */
 async function append(
-  { store, history }: Replica,
+  { server, store, history }: Replica,
   events: readonly EventRecord[],
   marker: number
 ): Promise<number | undefined> {
-  if (!history.isDcb) return store.feature(aggregateFeature).append(events.map(event => classicEvent(event)))
-  const request = store.feature(dcbFeature).appends.begin()
+  const write = <Result>(envelope: Envelope, messages: readonly Buffer[], commit: Commit<Result>) =>
+    server.plugins?.interception.write(
+      { context: store.name, rights: ALL_RIGHTS },
+      envelope,
+      messages,
+      (edited, key) => {
+        for (const [i, event] of events.entries()) event.stamp = stampIn(edited[i]!)
+        return commit(edited, key)
+      }
+    ) ?? commit(messages, '')
+  if (!history.isDcb)
+    return write(
+      WRITTEN.event,
+      events.map(event => classicEvent(event)),
+      (edited, key) => store.feature(aggregateFeature).append([...edited], undefined, undefined, key)
+    )
+  const { appends } = store.feature(dcbFeature)
+  const request = appends.begin()
   request.add(conditionalAppend(events, marker))
-  return (await store.feature(dcbFeature).appends.commit(request, NEVER_CANCELLED)).firstToken
+  const result = await write(STORED_TAGGED_EVENT, request.events, (edited, key) => {
+    request.replaceEvents(edited, key)
+    return appends.commit(request, NEVER_CANCELLED)
+  })
+  return result.firstToken
 }
 
 function isRejection(error: unknown): boolean {

@@ -26,6 +26,8 @@ export class Machine {
   exitReason: string | undefined
   autoclusterFirst: string | undefined
   autoclusterPeers: readonly string[] = []
+  /** Whether the plugin of the trigger `plugins` is missing from the next process. */
+  lacksPlugin = false
   clockOffsetMs = 0
   segmentBytes: number
   onEventFileOperation: (() => void) | undefined

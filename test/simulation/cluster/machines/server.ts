@@ -18,6 +18,7 @@ import { type FileSystem, Journal } from '../../../../src/storage/index.js'
 import { mounted } from '../../../support/mounted-file-system.js'
 import { TAG_LIMITS } from '../../../support/tag-limits.js'
 import { BACKUP_LOCATION, NODE_DIRECTORIES } from '../backups/backup-volume.js'
+import { ServerPlugins } from '../plugins/server-plugins.js'
 import { EVENTS_DIRECTORY, JOURNAL_DIRECTORY, STATE_DIRECTORY } from './disks.js'
 import type { Machine } from './machine.js'
 import { NodeProcess } from './node-process.js'
@@ -47,6 +48,8 @@ export class Server {
   readonly administration: ClusterAdministration
   readonly access: ClusterAccess
   readonly backups: BackupService
+  /** Undefined unless the trigger `plugins` is enabled. */
+  readonly plugins: ServerPlugins | undefined
   /** Whether the server has started and is not shutting down. */
   isServing = false
   readonly #journal: Journal
@@ -146,6 +149,7 @@ export class Server {
     this.router = new ContextRouter({ ...this.cluster.view, backupsServeMessages: false })
     this.administration = new ClusterAdministration({ cluster: this.cluster })
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
+    this.plugins = world.has('plugins') ? new ServerPlugins(this) : undefined
     this.backups = new BackupService({
       node: name,
       location: BACKUP_LOCATION,
@@ -186,8 +190,12 @@ export class Server {
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
     })
+    this.plugins?.start()
     await this.backups.open()
-    endpoint.methods.serveNodes(() => cluster.service.methods)
+    endpoint.methods.serveNodes(() => [
+      ...cluster.service.methods,
+      ...(this.plugins?.administration.methods ?? [])
+    ])
     endpoint.methods.serve([])
     this.isServing = true
   }
@@ -195,6 +203,7 @@ export class Server {
   async stop(): Promise<void> {
     this.isServing = false
     await this.backups.stop()
+    this.plugins?.host.stop()
     this.cluster.stop()
     await this.eventStore.close()
   }

@@ -3,6 +3,7 @@ import { BACKUP_MUTANTS } from './backups.js'
 import { DELETION_MUTANTS } from './deletion.js'
 import { INTEGRITY_MUTANTS } from './integrity.js'
 import type { Patch } from './patch-hook.js'
+import { PLUGIN_MUTANTS } from './plugins.js'
 
 /** A patch that removes a fix or a safety check from the production code. The simulator must catch it. */
 export interface ClusterMutant extends Target {
@@ -214,5 +215,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     ],
     with: ['transformations'],
     seed: 4
-  }
+  },
+  ...PLUGIN_MUTANTS
 ]

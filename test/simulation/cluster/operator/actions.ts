@@ -260,7 +260,7 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
         : classicEvent(event, Buffer.from('y'.repeat(random.below(200))))
       return { id, sequence, token: event.token!, replacement }
     })
-    while (changes.length > 0) changes.splice(0, await calls.change(changes))
+    while (changes.length > 0) changes.splice(0, await calls.change(changes, replica.store.fence.key))
     for (const event of events) if (event.transformation === 'none') event.transformation = 'ordered'
     await calls.apply(id, events.length - 1, 'operator')
     // Until the transformation is fully applied, readers may see a mix of old and new events.

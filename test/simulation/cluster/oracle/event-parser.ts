@@ -7,8 +7,8 @@ import { crc32 } from 'node:zlib'
 
 const FRAME_HEADER_BYTES = 8
 const CRC_SEED = 0x4d79656c
-/** Maximum number of bytes before the identifier in any stored form of an event. */
-const PREFIX_BYTES_MAX = 16
+/** Maximum number of bytes before the identifier in any stored form of an event. An interceptor moves the tags there. */
+const PREFIX_BYTES_MAX = 64
 const IDENTIFIER = /event#(\d+)#/g
 const SECRET = /secret#(\d+)[A-Z]/g
 

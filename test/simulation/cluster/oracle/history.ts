@@ -8,6 +8,8 @@ export class EventRecord {
   token: number | undefined
   /** Whether the event was scheduled. Such an event counts as acknowledged once a client has read it. */
   isScheduled = false
+  /** What the plugin of the trigger `plugins` has added to the event. */
+  stamp: string | undefined
   /** Whether a fault has destroyed its last copy. */
   isDestroyed = false
   /** Whether the context may lack the event after quorum-loss recovery or a quorum rollback. Its copies must still be retained. */

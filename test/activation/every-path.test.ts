@@ -1,0 +1,171 @@
+import assert from 'node:assert/strict'
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import { type Client, type Rpc, rpcs } from '../../src/client/index.js'
+import type { InterceptedEvent } from '../../src/plugin-api.js'
+import { collect } from '../client/support/helpers.js'
+import { allSettled, until } from '../support/cluster-processes.js'
+import { testServer } from '../support/test-server.js'
+import { intercepting, rewrite } from './fixtures.js'
+
+// Clients send SENT. The plugin stores STORED instead, and serves that as SERVED. So a reader sees SERVED only if both hooks have run.
+const data = Buffer.from('"SENT"')
+const stage = (from: string, to: string) => async (events: readonly InterceptedEvent[]) => {
+  await setImmediate()
+  for (const event of events) rewrite(event, from, to)
+}
+const plugin = intercepting('stages', { append: stage('SENT', 'STORED'), read: stage('STORED', 'SERVED') })
+
+const event = (aggregateSequenceNumber: number, aggregateIdentifier = 'a') => ({
+  messageIdentifier: `${aggregateIdentifier}-${aggregateSequenceNumber}`,
+  aggregateIdentifier,
+  aggregateSequenceNumber,
+  aggregateType: aggregateIdentifier && 'A',
+  timestamp: 1,
+  payload: { type: 'T', revision: '1', data },
+  metaData: {},
+  snapshot: false
+})
+const dcbEvent = (identifier: string) => ({
+  identifier,
+  timestamp: 1,
+  name: 'T',
+  version: '1',
+  payload: data,
+  metadata: {}
+})
+const key = Buffer.from('a')
+const stream = {
+  streamName: 's',
+  segments: 1,
+  initialPosition: 0,
+  filter: '',
+  sequencingPolicy: { policyName: 'SequentialPolicy', parameter: [] }
+}
+
+const server = await testServer(t, { plugins: [plugin] })
+await server.run('register-context', '-c', 'tagged', '-g', 'default', '--dcb')
+await allSettled(server.url)
+const clients = { default: server.client, tagged: server.open({ context: 'tagged' }) }
+const covered = new Set<string>()
+
+function call<Request, Response>(
+  client: Client,
+  rpc: Rpc<Request, Response>,
+  requests: Partial<NoInfer<Request>>[],
+  count = Infinity
+) {
+  covered.add(rpc.path)
+  return collect(client.call(rpc, requests), count)
+}
+
+function assertServed(what: string, text: string, count: number): void {
+  assert.deepEqual(text.match(/SENT|STORED|SERVED/g), Array(count).fill('SERVED'), `${what}: ${text}`)
+}
+
+async function read<Request>(
+  client: Client,
+  rpc: Rpc<Request, unknown>,
+  requests: Partial<NoInfer<Request>>[],
+  count: number,
+  responses = Infinity
+) {
+  const encoded = (await call(client, rpc, requests, responses)).map(response =>
+    rpc.response.encode(response).finish()
+  )
+  assertServed(rpc.path, Buffer.concat(encoded).toString(), count)
+}
+
+async function readHttp(path: string, count: number): Promise<void> {
+  assertServed(path, await (await fetch(server.url + path)).text(), count)
+}
+
+/** The reads that work in both kinds of context. */
+async function readEverywhere(context: keyof typeof clients, count: number): Promise<void> {
+  const client = clients[context]
+  await until('the scheduled events are published', async () => (await client.events.head()) === count)
+  await read(client, rpcs.EventStore.ListEvents, [{ numberOfPermits: 100 }], count, count)
+  await read(
+    client,
+    rpcs.EventStore.QueryEvents,
+    [{ query: 'payloadData contains "SERVED"', numberOfPermits: 100 }],
+    count
+  )
+  const open = {
+    request: { $case: 'open', value: { streamId: 's', clientId: 'c', initializationProperties: stream } }
+  } as const
+  const permits = { request: { $case: 'requests', value: { segment: 0, requests: 100 } } } as const
+  await read(client, rpcs.PersistentStreamService.OpenStream, [open, permits], count, count + 1)
+  await readHttp(`/v1/events?context=${context}&maxEvents=${count}`, count)
+  await readHttp(`/v1/search?context=${context}`, count)
+  await readHttp(`/internal/dashboard/events?context=${context}`, count)
+  await readHttp(`/internal/dashboard/events?context=${context}&from=0&count=1`, 1)
+}
+
+for (const context of Object.keys(clients)) await server.activate('stages', {}, context)
+
+t.test('a classic context', async () => {
+  const client = clients.default
+  await call(client, rpcs.EventStore.AppendEvent, [event(0), event(1)])
+  await call(client, rpcs.EventStore.AppendSnapshot, [event(0)])
+  await call(client, rpcs.EventScheduler.ScheduleEvent, [{ instant: 0, event: event(0, '') }])
+  await call(client, rpcs.EventScheduler.RescheduleEvent, [{ instant: 0, event: event(1, '') }])
+  const [transformationId] = await call(client, rpcs.EventTransformationService.StartTransformation, [{}])
+  const request = { $case: 'replaceEvent', value: { token: 1, event: event(1) } } as const
+  await call(
+    client,
+    rpcs.EventTransformationService.TransformEvents,
+    [{ transformationId, sequence: 0, request }],
+    1
+  )
+  await call(client, rpcs.EventTransformationService.ApplyTransformation, [
+    { transformationId, lastSequence: 0 }
+  ])
+  await until(
+    'the transformation is applied',
+    async () => (await call(client, rpcs.EventTransformationService.Transformations, [{}]))[0]!.state === 3
+  )
+
+  await readEverywhere('default', 4)
+  await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a', allowSnapshots: true }], 2)
+  await read(client, rpcs.EventStore.ListAggregateSnapshots, [{ aggregateId: 'a' }], 1)
+  await read(client, rpcs.EventStore.QueryEvents, [{ querySnapshots: true, numberOfPermits: 100 }], 1)
+  await readHttp('/v1/events?aggregateId=a', 2)
+  await readHttp('/v1/snapshots?aggregateId=a', 1)
+  await readHttp('/internal/dashboard/events?aggregate=a', 2)
+})
+
+t.test('a DCB context', async () => {
+  const client = clients.tagged
+  await call(client, rpcs.DcbEventStore.Append, [
+    { event: [{ event: dcbEvent('one'), tag: [{ key, value: key }] }] }
+  ])
+  await call(client, rpcs.EventStore.AppendEvent, [event(0)])
+  const snapshot = { name: 'S', version: '1', payload: data, timestamp: 1, metadata: {} }
+  await call(client, rpcs.DcbSnapshotStore.Add, [{ key, sequence: 1, snapshot }])
+  await call(client, rpcs.DcbEventScheduler.ScheduleEvent, [{ instant: 0, event: dcbEvent('two') }])
+  await call(client, rpcs.DcbEventScheduler.RescheduleEvent, [{ instant: 0, event: dcbEvent('three') }])
+
+  await readEverywhere('tagged', 4)
+  await read(client, rpcs.DcbEventStore.Source, [{}], 4)
+  await read(client, rpcs.DcbEventStore.Stream, [{}], 4, 4)
+  await read(client, rpcs.SnapshottedDcbEventStore.Source, [{ snapshotKey: key }], 4)
+  await read(client, rpcs.DcbSnapshotStore.GetLast, [{ key }], 1)
+  await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
+  await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a' }], 1)
+})
+
+const WITHOUT_CONTENT =
+  /\/(Cancel\w+|Get(Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+
+t.test('every rpc that carries events or snapshots has been tested', async t => {
+  const paths = Object.values(rpcs).flatMap(service =>
+    Object.values<Rpc<unknown, unknown>>(service).map(({ path }) => path)
+  )
+  t.same(
+    paths.filter(
+      path => /\.grpc\.(event|streams)\./.test(path) && !covered.has(path) && !WITHOUT_CONTENT.test(path)
+    ),
+    []
+  )
+})
