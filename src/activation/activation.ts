@@ -31,6 +31,8 @@ export interface ActivationScope {
   readonly signal: AbortSignal
   /** Logs an error after which the activation's client retries. */
   readonly onError: (error: unknown) => void
+  /** Returns the message of an error without the activation's secrets. */
+  readonly describeError: (error: unknown) => string
 }
 
 const BACKOFF_MS_MIN = 250
@@ -106,7 +108,12 @@ export class Activation {
       { token: ContextConfig, instance: config },
       { token: ContextInfo, instance: { name: context, versionRange: record.version } },
       { token: Logger, instance: this.#log },
-      ...deps.servicesFor(plugin, { context, signal, onError: error => logRetry(this.#redact(error)) })
+      ...deps.servicesFor(plugin, {
+        context,
+        signal,
+        onError: error => logRetry(this.#redact(error)),
+        describeError: error => reasonOf(this.#redact(error))
+      })
     ]) as never
     if (perContext.lead !== undefined) this.#lead = async leading => perContext.lead!(injected, leading)
     if (perContext.intercept === undefined) return undefined

@@ -11,6 +11,7 @@ const MEMBERS = [
   'retryTimeoutMs',
   'concurrency',
   'onError',
+  'describeError',
   'clock',
   'random',
   'randomId'
@@ -40,6 +41,7 @@ export function resolveOptions(
     retryTimeoutMs: checkInteger('retryTimeoutMs', options.retryTimeoutMs ?? 20_000),
     concurrency: checkInteger('concurrency', options.concurrency ?? 256, 1, 100_000),
     onError: checkFunction('onError', options.onError ?? warn),
+    describeError: checkFunction('describeError', options.describeError ?? reasonOf),
     clock: checkObject('clock', options.clock ?? systemClock),
     random: checkFunction('random', options.random ?? Math.random),
     randomId

@@ -144,6 +144,8 @@ export interface ClientOptions {
   readonly concurrency?: number | undefined
   /** Receives the errors that streams, subscriptions and handlers recover from by retrying. Defaults to `process.emitWarning`. */
   readonly onError?: ((error: unknown) => void) | undefined
+  /** Returns the text that the server receives for an error that a handler has thrown. Defaults to the error's message. */
+  readonly describeError?: ((error: unknown) => string) | undefined
   readonly clock?: Clock | undefined
   /** Returns a number from 0 up to but excluding 1, for jitter. */
   readonly random?: (() => number) | undefined

@@ -22,6 +22,8 @@ export interface PluginClientOptions {
   readonly signal?: AbortSignal | undefined
   /** Receives each error after which a stream, a subscription or a handler is retried. By default, it is logged. */
   readonly onError?: ((error: unknown) => void) | undefined
+  /** Returns the text that callers, or the status of a persistent stream, show for a handler's error. Defaults to its message. */
+  readonly describeError?: ((error: unknown) => string) | undefined
 }
 
 /**

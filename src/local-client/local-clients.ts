@@ -40,7 +40,8 @@ export class LocalClients implements Clients {
     return client
   }
 
-  open<S extends Schema>({ name, context, roles, signal, onError }: PluginClientOptions): Client<S> {
+  open<S extends Schema>(options: PluginClientOptions): Client<S> {
+    const { name, context, roles, signal, onError, describeError } = options
     if (typeof name !== 'string' || typeof context !== 'string' || !Array.isArray(roles))
       throw new TypeError('Clients.open needs a name, a context and an array of roles')
     const { transport, admission, clock, log } = this.deps
@@ -61,6 +62,7 @@ export class LocalClients implements Clients {
     const client = createClient<S>(channel, {
       name: caller,
       clock,
+      describeError,
       // A stopping node ends all streams, which is no reason for a warning.
       onError: error => transport.isStopping || report(error)
     })

@@ -59,6 +59,16 @@ export class Session {
     }
   }
 
+  /** Returns the text to send for a handler's error. If the application's `describeError` fails, nothing of the error is sent. */
+  describe(error: unknown): string {
+    try {
+      return String(this.options.describeError(error))
+    } catch (thrown) {
+      this.report(thrown)
+      return 'The handler failed'
+    }
+  }
+
   close(): Promise<void> {
     this.#closure ??= this.#close()
     return this.#closure

@@ -15,7 +15,7 @@ import {
   checkOptions,
   checkString
 } from '../check.js'
-import { MyelinError, reasonOf } from '../errors.js'
+import { MyelinError } from '../errors.js'
 import { fromTracked } from './stored-events.js'
 
 /** Magic positions of persistent-streams.proto: start at the head, and "nothing of this segment is being processed any more". */
@@ -166,7 +166,8 @@ export class Subscription {
       } catch (error) {
         if (signal.aborted) continue
         this.session.report(error)
-        call.write({ request: { $case: 'error', value: { segment, error: reasonOf(error).slice(0, 1000) } } })
+        const text = this.session.describe(error).slice(0, 1000)
+        call.write({ request: { $case: 'error', value: { segment, error: text } } })
         await backoff.wait().catch(() => {})
         continue
       }

@@ -2,7 +2,7 @@
 import type { ErrorMessage, SerializedObject } from '../../wire/generated/common.js'
 import type { QueryResponse } from '../../wire/generated/query.js'
 import type { Session } from '../calls/session.js'
-import { HandlerError, MyelinError, reasonOf } from '../errors.js'
+import { HandlerError, MyelinError } from '../errors.js'
 import { DEFAULT_VERSION, decodeData, encodeData } from '../messages.js'
 
 /** The `location` of the errors that the server generates. It has some codes in common with handlers. */
@@ -53,7 +53,7 @@ export function toErrorResponse(
   } catch (invalidData) {
     return toErrorResponse(session, requestId, errorCode, invalidData)
   }
-  const errorMessage = toErrorMessage(session, errorCode, reasonOf(error))
+  const errorMessage = toErrorMessage(session, errorCode, session.describe(error))
   return { ...toResponse(session, requestId, payload), errorCode, errorMessage }
 }
 
