@@ -20,6 +20,7 @@ export { ContextHeader } from './api/common.js'
 export type { Infer } from './api/infer.js'
 export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
+export type { BatchHandler } from './client/api.js'
 export {
   ClosedError,
   ConflictError,

@@ -1,9 +1,11 @@
+import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { cpSync } from 'node:fs'
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
+import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -27,6 +29,34 @@ for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md
     await t.resolves(page.finish())
   })
 }
+
+t.test('the commands in send-events-to-a-webhook.md work as shown', options, async t => {
+  const directory = testDirectory(t)
+  const [httpPort, receiverPort] = await freePorts(2)
+  const page = new Walkthrough('how-to/send-events-to-a-webhook.md', {
+    directory,
+    localise: text =>
+      text.replace(/\b(8024|9000)\b/g, port => `${port === '8024' ? httpPort : receiverPort}`),
+    retry: /^cat /
+  })
+  await page.runUntil('myelin start')
+  const server = await ServerProcess.start({
+    directory,
+    standalone: false,
+    properties: { 'server.port': `${httpPort}` }
+  })
+  t.teardown(() => server.stop())
+  await page.runUntil('npm install')
+  mkdirSync(join(directory, 'node_modules'))
+  symlinkSync(
+    join(repository, 'node_modules/standardwebhooks'),
+    join(directory, 'node_modules/standardwebhooks')
+  )
+  await page.runUntil('node receiver.mjs')
+  const receiver = spawn(process.execPath, ['receiver.mjs'], { cwd: directory, stdio: 'ignore' })
+  t.teardown(() => receiver.kill())
+  await t.resolves(page.finish())
+})
 
 t.test('the commands in set-up-an-mtls-cluster.md work as shown', options, async t => {
   const root = testDirectory(t, { 'node-1': {} })

@@ -1,0 +1,174 @@
+import t, { type Test } from 'tap'
+import type { TestServerOptions } from '../../../src/testing.js'
+import { until } from '../../support/cluster-processes.js'
+import { testServer } from '../../support/test-server.js'
+import { KEY, TestReceiver } from './receiver-fixture.js'
+
+async function setUp(t: Test, options: TestServerOptions = {}) {
+  const receiver = await TestReceiver.start(t)
+  const server = await testServer(t, {
+    plugins: ['webhook'],
+    secrets: { shop: KEY, bad: 'hunter2' },
+    ...options
+  })
+  const stream = `${server.url}/v1/persistent-streams/myelin-webhook`
+  return {
+    receiver,
+    server,
+    activate: (config = {}) =>
+      server.activate('webhook', { url: receiver.url, 'signing-key': 'secret:shop', ...config }),
+    append: (...types: string[]) => server.client.events.append(types.map(type => ({ type, data: {} }))),
+    status: () => server.run('status').catch((error: Error) => error.message),
+    changeStream: async (method: string, suffix = '') => t.ok((await fetch(stream + suffix, { method })).ok),
+    hasClients: (count: number) =>
+      until(`the stream has ${count} clients`, async () =>
+        (await (await fetch(`${server.url}/actuator/metrics/myelin.streams.clients`)).text()).includes(
+          `"value":${count}`
+        )
+      )
+  }
+}
+
+t.test('payloads and metadata arrive unchanged', async t => {
+  const { receiver, server, activate } = await setUp(t)
+  const json = '{"id": 9007199254740993, "price": 1.10, "name": "Zoë 店"}'
+  const others = [
+    Buffer.from([0xff, 0, 1]),
+    Buffer.from('1}],"events":[{"position":7'),
+    Buffer.from('<a/>'),
+    Buffer.of()
+  ]
+  const aggregate = { type: 'Order', id: 'o"1', sequence: 0 }
+  const metadata = { text: 'a', count: 3, flag: true, ratio: Number.NaN, raw: Buffer.from('hi') }
+  const head = { id: 'first', type: 'Placed', version: '2', timestamp: 1234, aggregate }
+  await server.client.events.append([{ ...head, metadata, data: Buffer.from(json) }])
+  await server.client.events.append(others.map(data => ({ type: 'Other', data })))
+  await activate()
+  await receiver.hasAccepted(0, 1, 2, 3, 4)
+  const { body } = receiver.accepted[0]!
+  t.ok(
+    body.startsWith('{"context":"default","events":[{"position":0,') && body.includes(`"data":${json}}`),
+    body
+  )
+  t.strictSame(receiver.events[0], {
+    ...head,
+    position: 0,
+    isReplay: false,
+    metadata: { ...metadata, ratio: 'NaN', raw: { base64: 'aGk=' } },
+    data: JSON.parse(json)
+  })
+  t.strictSame(
+    receiver.events.slice(1).map(({ data, dataBase64 }) => [data, dataBase64]),
+    others.map(bytes => [undefined, bytes.toString('base64')])
+  )
+})
+
+t.test('tagged events are sent in bounded requests, and only the failed request is repeated', async t => {
+  const { receiver, server, activate } = await setUp(t, { dcb: true })
+  const sizes = [300, 300, 300, 5000, 1, 1, 1, 1, 1, 1]
+  const append = (size: number) => ({ type: 'Noted', tags: { course: 'logic' }, data: 'é'.repeat(size) })
+  await server.client.events.append(sizes.map(append))
+  receiver.respond = response => response.writeHead(receiver.requests.length === 2 ? 503 : 200).end()
+  await activate({ 'body-size': '2KB', 'batch-size': 4 })
+  await receiver.hasAccepted(...sizes.keys())
+  for (const { body, events } of receiver.requests)
+    t.ok(events.length <= 4 && (Buffer.byteLength(body) <= 2048 || events.length === 1))
+  t.ok(receiver.requests.some(({ events }) => events.length > 1))
+  const ids = receiver.requests.map(({ headers }) => headers['webhook-id'])
+  t.equal(ids[2], ids[1])
+  t.equal(new Set(ids).size, ids.length - 1)
+})
+
+t.test(
+  'a failing receiver is named in the status until it recovers, and the context stays available',
+  async t => {
+    const { receiver, server, activate, append, status } = await setUp(t)
+    receiver.respond = response => response.writeHead(500).end('hidden')
+    await activate({ url: `${receiver.url}/hidden?hidden` })
+    await append('A')
+    const named = `The webhook receiver at ${receiver.url} responded with status 500`
+    await until('the status names it', async () => (await status()).replace(/\s+/g, ' ').includes(named))
+    await append('B')
+    t.match(JSON.stringify(server.log), named)
+    t.notMatch(JSON.stringify(server.log) + (await status()), /hidden|whsec_/)
+    receiver.respond = response => response.end()
+    await receiver.hasAccepted(0, 1)
+    t.equal(receiver.accepted[0]!.body, receiver.requests[0]!.body, 'a retry does not grow')
+    await until('the finding is gone', async () => !(await status()).includes('myelin-webhook'))
+  }
+)
+
+t.test('a pause ends a long backoff, and so does stopping the node', async t => {
+  const { receiver, server, activate, append, status } = await setUp(t)
+  receiver.respond = response => response.writeHead(429, { 'Retry-After': '3600' }).end()
+  await activate()
+  await append('A')
+  await until('the status names it', async () => (await status()).includes('429'))
+  await server.run('pause-plugin', '-p', 'webhook')
+  t.equal(receiver.requests.length, 1)
+  await activate()
+  await until('the request is repeated', () => receiver.requests.length === 2)
+})
+
+t.test('the position survives every change except a reset or a deletion of the stream', async t => {
+  const { receiver, server, activate, append, changeStream, hasClients } = await setUp(t)
+  await append('A', 'A')
+  await activate({ from: 1, types: ['A', 'shop.*'] })
+  await append('AB', 'shop.Placed', 'shopping', 'A')
+  await receiver.hasAccepted(1, 3, 5)
+
+  await activate({ url: `${receiver.url}/second`, from: 'head', types: 'B' })
+  await append('A', 'B')
+  await receiver.hasAccepted(1, 3, 5, 7)
+  t.equal(receiver.accepted.at(-1)!.path, '/second')
+
+  for (const command of ['pause-plugin', 'unregister-plugin']) {
+    const count = receiver.events.length
+    await server.run(command, '-p', 'webhook')
+    await hasClients(0)
+    await append('B')
+    await activate({ from: 7 })
+    await until('the event arrives', () => receiver.events.length > count)
+  }
+  await receiver.hasAccepted(1, 3, 5, 7, 8, 9)
+
+  receiver.accepted.length = 0
+  await changeStream('POST', '/reset?to=8')
+  await receiver.hasAccepted(8, 9)
+  t.match(receiver.events, [{ isReplay: true }, { isReplay: true }])
+  await changeStream('DELETE')
+  await receiver.hasAccepted(8, 9, 7, 8, 9)
+})
+
+t.test('from=head sends only new events, which stay in order with more segments', async t => {
+  const { receiver, activate, append, changeStream, hasClients } = await setUp(t)
+  await append('Old')
+  await activate({ from: 'head' })
+  await hasClients(1)
+  await changeStream('PATCH', '?segments=4')
+  await append(...'ABCDEFGH')
+  await receiver.hasAccepted(1, 2, 3, 4, 5, 6, 7, 8)
+})
+
+t.test('an invalid configuration is refused, and an invalid key is named without its content', async t => {
+  const { server, activate, append, status } = await setUp(t)
+  for (const [config, expected] of [
+    [{ url: 'https://ann:hunter2@shop.example' }, /must not contain credentials/],
+    [{ url: 'file:///hunter2' }, /url must be an http or https URL/],
+    [{ 'signing-key': 'hunter2' }, /signing-key is sensitive/],
+    [{ from: 'yesterday' }, /from must be tail, head or a position/],
+    [{ 'batch-size': 1001 }, /batch-size must be from 1 to 1000/],
+    [{ 'body-size': '17MB' }, /body-size must be from/],
+    [{ timeout: '0s' }, /timeout must be from/]
+  ] as const) {
+    const message = await activate(config).catch((error: Error) => error.message)
+    t.match(message, expected)
+    t.notMatch(message, 'hunter2')
+  }
+  await activate({ 'signing-key': 'secret:bad' })
+  await until('the status names it', async () =>
+    /plugin webhook is not working.*whsec_/s.test(await status())
+  )
+  await append('A')
+  t.notMatch(JSON.stringify(server.log), 'hunter2')
+})
