@@ -25,14 +25,18 @@ export function checkConfiguration(plugin: ContextPlugin, { config, isActive }: 
         `${name} is sensitive: put its value into a file in myelin.secrets.directory on each node, and set it to secret:FILE.`
     )
   const missing = declarations.filter(({ name, required }) => required && !Object.hasOwn(config, name))
-  const { settings, problems } = plugin.configure(config)
+  // `validate` sees only references to secrets, so it need not wait for them. It may be what keeps a password in a URL from being stored.
+  const standIns = Object.fromEntries(
+    missing.filter(({ sensitive }) => sensitive).map(({ name }) => [name, 'secret:unset'])
+  )
+  const { settings, problems } = plugin.configure({ ...config, ...standIns })
   const all = [
     ...problems,
     ...literals,
     ...(isActive ? missing.map(({ name }) => `${name} is required.`) : [])
   ]
   try {
-    if (all.length === 0 && missing.length === 0) validate?.(settings)
+    if (all.length === 0 && missing.every(({ sensitive }) => sensitive)) validate?.(settings)
   } catch (error) {
     all.push(`${reasonOf(error)}.`)
   }

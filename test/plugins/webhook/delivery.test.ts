@@ -172,3 +172,10 @@ t.test('an invalid configuration is refused, and an invalid key is named without
   await append('A')
   t.notMatch(JSON.stringify(server.log), 'hunter2')
 })
+
+t.test('a URL with a password is refused even before the key is set', async t => {
+  const { server } = await setUp(t)
+  const configure = (url: string) => server.run('configure-plugin', '-p', 'webhook', '-prop', `url=${url}`)
+  await t.rejects(configure('https://ann:hunter2@shop.example'), /must not contain credentials/)
+  await t.resolves(configure('https://shop.example'))
+})
