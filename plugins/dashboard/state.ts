@@ -32,6 +32,7 @@ export interface State {
   /** The name of the logged-in user, or undefined if access control is disabled. */
   readonly user: string | undefined
   readonly mayAdminister: boolean
+  readonly mayListPlugins: boolean
   /** The health report of the cluster, limited to the contexts that the user may see. */
   readonly verdict: HealthReport
   readonly nodes: readonly NodeState[]

@@ -51,6 +51,7 @@ export function buildUserState(
     notJoined: wait?.reason,
     user: rights === ALL_RIGHTS ? undefined : rights.identity.name,
     mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
+    mayListPlugins: rights.may(undefined, 'LIST_PLUGINS'),
     verdict: administration.health(context => rights.sees(context)),
     nodes: administration
       .nodes()

@@ -15,11 +15,13 @@ import { Applications } from './views/applications.js'
 import { Contexts } from './views/contexts.js'
 import { Commands, Queries } from './views/handlers.js'
 import { Overview } from './views/overview.js'
+import { Plugins } from './views/plugins.js'
 import { Processors } from './views/processors.js'
 import { Settings } from './views/settings.js'
 import { Streams } from './views/streams.js'
 
 const mayReadEvents = ({ contexts }: State) => contexts.some(context => context.mayReadEvents)
+const mayListPlugins = (state: State) => state.isInitialised && state.mayListPlugins
 const isInitialised = (state: State) => state.isInitialised
 
 const VIEWS = [
@@ -38,6 +40,7 @@ const VIEWS = [
   { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true },
   { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
   { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
+  { name: 'plugins', title: 'Plugins', View: Plugins, isOffered: mayListPlugins },
   { name: 'settings', title: 'Settings', View: Settings }
 ]
 const HEALTH_LABELS = { works: 'Healthy', degraded: 'Degraded', broken: 'Broken' }

@@ -1,10 +1,17 @@
 import { signal, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
+import type { Severity } from '../../state.js'
 import { Button } from './layout.js'
 
 const NOTICE_MS = 6000
 
-export const notice = signal<{ message: string; isError?: boolean } | undefined>(undefined)
+export interface Notice {
+  readonly message: string
+  /** Absent if the change succeeded without a warning. */
+  readonly severity?: Exclude<Severity, 'works'>
+}
+
+export const notice = signal<Notice | undefined>(undefined)
 
 interface ActionProps {
   readonly label: string
@@ -22,7 +29,7 @@ export function ActionButton({ label, run, isPossible = true, isOn }: ActionProp
     isBusy.value = true
     notice.value = await run().then(
       message => ({ message }),
-      (error: Error) => ({ message: error.message, isError: true })
+      (error: Error) => ({ message: error.message, severity: 'broken' as const })
     )
     isBusy.value = false
   }
@@ -37,20 +44,20 @@ export function ActionButton({ label, run, isPossible = true, isOn }: ActionProp
   )
 }
 
-/** Shows the result of the last change. An error stays visible until it is dismissed. */
+/** Shows the result of the last change. An error or a warning stays visible until it is dismissed. */
 export function NoticeToast() {
   const shown = notice.value
   const dismiss = () => {
     notice.value = undefined
   }
   useEffect(() => {
-    const timer = shown?.isError ? undefined : setTimeout(dismiss, NOTICE_MS)
+    const timer = shown?.severity ? undefined : setTimeout(dismiss, NOTICE_MS)
     return () => clearTimeout(timer)
   }, [shown])
   return (
     <div class="notice" role="status">
       {shown && (
-        <p class={`callout row ${shown.isError ? 'broken' : 'works'}`}>
+        <p class={`callout row ${shown.severity ?? 'works'}`}>
           {shown.message || 'Done'}
           <Button label="Dismiss" onClick={dismiss} />
         </p>

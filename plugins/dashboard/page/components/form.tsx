@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, InputHTMLAttributes } from 'preact'
-import { notice } from './action.js'
+import { type Notice, notice } from './action.js'
 import { Button, ErrorMessage } from './layout.js'
 
 export type FormValues = Readonly<Record<string, string>>
@@ -9,7 +9,7 @@ export interface FormProps {
   /** Label of the submit button. */
   readonly submit: string
   /** Applies the change with the field values, and resolves with the server's message. */
-  readonly run: (values: FormValues) => Promise<string>
+  readonly run: (values: FormValues) => Promise<string | Notice>
   /** The name that the user must type to enable the submit button. Set this for irreversible changes. */
   readonly confirm?: string
   readonly close?: () => void
@@ -26,7 +26,8 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
     if (isBusy.value) return
     isBusy.value = true
     try {
-      notice.value = { message: await run(values) }
+      const result = await run(values)
+      notice.value = typeof result === 'string' ? { message: result } : result
       rejection.value = ''
       close?.()
     } catch (error) {
@@ -69,12 +70,17 @@ export function submittedValues(event: Event): FormValues {
   return Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement)) as FormValues
 }
 
-/** An input with a label. */
-export function Field({ label, ...attributes }: { label: string } & InputHTMLAttributes) {
+/** An input with a label, and optionally a hint below it. */
+export function Field({
+  label,
+  hint,
+  ...attributes
+}: { label: string; hint?: string } & InputHTMLAttributes) {
   return (
     <label>
       {label}
       <input {...attributes} />
+      {hint && <small>{hint}</small>}
     </label>
   )
 }
@@ -82,13 +88,14 @@ export function Field({ label, ...attributes }: { label: string } & InputHTMLAtt
 interface SelectProps {
   readonly label: string
   readonly name: string
+  readonly hint?: string
   readonly options: readonly string[]
   readonly initial?: string | undefined
   readonly textOf?: (option: string) => string
   readonly onSelect?: (option: string) => void
 }
 
-export function Select({ label, name, options, initial, textOf = String, onSelect }: SelectProps) {
+export function Select({ label, name, hint, options, initial, textOf = String, onSelect }: SelectProps) {
   const selected = useSignal(initial ?? options[0])
   const choose = (option: string) => {
     selected.value = option
@@ -104,6 +111,7 @@ export function Select({ label, name, options, initial, textOf = String, onSelec
           </option>
         ))}
       </select>
+      {hint && <small>{hint}</small>}
     </label>
   )
 }
