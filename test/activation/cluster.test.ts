@@ -123,7 +123,7 @@ t.test('an activation survives a crash, the loss of the journal, and a restore',
   const original = server
   t.teardown(() => Promise.all([original.remove(), server.remove()]))
   const run = async (...args: string[]) =>
-    t.match(await runMyelin([...args, '-S', server.url], server.directory), { exitCode: 0 }, args[0])
+    t.match(await runMyelin([...args, '-S', server.url], server.directory), { exitCode: 0 }, args[0]!)
   const restart = async (options: ServerProcessOptions, whileStopped = () => {}) => {
     await server.stop('SIGKILL')
     whileStopped()
