@@ -15,6 +15,7 @@ import {
   wrapMessage
 } from '../../src/wire/index.js'
 import type { MessageOrigin } from '../../src/wire/intercept/intercepted-call.js'
+import { withSnapshotFlag } from '../../src/wire/scan/splice.js'
 import { ErrorLog } from '../plugins/rest/fixtures.js'
 import { smallAdmission, testOwner } from '../support/admission.js'
 import { testEvent } from '../support/event-client.js'
@@ -62,6 +63,13 @@ t.test(
     )
   }
 )
+
+t.test('a read of an aggregate distinguishes its snapshot from its events', async t => {
+  const kinds: string[] = []
+  const { interception } = setUp({ read: each(({ kind }) => kinds.push(kind)) })
+  await interception.read(ORIGIN, READ.eventOrSnapshot, [withSnapshotFlag(EVENT), EVENT])
+  t.strictSame(kinds, ['snapshot', 'event'])
+})
 
 t.test('each interceptor sees the earlier changes, and all other bytes are preserved', async t => {
   const unknown = text(99, 'of a later version')

@@ -2,8 +2,7 @@ import { decodeMessage } from '../codec.js'
 import { Event as DcbEvent, Snapshot } from '../generated/dcb.js'
 import { scanEnvelope } from '../scan/envelope-scan.js'
 import { scanEvent } from '../scan/event-scan.js'
-import { readEmbeddedMessage, readStringField } from '../scan/field-reader.js'
-import { LastFields } from '../scan/last-fields.js'
+import { FieldReader, readEmbeddedMessage, readStringField } from '../scan/field-reader.js'
 import { scanCommand, scanQueryRequest } from '../scan/request-scan.js'
 import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
 import { messageSchema } from '../scan/validation.js'
@@ -81,8 +80,7 @@ const READ_SNAPSHOT = at(SNAPSHOT)
 export const READ = {
   event: READ_EVENT,
   snapshot: READ_SNAPSHOT,
-  eventOrSnapshot: bytes =>
-    (new LastFields(bytes).int64(SNAPSHOT_FLAG_TAG) ? READ_SNAPSHOT : READ_EVENT)(bytes),
+  eventOrSnapshot: bytes => (isSnapshot(bytes) ? READ_SNAPSHOT : READ_EVENT)(bytes),
   eventWithToken: at(EVENT, 2),
   streamSignal: at(EVENT, 2, 1, 2),
   /** A `TaggedEvent`, as the event store holds it. */
@@ -154,6 +152,13 @@ function inSubscriptionRequest(request: Buffer): OpenedEnvelope {
   if (field !== subscribe && field !== getInitialResult) return { message: undefined, seal: () => request }
   const { message, seal } = at(SUBSCRIPTION_QUERY, queryRequest)(request.subarray(start, end))
   return { message, seal: () => wrapMessage(field, seal()) }
+}
+
+function isSnapshot(event: Buffer): boolean {
+  const reader = new FieldReader(event)
+  let flag = false
+  while (reader.find(SNAPSHOT_FLAG_TAG)) flag = reader.bool()
+  return flag
 }
 
 function responseHead(identifierField: number, errorCodeField: number) {
