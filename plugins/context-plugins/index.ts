@@ -2,13 +2,10 @@ import {
   PluginAdministration,
   PluginHost,
   PluginHostToken,
-  PluginStates,
-  pluginHealth,
-  ReplicatedStates
+  pluginHealth
 } from '../../src/activation/index.js'
 import { ClusterToken } from '../../src/cluster/index.js'
 import {
-  Clock,
   contribute,
   definePlugin,
   HealthCheck,
@@ -50,14 +47,7 @@ export default definePlugin({
       { ...NODE, host: PluginHostToken },
       ({ services, ...others }) => new PluginAdministration({ ...services, ...others })
     ),
-    provide(
-      ReplicatedStates,
-      { cluster: ClusterToken, clock: Clock },
-      ({ cluster, clock }) => new ReplicatedStates(cluster, clock)
-    ),
-    provide(PluginStates, ReplicatedStates),
     contribute(NodeService, PluginAdministration),
-    contribute(NodeService, ReplicatedStates),
     contribute(
       HttpRoutes,
       { ...NODE, administration: PluginAdministration, host: PluginHostToken, settings: Settings },

@@ -15,6 +15,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'messaging',
   'rest-messages',
   'cluster',
+  'plugin-state',
   'context-plugins',
   'routing',
   'backup',
