@@ -66,8 +66,11 @@ export const ContextInfo = perContextToken<ContextInfo>('ContextInfo@1')
  * unregistered. A key has at most 1 KiB, a value at most 64 KiB, and a write at most 1 MiB in total.
  */
 export interface PluginState {
-  /** Returns the value of each key, or undefined. It reflects every write that preceded an event which this node has served. */
-  get(keys: readonly string[]): Promise<(string | undefined)[]>
+  /**
+   * Returns the value of each key, or undefined. It reflects every write that preceded an event which this node has served. With
+   * `linearizable`, it reflects every write that was acknowledged before the call, at the cost of a round trip to a quorum.
+   */
+  get(keys: readonly string[], options?: { readonly linearizable?: boolean }): Promise<(string | undefined)[]>
   /** Atomically sets the keys that have no value yet, and returns the value that each key then has. */
   putIfAbsent(entries: ReadonlyMap<string, string>): Promise<Map<string, string>>
   /** Atomically sets the keys. An undefined value deletes its key. */

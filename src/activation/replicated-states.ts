@@ -18,7 +18,7 @@ type Values = (string | null)[]
 type Request<Fields = unknown> = { readonly context: string } & Fields
 
 const OPTIONS = { timeoutMs: 15_000, lane: 'data' } as const
-const GET = defineRpc<Request<{ plugin: string; keys: readonly string[] }>, Values>(
+const GET = defineRpc<Request<{ plugin: string; keys: readonly string[]; linearizable: boolean }>, Values>(
   '/myelin.Plugins/Get',
   OPTIONS
 )
@@ -46,9 +46,10 @@ export class ReplicatedStates implements PluginStates, NodeService {
     this.#rpc = new RpcClient(cluster.options.calls, clock)
     const store = (context: string) => cluster.view.eventStore.get(context)
     this.methods = [
-      this.#serve(GET, ({ context, plugin, keys }) =>
-        store(context).feature(pluginFeature).get(plugin, keys)
-      ),
+      this.#serve(GET, async ({ context, plugin, keys, linearizable }) => {
+        if (linearizable) await store(context).caughtUp()
+        return store(context).feature(pluginFeature).get(plugin, keys)
+      }),
       this.#serve(CHANGE, ({ context, ...change }) => store(context).feature(pluginFeature).change(change)),
       this.#serve(COMPACT, async ({ context }) => {
         const transformations = store(context).feature(transformationFeature)
@@ -69,10 +70,11 @@ export class ReplicatedStates implements PluginStates, NodeService {
       return listed.length === 0 ? [] : this.#onLeader(CHANGE, { context, plugin, entries: listed, ifAbsent })
     }
     return {
-      get: async keys => {
+      get: async (keys, { linearizable = false } = {}) => {
         const { node, eventStore } = this.cluster.view
-        const request = { context, plugin, keys }
-        const values = await (eventStore.has(context)
+        const request = { context, plugin, keys, linearizable }
+        // A backup node without a leader would skip the read barrier.
+        const values = await (eventStore.has(context) && !linearizable
           ? this.#call(node, GET, request)
           : this.#onLeader(GET, request))
         return values.map(value => value ?? undefined)
