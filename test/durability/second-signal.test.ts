@@ -5,7 +5,7 @@ import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
 const BUILT_IN =
-  'grpc,tls,journal,peers,raft,rocksdb,interceptors,eventstore,messaging,cluster,plugin-state,context-plugins,routing,rest'
+  'clients,grpc,tls,journal,peers,raft,rocksdb,interceptors,eventstore,messaging,cluster,plugin-state,context-plugins,routing,rest'
 
 for (const [first, second, exitCode] of [
   ['SIGTERM', 'SIGINT', 130],
