@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { credentials, Client as Stub } from '@grpc/grpc-js'
 import { type Client, connect, type Rpc, rpcs } from '../src/client/entry.js'
 import { ServerProcess } from '../test/support/server-process.js'
-import { measure } from './measure.js'
+import { measure, median } from './measure.js'
 
 const RATIO_MIN = 0.7
 const STREAMED_EVENTS = 20_000
@@ -78,10 +78,6 @@ async function compare(contenders: Contender[], operation: keyof Contender, inFl
   ]
   console.log(`| ${cells.join(' | ')} |`)
   if (ratio < RATIO_MIN) process.exitCode = 1
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1]!
 }
 
 function newEvent() {

@@ -71,6 +71,8 @@ async function bundle() {
     platform: 'node',
     target: 'node20',
     minifyWhitespace: true,
+    // The package's main file is UMD, whose `require` calls esbuild cannot follow.
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     banner: {
       js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
     },

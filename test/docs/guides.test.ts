@@ -9,9 +9,13 @@ import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
-const options = { skip: missingProgram('curl') ?? false }
+const options = { skip: missingProgram('curl', 'openssl') ?? false }
 
-for (const guide of ['configure-with-a-properties-file.md', 'install-a-plugin.md']) {
+for (const guide of [
+  'configure-with-a-properties-file.md',
+  'encrypt-personal-data.md',
+  'install-a-plugin.md'
+]) {
   t.test(`the commands in ${guide} work as shown`, options, async t => {
     const directory = testDirectory(t)
     let httpPort = 0

@@ -28,6 +28,7 @@ import {
   transferLeadership
 } from './replication-groups.js'
 import { scrub } from './scrub.js'
+import { shred } from './shred.js'
 import { status } from './status.js'
 import { deleteUser, registerUser, users } from './users.js'
 
@@ -66,7 +67,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Events: [events],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],
-  Plugins: pluginCommands,
+  Plugins: [...pluginCommands, shred],
   Metrics: [metrics]
 }
 

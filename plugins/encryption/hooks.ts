@@ -1,0 +1,121 @@
+import { type Clock, type Hooks, type InterceptedEvent, yieldToEventLoop } from '../../src/plugin-api.js'
+import {
+  encryptFields,
+  findEncryptedFields,
+  MARKER_KEY,
+  replaceFields,
+  type SubjectKey,
+  unseal
+} from './ciphertext.js'
+import { findFields } from './fields.js'
+import { PayloadError } from './json-tree.js'
+import { type KeyStore, SHREDDED, type Throttle } from './key-store.js'
+import type { Rule } from './rules.js'
+
+export interface HookOptions {
+  readonly rules: ReadonlyMap<string, readonly Rule[]>
+  readonly keyStore: KeyStore
+  readonly ignoresLostKeys: boolean
+  readonly clock: Clock
+}
+
+const NULL = Buffer.from('null')
+/** Bounds the memory of one transaction, and the keys that it can create. */
+const TRANSACTION_FIELDS_MAX = 50_000
+const SLICE_MS = 10
+
+/** Returns the hooks that encrypt and decrypt. They are synchronous for a batch that needs no key. */
+export function encryptionHooks(options: HookOptions): Hooks {
+  return {
+    append(events, { signal }) {
+      // Otherwise a client could have a copied ciphertext decrypted, or store an event that nobody can read.
+      events.find(isMarked)?.refuse(`The metadata key ${MARKER_KEY} is reserved for the plugin encryption`)
+      const selected = events.filter(({ payload }) => options.rules.has(payload.type))
+      return selected.length > 0 && encrypt(selected, options, createThrottle(options.clock, signal))
+    },
+    read(events, { signal }) {
+      const marked = events.filter(isMarked)
+      return marked.length > 0 && decrypt(marked, options, createThrottle(options.clock, signal))
+    }
+  }
+}
+
+async function encrypt(events: InterceptedEvent[], { rules, keyStore }: HookOptions, throttle: Throttle) {
+  const found = []
+  let fieldCount = 0
+  for (const event of events) {
+    await throttle()
+    const { text, fields } = findOrRefuse(event, rules.get(event.payload.type)!)
+    if (fields.length > 0) found.push({ event, text, fields })
+    fieldCount += fields.length
+    if (fieldCount > TRANSACTION_FIELDS_MAX)
+      refuse(event, `its transaction has more than ${TRANSACTION_FIELDS_MAX} fields to encrypt`)
+  }
+  if (found.length === 0) return
+
+  const subjects = new Set(found.flatMap(({ fields }) => fields.map(({ subject }) => subject)))
+  const keys = await keyStore.obtain(subjects, throttle)
+  for (const { event, text, fields } of found) {
+    await throttle()
+    const keyOf = (subject: string): SubjectKey => {
+      const key = keys.get(subject)!
+      return key === SHREDDED
+        ? refuse(event, 'its subject has been shredded, so its personal fields must be null')
+        : key
+    }
+    const { marker, data } = encryptFields(text, fields, keyOf)
+    event.setPayload({ data })
+    event.setMetaData(MARKER_KEY, marker)
+  }
+}
+
+async function decrypt(events: InterceptedEvent[], options: HookOptions, throttle: Throttle) {
+  const found = events.map(event => {
+    const marker = event.metaData.get(MARKER_KEY) ?? ''
+    return { event, marker, fields: findEncryptedFields(event.payload.data, marker) }
+  })
+  const ids = new Set(found.flatMap(({ fields }) => fields.map(({ keyId }) => keyId)))
+  const keys = await options.keyStore.find(ids, throttle)
+  for (const { event, marker, fields } of found) {
+    await throttle()
+    const data = replaceFields(event.payload.data, fields, ({ keyId, sealed }) => {
+      const key = keys.get(keyId)
+      const plaintext = key === SHREDDED ? NULL : key && unseal(key, sealed, marker)
+      if (plaintext !== undefined || options.ignoresLostKeys) return plaintext ?? NULL
+      // Reading null would let applications act on a loss that a restore may still undo.
+      throw new Error(
+        `the key of a field of the ${event.kind} ${event.head.messageIdentifier} (${event.payload.type}) is lost. Restore the context from a backup, or set ignore-lost-keys=true to read such fields as null`
+      )
+    })
+    event.setPayload({ data })
+    event.setMetaData(MARKER_KEY, undefined)
+  }
+}
+
+function isMarked({ metaData }: InterceptedEvent): boolean {
+  return metaData.has(MARKER_KEY)
+}
+
+function findOrRefuse(event: InterceptedEvent, rules: readonly Rule[]) {
+  try {
+    return findFields(event, rules)
+  } catch (error) {
+    if (error instanceof PayloadError) refuse(event, error.message)
+    throw error
+  }
+}
+
+function refuse(event: InterceptedEvent, reason: string): never {
+  return event.refuse(`The plugin encryption cannot encrypt ${event.payload.type}, because ${reason}`)
+}
+
+function createThrottle(clock: Clock, signal: AbortSignal): Throttle {
+  let yieldedMs = clock.monotonicMs()
+  return () => {
+    signal.throwIfAborted()
+    if (clock.monotonicMs() - yieldedMs < SLICE_MS) return undefined
+    return yieldToEventLoop(clock).then(() => {
+      yieldedMs = clock.monotonicMs()
+    })
+  }
+}

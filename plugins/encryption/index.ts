@@ -1,0 +1,67 @@
+import {
+  Clock,
+  ContextConfig,
+  contribute,
+  definePlugin,
+  HttpRoutes,
+  PluginState,
+  PluginStates,
+  withTimeout
+} from '../../src/plugin-api.js'
+import { encryptionHooks } from './hooks.js'
+import { KeyStore } from './key-store.js'
+import { parseRules } from './rules.js'
+import { shredRoute } from './shred-route.js'
+
+const SECRET_LENGTH_MIN = 32
+const HEADER_TIMEOUT_MS = 1000
+
+/** Encrypts the personal data in events and snapshots with one key per data subject, so that destroying the key erases the data. */
+export default definePlugin({
+  name: 'encryption',
+  version: '1.0.0',
+  kernel: '*',
+  services: [contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))],
+  perContext: {
+    config: [
+      {
+        name: 'key',
+        type: 'string',
+        default: null,
+        required: true,
+        sensitive: true,
+        doc: `The master secret: at least ${SECRET_LENGTH_MIN} random characters. It cannot be changed once a field has been encrypted.`
+      },
+      {
+        name: 'fields',
+        type: 'list',
+        default: '',
+        doc: 'The fields to encrypt, each as TYPE:SUBJECT:FIELD, such as Joined:$.id:$.email.'
+      },
+      {
+        name: 'ignore-lost-keys',
+        type: 'boolean',
+        default: 'false',
+        doc: 'Whether a field whose key is lost, rather than shredded, reads as null. Otherwise the read fails.'
+      }
+    ],
+    inject: { config: ContextConfig, state: PluginState, clock: Clock },
+    validate: config => void parseRules(config.list('fields')),
+    async intercept({ config, state, clock }) {
+      const secret = config.string('key')!
+      if (secret.length < SECRET_LENGTH_MIN)
+        throw new Error(
+          `the master secret has fewer than ${SECRET_LENGTH_MIN} characters. Create one with "openssl rand -base64 32"`
+        )
+      const keyStore = new KeyStore(state, secret)
+      // A node with the wrong secret should not serve the context. But one without a replica must not wait for a leader before it routes
+      // commands, so this check may be skipped. Each batch repeats it.
+      const header = await withTimeout({ clock, timeoutMs: HEADER_TIMEOUT_MS }, () =>
+        keyStore.readHeader().catch(() => undefined)
+      )
+      if (typeof header === 'string') keyStore.unlock(header)
+      const rules = parseRules(config.list('fields'))
+      return encryptionHooks({ rules, keyStore, clock, ignoresLostKeys: config.boolean('ignore-lost-keys') })
+    }
+  }
+})

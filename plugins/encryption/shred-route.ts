@@ -1,0 +1,66 @@
+import {
+  ContextHeader,
+  defineRoute,
+  type HttpRoute,
+  type PluginStates,
+  ServerError,
+  Type
+} from '../../src/plugin-api.js'
+import { shred } from './key-store.js'
+
+const Request = Type.Object({
+  subjects: Type.Array(Type.String({ minLength: 1 }), {
+    minItems: 1,
+    maxItems: 1000,
+    examples: [['customer-7']]
+  }),
+  waitSeconds: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: 60,
+      description: 'How long to wait for the members. Defaults to 30.'
+    })
+  )
+})
+
+const Result = Type.Object({
+  outcomes: Type.Array(Type.StringEnum(['shredded', 'already-shredded', 'unknown']), {
+    description:
+      'One for each subject, in order. `unknown` means that it has no key, and that nothing was changed for it.',
+    examples: [['shredded']]
+  }),
+  unfinished: Type.Array(Type.Object({ node: Type.String(), reason: Type.String() }), {
+    description: 'The members whose disks may still hold the keys. They continue in the background.',
+    examples: [[]]
+  })
+})
+
+/** Returns the route behind `myelin shred`. The subjects are in the body, because the audit log records the URL. */
+export function shredRoute(states: PluginStates): HttpRoute {
+  return defineRoute({
+    method: 'POST',
+    path: '/v1/encryption/shred',
+    operation: 'APPLY_TRANSFORMATION',
+    group: 'Plugins',
+    summary: 'Destroy the keys of data subjects',
+    details: 'Their encrypted fields then read as null. This cannot be undone, but can safely be repeated.',
+    headers: ContextHeader,
+    body: Request,
+    responses: { 200: { description: 'The keys can no longer be used', schema: Result } },
+    errors: ['AXONIQ-1302', 'AXONIQ-1400', 'AXONIQ-10003'],
+    async handle({ context, body: { subjects, waitSeconds = 30 } }) {
+      const state = states.open('encryption', context)
+      const outcomes = await shred(state, subjects)
+      if (outcomes.every(outcome => outcome === 'unknown')) return { json: { outcomes, unfinished: [] } }
+      // Also if all were shredded before, because that request may have failed at this step.
+      const unfinished = await state.purge(1000 * waitSeconds).catch((error: unknown) => {
+        if (!(error instanceof ServerError)) throw error
+        throw new ServerError(
+          error.code,
+          `The fields read as null, but the keys are still on the members' disks, so repeat the request later. ${error.message}`
+        )
+      })
+      return { json: { outcomes, unfinished } }
+    }
+  })
+}
