@@ -29,6 +29,13 @@ export const KERNEL_ERRORS = {
     message: 'The package.json of plugin {plugin} is invalid: {reason} ({file}).',
     remedy: 'Fix the file or reinstall the plugin.'
   },
+  KERNEL_PLUGIN_FETCHES_MYELIN: {
+    title: 'A plugin would install a package named myelin from a registry',
+    message:
+      'The package.json of plugin {plugin} makes npm fetch "myelin" from a registry, where Myelin is not published ({directory}).',
+    remedy:
+      'Move the range of myelin to "engines", list myelin only as a development dependency, and delete any copy that npm has fetched.'
+  },
   KERNEL_PLUGIN_PEER_MISSING: {
     title: 'A peer dependency of a plugin is missing',
     message: 'Plugin {plugin} requires the package {peer}, which cannot be resolved from {directory}.',

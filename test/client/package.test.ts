@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import {
   cpSync,
   mkdirSync,
@@ -9,6 +10,8 @@ import {
   symlinkSync,
   writeFileSync
 } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -32,7 +35,8 @@ function install(directory: string): void {
   mkdirSync(join(modules, '.bin'), { recursive: true })
   execFileSync('tar', ['-xzf', tarball], { cwd: directory })
   renameSync(join(directory, 'package'), join(modules, 'myelin'))
-  for (const name of ['@grpc/grpc-js', '@bufbuild/protobuf', '@types/node']) {
+  const { dependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
+  for (const name of [...Object.keys(dependencies), '@types/node']) {
     mkdirSync(dirname(join(modules, name)), { recursive: true })
     symlinkSync(join(repository, 'node_modules', name), join(modules, name))
   }
@@ -113,5 +117,51 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     const comments = Array.from(program.matchAll(/console\.log\(.* \/\/ (.*)/g), match => match[1])
     const output = ['The context has 0 events', ...comments, ''].join('\n')
     t.strictSame(await shell(`${compile} && node reference.js`), { code: 0, output })
+  })
+
+  await t.test('the tutorial for a plugin works as shown', async t => {
+    let httpPort = 0
+    const page = new Walkthrough('tutorials/first-plugin.md', {
+      directory,
+      env,
+      localise: text => text.replaceAll('8024', `${httpPort}`)
+    })
+    await page.runUntil('npm install')
+    await page.runUntil('myelin start')
+    const node = await ServerProcess.start({
+      directory,
+      checkout: join(directory, 'node_modules/myelin'),
+      properties: { 'myelin.plugins': '+./privacy.js' }
+    })
+    t.teardown(() => node.stop())
+    httpPort = node.httpPort
+    await t.resolves(page.finish())
+  })
+
+  await t.test('installing a plugin asks the registry for nothing', async t => {
+    const asked: unknown[] = []
+    const registry = createServer((request, response) => {
+      asked.push(request.url)
+      response.writeHead(404).end()
+    })
+    await once(registry.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => void registry.close())
+    const documented = /```json\n(\{\n {2}"name": "@acme\/moon".*?)```/s.exec(
+      readFileSync(join(repository, 'docs/plugins.md'), 'utf8')
+    )![1]!
+    mkdirSync(join(directory, 'moon'))
+    writeFileSync(
+      join(directory, 'moon/package.json'),
+      JSON.stringify({ version: '1.0.0', ...JSON.parse(documented) })
+    )
+    const options = `--silent --no-audit --no-update-notifier --no-proxy --noproxy=127.0.0.1 --registry=http://127.0.0.1:${(registry.address() as AddressInfo).port}`
+    const packages = [
+      '../moon',
+      ...['greeter', 'file-store'].map(name => join(repository, 'examples', name))
+    ].join(' ')
+    const result = await shell(
+      `mkdir node && cd node && echo {} > package.json && npm pack ${options} ${packages} && npm install ${options} ./*.tgz`
+    )
+    t.same([result.code, asked], [0, []])
   })
 })

@@ -16,7 +16,8 @@ const options = { skip: missingProgram('curl', 'openssl') ?? false }
 for (const guide of [
   'configure-with-a-properties-file.md',
   'encrypt-personal-data.md',
-  'install-a-plugin.md'
+  'install-a-plugin.md',
+  'activate-a-plugin.md'
 ]) {
   t.test(`the commands in ${guide} work as shown`, options, async t => {
     const directory = testDirectory(t)

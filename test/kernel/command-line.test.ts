@@ -131,7 +131,7 @@ t.test(
     t.notMatch(server.output, /went on|stopping/)
     const log = readFileSync(join(server.directory, 'server.log'), 'utf8')
     t.match(log, /ERROR .*the moon has fallen/)
-    t.match(log, /WARN .*myelin.plugins omits built-in plugins: add grpc,/)
+    t.match(log, /WARN .*myelin.plugins omits built-in plugins: add clients,grpc,/)
   }
 )
 

@@ -6,6 +6,7 @@ import { checkManifest } from '../../src/kernel/loader/manifest-check.js'
 import { readPluginPackageJson } from '../../src/kernel/loader/package-file.js'
 import type { Product } from '../../src/kernel/product.js'
 import { repository } from '../support/repository.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const fixtures = join(repository, 'test', 'kernel', 'fixtures')
 const product: Product = { name: 'Myelin', version: '0.2.7', directory: repository }
@@ -43,6 +44,22 @@ t.test('a plugin path may be absolute, and may be a file', async t => {
   t.same(await names([join(fixtures, 'esm')]), ['esm'])
   t.same(await names(['./esm/index.js']), ['esm'])
   t.same(await names(['../esm'], { cwd: join(fixtures, 'cjs') }), ['esm'])
+})
+
+t.test('a package that makes npm fetch myelin from a registry is refused', async t => {
+  const packageWith = (fields: object) =>
+    testDirectory(t, {
+      'package.json': JSON.stringify(fields),
+      'index.mjs': `export default { name: 'moon', version: '1.0.0', kernel: '*' }`
+    })
+  for (const field of ['dependencies', 'optionalDependencies', 'peerDependencies'])
+    await refuses(t, packageWith({ [field]: { myelin: '*' } }), 'KERNEL_PLUGIN_FETCHES_MYELIN', /"engines"/)
+  t.same(
+    await names([
+      packageWith({ dependencies: { myelin: 'file:../myelin.tgz' }, devDependencies: { myelin: '*' } })
+    ]),
+    ['moon']
+  )
 })
 
 t.test('package.json names the entry file, and optional peer dependencies may be missing', async t => {

@@ -14,6 +14,7 @@ import { EventClient, testEvent } from '../support/event-client.js'
 import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc'
 const [servicePort] = await freePorts(1)
@@ -81,6 +82,17 @@ t.test('the example of dependency injection works', async t => {
   await follow(t, 'Dependency injection')
 })
 
+t.test('the example of clients works', async t => {
+  await follow(t, 'Clients')
+})
+
+t.test('the example of a per-context plugin works', async t => {
+  const server = await follow(t, 'Per-context plugins')
+  t.match(await myelin(directory, 'activate-plugin', '-p', 'latest', '-S', server.url), { exitCode: 0 })
+  await storedMetaData(t, server, 'order-0')
+  await server.waitFor(/remembered \d+ events/, 10_000)
+})
+
 t.test('the recipe for an interceptor works', async t => {
   const server = await follow(t, 'An interceptor')
   t.same(await storedMetaData(t, server, 'order-1'), { region: 'north', sender: '<anonymous>' })
@@ -139,13 +151,40 @@ t.test('the recipe for a command works, and a broken command does not affect the
   writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
   t.match(await myelin(directory, 'help'), {
     exitCode: 0,
-    stdout: /Plugins:\n +moon +provided by/,
+    stdout: /Plugins:\n( .*\n)* +moon +provided by/,
     stderr: /^$/
   })
   t.match(await myelin(directory, 'moon'), {
     exitCode: 1,
     stderr: /Cannot load the command moon from plugin .*: eclipse/
   })
+})
+
+t.test('every plugin on the page compiles as strict TypeScript', async t => {
+  const plugins = Array.from(
+    page.matchAll(/^```js\n(import [^\n]* from 'myelin\/plugin'\n\n.*?)^```$/gms),
+    match => match[1]!
+  )
+  const project = testDirectory(t, Object.fromEntries(plugins.map((text, i) => [`plugin-${i}.mts`, text])))
+  mkdirSync(join(project, 'node_modules'))
+  symlinkSync(repository, join(project, 'node_modules/myelin'))
+  symlinkSync(join(repository, 'node_modules/@types'), join(project, 'node_modules/@types'))
+  const args = [
+    '--noEmit',
+    '--strict',
+    '--skipLibCheck',
+    '--module',
+    'nodenext',
+    '--types',
+    'node',
+    ...plugins.map((_, i) => `plugin-${i}.mts`)
+  ]
+  const compiled = promisify(execFile)(
+    process.execPath,
+    [join(repository, 'node_modules/typescript/bin/tsc'), ...args],
+    { cwd: project }
+  )
+  t.same([plugins.length, (await compiled.catch(error => error)).stdout], [6, ''])
 })
 
 t.test('the sample test passes', async t => {

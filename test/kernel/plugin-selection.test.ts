@@ -235,7 +235,9 @@ t.test('a list with + or - prefixes modifies the default list', async t => {
     entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb'),
     removalHint: 'myelin.plugins currently removes rocksdb.'
   })
-  t.throws(() => readPluginList(['-rockdb']), { message: /tries to remove rockdb, which is not one of grpc/ })
+  t.throws(() => readPluginList(['-rockdb']), {
+    message: /tries to remove rockdb, which is not one of clients, grpc/
+  })
 })
 
 t.test('a list without prefixes causes a warning that names the omitted built-in plugins', async t => {

@@ -17,7 +17,7 @@ export interface Binding {
 export function provide<T, D extends Dependency>(
   key: ServiceKey<T>,
   dependency: D,
-  create: (resolved: Resolved<D>) => NoInfer<T>
+  create: NoInfer<(resolved: Resolved<D>) => T>
 ): Binding
 /** Provides the service `existing` under a second key. */
 export function provide<T>(key: ServiceKey<T>, existing: ServiceKey<NoInfer<T>>): Binding
@@ -29,7 +29,7 @@ export function provide(key: ServiceKey, dependency: Dependency, create?: Bindin
 export function contribute<T, D extends Dependency>(
   point: ExtensionPoint<T>,
   dependency: D,
-  create: (resolved: Resolved<D>) => NoInfer<T> | false
+  create: NoInfer<(resolved: Resolved<D>) => T | false>
 ): Binding
 /** Contributes the service `existing`. */
 export function contribute<T>(point: ExtensionPoint<T>, existing: ServiceKey<NoInfer<T>>): Binding

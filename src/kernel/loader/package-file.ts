@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { KernelError, reasonOf } from '../kernel-error.js'
+import { MYELIN_PACKAGE_NAME } from './myelin-package.js'
 
 /** The fields of a plugin's `package.json` that the loader uses. */
 export interface PluginPackageJson {
@@ -8,14 +9,28 @@ export interface PluginPackageJson {
   readonly entry: string | undefined
   /** The file that implements each CLI command, relative to the plugin's directory. */
   readonly commands: ReadonlyMap<string, string>
+  /** The compatible versions of Myelin, from `engines.myelin`. */
+  readonly myelinRange: string | undefined
+  /** The required peer dependencies. */
   readonly peers: ReadonlyMap<string, string>
+  /** Whether installing the package makes npm fetch a package named `myelin` from a registry. */
+  readonly fetchesMyelin: boolean
 }
 
-const WITHOUT_PACKAGE: PluginPackageJson = { entry: undefined, commands: new Map(), peers: new Map() }
+const WITHOUT_PACKAGE: PluginPackageJson = {
+  entry: undefined,
+  myelinRange: undefined,
+  commands: new Map(),
+  peers: new Map(),
+  fetchesMyelin: false
+}
 
 interface PackageJson {
   readonly main?: unknown
   readonly myelin?: { readonly plugin?: unknown; readonly commands?: Readonly<Record<string, string>> }
+  readonly engines?: { readonly myelin?: string }
+  readonly dependencies?: Readonly<Record<string, string>>
+  readonly optionalDependencies?: Readonly<Record<string, string>>
   readonly peerDependencies?: Readonly<Record<string, string>>
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
 }
@@ -38,11 +53,18 @@ export function readPluginPackageJson(directory: string, plugin: string): Plugin
 function interpret({
   main,
   myelin,
+  engines,
+  dependencies = {},
+  optionalDependencies = {},
   peerDependencies = {},
   peerDependenciesMeta = {}
 }: PackageJson): PluginPackageJson {
   const peers = Object.entries(peerDependencies).filter(
     ([name]) => peerDependenciesMeta[name]?.optional !== true
+  )
+  // npm looks up even an optional peer. A path or a URL has a slash or a colon, unlike a range or a tag.
+  const fetchesMyelin = [dependencies, optionalDependencies, peerDependencies].some(listed =>
+    /^[^/:]*$/.test(listed[MYELIN_PACKAGE_NAME] ?? '/')
   )
   const entry = [myelin?.plugin, main].find(written => typeof written === 'string')
   const commands = Object.entries(myelin?.commands ?? {})
@@ -50,5 +72,11 @@ function interpret({
     throw new Error(
       'myelin.commands must map lowercase command names to files, as in { "moon": "./moon-command.js" }'
     )
-  return { entry, commands: new Map(commands), peers: new Map(peers) }
+  return {
+    entry,
+    myelinRange: engines?.myelin,
+    commands: new Map(commands),
+    peers: new Map(peers),
+    fetchesMyelin
+  }
 }

@@ -8,20 +8,18 @@ import type { LocatedPlugin } from './locate-plugin.js'
 import { installMyelinResolveHook, MYELIN_PACKAGE_NAME } from './myelin-package.js'
 import { readPluginPackageJson } from './package-file.js'
 
-/** Checks a plugin's `peerDependencies` before any of its code runs. */
+/** Checks a plugin's `engines.myelin` and its dependencies before any of its code runs. */
 export function checkPeerDependencies(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
-  const { peers } = readPluginPackageJson(located.directory, located.specifier)
-  for (const [peer, range] of peers) {
-    if (peer === MYELIN_PACKAGE_NAME) checkMyelinVersion(located.specifier, range, product.version)
-    else if (!canFind(peer, located.file)) {
-      throw new KernelError('KERNEL_PLUGIN_PEER_MISSING', {
-        plugin: located.specifier,
-        peer,
-        directory: located.directory
-      })
-    }
-  }
+  const { specifier: plugin, directory } = located
+  const { myelinRange, peers, fetchesMyelin } = readPluginPackageJson(directory, plugin)
+  if (myelinRange !== undefined) checkMyelinVersion(plugin, myelinRange, product.version)
+  // Myelin is not published, so that name could belong to anyone. A package.json next to a single-file plugin belongs to another project.
+  if (fetchesMyelin && located.origin === directory)
+    throw new KernelError('KERNEL_PLUGIN_FETCHES_MYELIN', { plugin, directory })
+  for (const peer of peers.keys())
+    if (peer !== MYELIN_PACKAGE_NAME && !canFind(peer, located.file))
+      throw new KernelError('KERNEL_PLUGIN_PEER_MISSING', { plugin, peer, directory })
   if (!canResolveMyelin(located.file)) installMyelinResolveHook(product)
 }
 

@@ -42,7 +42,7 @@ export const MYELIN_PROPERTIES = [
     duration(
       '.interceptor.timeout',
       '5s',
-      'Deadline for one call of an asynchronous hook of an [interceptor](../plugins.md#interceptors), and for a plugin to start in a context.',
+      'Deadline for one call of an asynchronous hook of an [interceptor](interceptors.md), and for a plugin to start in a context.',
       { min: 1 }
     ),
     path(
