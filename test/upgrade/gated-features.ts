@@ -88,5 +88,19 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     attempt: server => expireOnlyEvent(server, 'quiet'),
     accepted: /^deleted$/,
     refused: /quiet.problem[^,]*suspended: a member of the context runs an earlier release/
+  },
+  {
+    name: 'activating a plugin',
+    since: '0.4.0',
+    async attempt(server, round) {
+      const context = `intercepted-${round}`
+      await createContext(server, context)
+      return rest(server, 'POST', `/v1/plugins/status?name=idle&targetContext=${context}&active=true`)
+    },
+    accepted: /"warnings":\[\]/,
+    refused: /Nothing was changed.*older version/
   }
 ]
+
+/** The plugin that upgraded nodes load. */
+export const IDLE_PLUGIN = `export default { name: 'idle', version: '1.0.0', kernel: '*', perContext: { intercept: () => ({ append() {} }) } }`

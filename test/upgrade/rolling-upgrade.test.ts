@@ -4,8 +4,9 @@ import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
+import { testDirectory } from '../support/test-directory.js'
 import { checkCluster, featuresOf, resumeFeatures, SMALL_FILES, writeToCluster } from './content/index.js'
-import { GATED_FEATURES } from './gated-features.js'
+import { GATED_FEATURES, IDLE_PLUGIN } from './gated-features.js'
 import { autocluster, LAST_RELEASE, lastReleaseServer, NODES, waitUntilFormed } from './last-release.js'
 import { startClient, workloads } from './load.js'
 
@@ -32,9 +33,10 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   const stopLoad = () => Promise.all(clients.map(client => client.stop()))
   t.teardown(stopLoad)
 
+  const plugins = { 'myelin.plugins': `+${testDirectory(t, { 'idle.mjs': IDLE_PLUGIN })}/idle.mjs` }
   for (const upgraded of NODES) {
     t.equal(await nodes.server(upgraded).stop(), 0, `${upgraded} stops`)
-    await nodes.start(upgraded)
+    await nodes.start(upgraded, { properties: plugins })
     await waitUntilFormed(nodes)
     // The last node runs the old version until the final stage, while the first node runs the new version from the first stage on.
     for (const leader of [NODES[2], NODES[0]]) {
