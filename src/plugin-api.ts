@@ -24,6 +24,7 @@ export type { BatchHandler } from './client/api.js'
 export {
   ClosedError,
   ConflictError,
+  ConnectionError,
   HandlerError,
   MyelinError,
   OutcomeUnknownError,

@@ -43,7 +43,7 @@ export interface TestServer<S extends Schema = Schema> {
   /** A client of the context `default` that may do everything. Its caller is `plugin/test`. */
   readonly client: Client<S>
   /** Returns another client, for example one with fewer roles. Its roles are enforced even without access control. */
-  open(options?: Partial<PluginClientOptions>): Client<S>
+  open<Other extends Schema = S>(options?: Partial<PluginClientOptions>): Client<Other>
   /** Configures and activates a plugin, and resolves once it is in force. */
   activate(plugin: string, config?: Readonly<Record<string, ConfigValue>>, context?: string): Promise<void>
   /** Runs a `myelin` command against this node, and resolves with its output. Rejects if the command fails. */
@@ -97,10 +97,10 @@ export async function startServer<S extends Schema = Schema>(
     () => undefined
   )
   const stopping = new AbortController()
-  const open: TestServer<S>['open'] = given =>
+  const open = <Other extends Schema = S>(given?: Partial<PluginClientOptions>) =>
     kernel
       .resolve(Clients)
-      .open<S>({ name: 'test', context: 'default', roles: ROLES, signal: stopping.signal, ...given })
+      .open<Other>({ name: 'test', context: 'default', roles: ROLES, signal: stopping.signal, ...given })
   const connection = ['-S', url, ...(token === undefined ? [] : ['-t', token])]
   const run = (...args: readonly string[]) => runCommand(args, connection, kernel, inputs)
   return {

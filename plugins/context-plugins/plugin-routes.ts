@@ -176,7 +176,7 @@ function describeProperties(
       `This node has no plugin ${name} that can be activated per context. See "myelin plugins"`
     )
   const properties = (perContextOf(plugin).config ?? []).map(property => {
-    const defaultValue = property.default === null || property.sensitive ? null : String(property.default)
+    const defaultValue = property.sensitive ? null : (property.default?.toString() ?? null)
     return {
       id: property.name,
       name: property.name,

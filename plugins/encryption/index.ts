@@ -1,6 +1,7 @@
 import {
   Clock,
   ContextConfig,
+  ContextInfo,
   contribute,
   definePlugin,
   HttpRoutes,
@@ -27,7 +28,6 @@ export default definePlugin({
       {
         name: 'key',
         type: 'string',
-        default: null,
         required: true,
         sensitive: true,
         doc: `The master secret: at least ${SECRET_LENGTH_MIN} random characters. It cannot be changed once a field has been encrypted.`
@@ -45,15 +45,15 @@ export default definePlugin({
         doc: 'Whether a field whose key is lost, rather than shredded, reads as null. Otherwise the read fails.'
       }
     ],
-    inject: { config: ContextConfig, state: PluginState, clock: Clock },
+    inject: { config: ContextConfig, context: ContextInfo, state: PluginState, clock: Clock },
     validate: config => void parseRules(config.list('fields')),
-    async intercept({ config, state, clock }) {
+    async intercept({ config, context, state, clock }) {
       const secret = config.string('key')!
       if (secret.length < SECRET_LENGTH_MIN)
         throw new Error(
           `the master secret has fewer than ${SECRET_LENGTH_MIN} characters. Create one with "openssl rand -base64 32"`
         )
-      const keyStore = new KeyStore(state, secret)
+      const keyStore = new KeyStore(state, secret, context.fail)
       // A node with the wrong secret should not serve the context. But one without a replica must not wait for a leader before it routes
       // commands, so this check may be skipped. Each batch repeats it.
       const header = await withTimeout({ clock, timeoutMs: HEADER_TIMEOUT_MS }, () =>

@@ -23,7 +23,8 @@ export class KeyStore {
 
   constructor(
     private readonly state: PluginState,
-    private readonly secret: string
+    private readonly secret: string,
+    private readonly onWrongSecret: (error: Error) => void = () => {}
   ) {}
 
   /** Returns the context's header, unless it has no keys yet. */
@@ -35,9 +36,11 @@ export class KeyStore {
   unlock(header: string) {
     const derived = this.#derive(saltOf(header))
     if (derived.header === header) return derived
-    throw new Error(
-      "this node's master secret is not the one that the context's keys were created with. Install the original secret, and restart the node"
+    const error = new Error(
+      "this node's master secret is not the one that the context's keys were created with. Install the original secret"
     )
+    this.onWrongSecret(error)
+    throw error
   }
 
   /** Returns the key of each subject, and creates those that do not exist. */

@@ -1,7 +1,7 @@
 import { Client, Clock, ContextConfig, ContextInfo, definePlugin } from '../../src/plugin-api.js'
 import { deliverTo } from './delivery.js'
 import { PROPERTIES, readOptions } from './options.js'
-import { Receiver } from './receiver.js'
+import { parseSecrets, Receiver } from './receiver.js'
 
 /** The persistent stream that holds the position. It outlives the activation, so a pause or a new configuration skips nothing. */
 const STREAM = 'myelin-webhook'
@@ -18,6 +18,7 @@ export default definePlugin({
     roles: ['READ_EVENTS'],
     inject: { client: Client, config: ContextConfig, context: ContextInfo, clock: Clock },
     validate: config => void readOptions(config),
+    preflight: config => void parseSecrets(readOptions(config)),
     lead({ client, config, context, clock }, signal) {
       const options = readOptions(config)
       const { from, batchSize } = options

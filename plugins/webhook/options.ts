@@ -4,14 +4,12 @@ export const PROPERTIES: NonNullable<PerContext['config']> = [
   {
     name: 'url',
     type: 'string',
-    default: null,
     required: true,
     doc: 'The http or https URL of the receiver. It is stored and shown in clear, so it must not contain a token.'
   },
   {
     name: 'signing-key',
     type: 'string',
-    default: null,
     required: true,
     sensitive: true,
     doc: 'The key that signs the requests: whsec_ followed by at least 24 bytes in Base64. Several keys go on separate lines.'
@@ -19,14 +17,12 @@ export const PROPERTIES: NonNullable<PerContext['config']> = [
   {
     name: 'authorization',
     type: 'string',
-    default: null,
     sensitive: true,
     doc: 'The value of the Authorization header, starting with Bearer or Basic.'
   },
   {
     name: 'types',
     type: 'list',
-    default: null,
     doc: 'The event types to send. A trailing * matches any ending. By default, all events are sent.'
   },
   {

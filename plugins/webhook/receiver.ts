@@ -8,6 +8,20 @@ const RETRY_AFTER_MS_MAX = 60 * 60_000
 /** How long a request may still take after a pause or a leader change. If it finishes, it need not be repeated. */
 const GRACE_MS = 1000
 
+/** Returns the signing keys. Throws if a secret is malformed. */
+export function parseSecrets({
+  signingKey,
+  authorization
+}: Pick<Options, 'signingKey' | 'authorization'>): Buffer[] {
+  const keys = signingKey.trim().split(/\s+/)
+  if (!keys.every(key => /^whsec_[A-Za-z\d+/]{32,}={0,2}$/.test(key)))
+    throw new Error('the secret of signing-key must be whsec_ followed by at least 24 bytes in Base64')
+  // Otherwise, an administrator could have any of the node's secrets, such as a master key, sent to a URL.
+  if (authorization !== undefined && !/^(Basic|Bearer) [!-~]+$/.test(authorization))
+    throw new Error('the secret of authorization must be Basic or Bearer, a space and the credentials')
+  return keys.map(key => Buffer.from(key.slice('whsec_'.length), 'base64'))
+}
+
 /** Sends requests that are signed as the Standard Webhooks specification describes, and backs off while they fail. */
 export class Receiver {
   readonly #keys: Buffer[]
@@ -18,13 +32,7 @@ export class Receiver {
     private readonly options: Pick<Options, 'url' | 'signingKey' | 'authorization' | 'timeoutMs'>,
     private readonly clock: Clock
   ) {
-    const keys = options.signingKey.trim().split(/\s+/)
-    if (!keys.every(key => /^whsec_[A-Za-z\d+/]{32,}={0,2}$/.test(key)))
-      throw new Error('the secret of signing-key must be whsec_ followed by at least 24 bytes in Base64')
-    // Otherwise, an administrator could have any of the node's secrets, such as a master key, sent to a URL.
-    if (options.authorization !== undefined && !/^(Basic|Bearer) [!-~]+$/.test(options.authorization))
-      throw new Error('the secret of authorization must be Basic or Bearer, a space and the credentials')
-    this.#keys = keys.map(key => Buffer.from(key.slice('whsec_'.length), 'base64'))
+    this.#keys = parseSecrets(options)
   }
 
   /** Makes one attempt, once the backoff has passed. Rejects unless the receiver responds with a 2xx status. */

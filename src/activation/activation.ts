@@ -49,6 +49,8 @@ export class Activation {
   isRunning = false
   /** Why `lead` has failed, until it has been running for a while. */
   leadFailure: string | undefined
+  /** Called if the plugin reports a failure after it has started. */
+  onFailure: (() => void) | undefined
   readonly #closed = new AbortController()
   readonly #secrets: string[] = []
   #lead: ((signal: AbortSignal) => Promise<unknown>) | undefined
@@ -68,10 +70,9 @@ export class Activation {
       if (started === TIMED_OUT)
         throw new Error(`it did not start within ${this.deps.timeoutMs} ms (myelin.interceptor.timeout)`)
       this.interceptor = started
-      this.isRunning = true
+      this.isRunning = this.failure === undefined
     } catch (error) {
-      this.failure = reasonOf(this.#redact(error))
-      this.close()
+      this.#fail(error)
     }
   }
 
@@ -102,11 +103,12 @@ export class Activation {
         `version ${plugin.manifest.version} ${record.intercepts ? 'has no' : 'has'} interceptors, unlike the version that was activated. Activate it again`
       )
     const config = await resolveConfiguration(plugin, record, deps.readSecret, this.#secrets)
+    perContext.preflight?.(config)
     this.#log = plugin.log.child({ context })
     const logRetry = retryLogger(this.#log, deps.clock)
     const injected = plugin.inject([
       { token: ContextConfig, instance: config },
-      { token: ContextInfo, instance: { name: context, versionRange: record.version } },
+      { token: ContextInfo, instance: { name: context, versionRange: record.version, fail: this.#fail } },
       { token: Logger, instance: this.#log },
       ...deps.servicesFor(plugin, {
         context,
@@ -146,6 +148,15 @@ export class Activation {
       await sleep(clock, backoffMs, signal).catch(() => {})
       backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)
     }
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (this.#closed.signal.aborted && this.isRunning) return
+    const { isRunning } = this
+    this.isRunning = false
+    this.failure ??= reasonOf(this.#redact(error))
+    this.close()
+    if (isRunning) this.onFailure?.()
   }
 
   readonly #redact = (error: unknown): unknown => redactError(error, this.#secrets)

@@ -63,13 +63,23 @@ export class ContextActivations {
     const activation = new Activation(record, this.name, this.deps)
     void activation.start().then(() => {
       this.current = this.current.map(one => (one === failed ? activation : one))
-      if (!this.current.includes(activation)) return activation.close()
-      this.#log(activation, failed)
-      if (!activation.isRunning) this.#schedule(activation, RETRY_MS, () => this.#start(record, activation))
-      this.#publish()
-      this.deps.changed()
+      activation.onFailure = () => this.#settled(activation, undefined)
+      this.#settled(activation, failed)
     })
     return activation
+  }
+
+  /** Handles an activation that has started or failed. */
+  #settled(activation: Activation, before: Activation | undefined): void {
+    if (!this.current.includes(activation)) {
+      activation.close()
+      return
+    }
+    this.#log(activation, before)
+    if (!activation.isRunning)
+      this.#schedule(activation, RETRY_MS, () => this.#start(activation.record, activation))
+    this.#publish()
+    this.deps.changed()
   }
 
   /** Calls that are in one of the activation's hooks get until their deadline. */

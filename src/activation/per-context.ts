@@ -21,6 +21,11 @@ export interface PerContext<Injected extends Dependency = Dependency> {
   /** Throws if the configuration is invalid. Runs before a change is stored, so sensitive properties hold their references. */
   validate?(config: ContextConfig): void
   /**
+   * Throws if this node cannot run with the configuration, for example because a secret is malformed. Runs before `intercept` and `lead`,
+   * and in the trial before a change is accepted. Sensitive properties hold their secrets.
+   */
+  preflight?(config: ContextConfig): void
+  /**
    * Creates the context's interceptor. A node on which this fails does not serve the context, and tries again. It is also called for a trial
    * before an activation is accepted. The context's calls wait for it, so it must not make any. `signal` is aborted when the hooks are no
    * longer used.
@@ -51,12 +56,14 @@ export type ContextConfig = Omit<PluginSettings, 'map' | 'paths'>
 
 export const ContextConfig = perContextToken<ContextConfig>('ContextConfig@1')
 
-/** Describes an activation. */
+/** Describes an activation, and lets the plugin end it. */
 export interface ContextInfo {
   /** The name of the context. */
   readonly name: string
   /** The range of the plugin's versions that may run. During a rolling upgrade, write only formats that all of them can read. */
   readonly versionRange: string
+  /** Reports that the plugin cannot run on this node after all. The node then acts as if it had failed to start, and tries again. */
+  fail(error: unknown): void
 }
 
 export const ContextInfo = perContextToken<ContextInfo>('ContextInfo@1')

@@ -44,9 +44,13 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
   const nodeWide = reports.flatMap(({ loaded }) =>
     loaded.filter(({ isNodeWide }) => isNodeWide).map(({ name }) => name)
   )
+  const blocking = reports
+    .flatMap(({ node, contexts }) => contexts.filter(({ contextId }) => isPrimary(view, node, contextId)))
+    .flatMap(({ failing }) => failing.filter(({ isBlocking }) => isBlocking).map(({ plugin }) => plugin))
   for (const plugin of [...new Set(nodeWide)].sort()) {
     const byVersion = groupBy(reports, ({ loaded }) => loaded.find(({ name }) => name === plugin)?.version)
-    if (byVersion.size === 1 || nodeLocal.includes(plugin)) continue
+    // A node that needs the plugin reports that itself, with a better remedy.
+    if (byVersion.size === 1 || nodeLocal.includes(plugin) || blocking.includes(plugin)) continue
     const states = [...byVersion].map(
       ([version, same]) =>
         `${version === undefined ? 'missing' : `version ${version}`} on ${formatList(same.map(({ node }) => node))}`
@@ -61,4 +65,14 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
       command: ['plugins']
     }
   }
+}
+
+function isPrimary({ metadata }: Cluster['view'], node: string, contextId: number): boolean {
+  const record = metadata().findById(contextId)
+  return (
+    record !== undefined &&
+    metadata()
+      .membersOf(record)
+      .some(member => member.node === node && member.role === 'PRIMARY')
+  )
 }

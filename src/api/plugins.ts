@@ -11,7 +11,8 @@ export const PluginJson = Type.Object({
   version: PluginVersion,
   filename: Type.String({ description: 'Always empty, because plugins are not uploaded' }),
   pluginStatus: Type.StringEnum(['Active', 'Not Found'], {
-    description: '`Not Found` if the plugin is registered for a context, but no connected node has loaded it'
+    description:
+      '`Active` if a connected node has loaded the plugin. Whether it is active in a context is in `contextInfoList`'
   }),
   contextInfoList: Type.Array(
     Type.Object({

@@ -42,6 +42,8 @@ export interface Client<S = Schema> {
 
 export type Requests<Request> = readonly Request[] | AsyncIterable<Request>
 type Awaitable<T> = T | PromiseLike<T>
+/** Like a function that returns `void`, the handler of a command without a result may return anything. */
+type AnyIfVoid<Result> = [Result] extends [Awaited<ReturnType<() => void>>] ? unknown : Result
 
 export interface Events<S = Schema> {
   /**
@@ -148,7 +150,7 @@ export interface Commands<T = CommandTypes<Schema>> {
   /** Registers the handler of a command type, and resolves once the server routes to it. It is registered again after each reconnect. */
   handle<Type extends TypeIn<T>>(
     type: Type,
-    handler: Handler<Type, DataOf<T[Type]>, Awaitable<ResultOf<T[Type]>>>,
+    handler: Handler<Type, DataOf<T[Type]>, Awaitable<AnyIfVoid<ResultOf<T[Type]>>>>,
     options?: HandleOptions
   ): Promise<Registration>
 }

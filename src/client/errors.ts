@@ -91,6 +91,8 @@ for (const [name, type] of Object.entries({
 export function toError({ errorCode, description }: CallFailure): MyelinError {
   const message = description.replace(`[${errorCode}] `, '')
   if (errorCode === 'AXONIQ-0001' && message.endsWith(CONDITION_NOT_MET)) return conditionError()
+  // For a subscription query, the Java connector requires this description.
+  if (message === 'AXONIQ-5000') return new MyelinError(errorCode, 'No handler for the subscription query')
   if (errorCode === 'AXONIQ-2000') return new ConflictError(message)
   if (errorCode === 'AXONIQ-10003') return new OutcomeUnknownError(message)
   if (errorCode === CONNECTION_FAILED) return new ConnectionError(message)

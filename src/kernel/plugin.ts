@@ -12,7 +12,8 @@ export interface PropertyDeclaration {
   /** Canonical kebab-case name, for example `acme.audit.file`. */
   readonly name: string
   readonly type: PropertyType
-  readonly default: string | number | boolean | null
+  /** Written as in a properties file, such as `15s`, or `a, b` for a list. Without it, the property is unset by default. */
+  readonly default?: string | number | boolean | null
   readonly doc: string
   readonly sensitive?: boolean
 }

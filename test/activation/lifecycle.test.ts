@@ -73,6 +73,7 @@ t.test(
     t.match(await server.run('plugins'), /label +1\.2\.0 +default +Registered +test\n +other +Active/)
     await server.run('activate-plugin', '-p', 'label', '-c', 'default', '-v', '^1.0.0')
     t.match(await labelOfNext(server), /^two/)
+    t.match(await server.run('plugins'), 'label may run in default in the versions ^1.0.0')
 
     await server.run('unregister-plugin', '-p', 'label', '-c', 'default')
     await t.rejects(server.run('activate-plugin', '-p', 'label', '-c', 'default'), {

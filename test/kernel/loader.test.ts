@@ -245,7 +245,10 @@ t.test('rejects an export, property lists and commands of the wrong type', async
   const valid = { name: 'a', version: '1.0.0', kernel: '*', owns: ['a.'] }
   t.doesNotThrow(check(valid))
   t.throws(check('a'), /the export must be an object/)
-  t.throws(check({ ...valid, owns: [1], config: [null] }), /owns must be an array .*config must be an array/)
+  t.throws(
+    check({ ...valid, owns: [1], config: [null] }),
+    /owns must be an array .*config has invalid property declarations \(item 0: name must be/
+  )
   const directory = t.testdir({ 'package.json': '{"myelin":{"commands":{"Moon":"./moon.js"}}}' })
   t.throws(() => readPluginPackageJson(directory, 'a'), /must map lowercase command names/)
 })

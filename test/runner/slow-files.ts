@@ -121,6 +121,7 @@ export const SLOW_FILES = [
   'test/plugins/encryption/cluster.test.ts',
   'test/plugins/encryption/recovery.test.ts',
   'test/plugins/encryption/server.test.ts',
+  'test/plugins/encryption/wrong-secret.test.ts',
   'test/plugins/eventstore/list-events.test.ts',
   'test/plugins/eventstore/read-memory.test.ts',
   'test/plugins/eventstore/scheduler-service.test.ts',

@@ -9,7 +9,7 @@ import { SettingsView } from './settings-view.js'
 export function fromDeclaration({
   name,
   type,
-  default: value,
+  default: value = null,
   doc,
   sensitive
 }: PropertyDeclaration): Property {

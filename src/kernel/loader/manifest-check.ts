@@ -13,7 +13,15 @@ const deadline: Check = value =>
 
 type Checks = Readonly<Record<string, Check>>
 
-const declarations = arrayOf('property declarations with name, type, default and doc', isDeclaration)
+const declarations: Check = value => {
+  if (!Array.isArray(value)) return 'must be an array of property declarations'
+  const problems = value.flatMap((item, i) =>
+    findProblems(Object(item), DECLARATION, DECLARATION_OPTIONS).map(
+      problem => `${item?.name ?? `item ${i}`}: ${problem}`
+    )
+  )
+  return problems.length === 0 ? undefined : `has invalid property declarations (${problems.join('; ')})`
+}
 /** `wiringOf` validates the dependencies. */
 const dependency: Check = () => undefined
 
@@ -54,8 +62,30 @@ const PER_CONTEXT: Checks = {
   roles: arrayOf('role names', item => typeof item === 'string'),
   inject: dependency,
   validate: fn,
+  preflight: fn,
   intercept: fn,
   lead: fn
+}
+
+const TYPES = ['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path']
+const flag: Check = value => (typeof value === 'boolean' ? undefined : 'must be true or false')
+
+const DECLARATION: Checks = {
+  name: value =>
+    typeof value === 'string' && /^[a-z][\w.-]*$/.test(value)
+      ? undefined
+      : 'must be a name such as acme.audit.file',
+  type: value => (TYPES.includes(value as string) ? undefined : `must be one of ${TYPES.join(', ')}`),
+  doc: value => (typeof value === 'string' ? undefined : 'must be a string')
+}
+
+const DECLARATION_OPTIONS: Checks = {
+  default: value =>
+    value === null || ['string', 'number', 'boolean'].includes(typeof value)
+      ? undefined
+      : 'must be a string, a number or a boolean. Write a list as a string with commas',
+  sensitive: flag,
+  required: flag
 }
 
 const OUTDATED_FIELDS = ['register', 'provides', 'requires', 'optional', 'extends', 'collects']
@@ -106,19 +136,4 @@ function isBinding(item: unknown): boolean {
 
 function isName(name: string): boolean {
   return /^(@[\w.~-]+\/)?[\w.~-]+$/.test(name)
-}
-
-const TYPES = new Set(['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path'])
-
-function isDeclaration(item: unknown): boolean {
-  if (typeof item !== 'object' || item === null) return false
-  const { name, type, doc, default: value } = item as Readonly<Record<string, unknown>>
-  const isDefault = value === null || ['string', 'number', 'boolean'].includes(typeof value)
-  return (
-    typeof name === 'string' &&
-    /^[a-z][\w.-]*$/.test(name) &&
-    TYPES.has(type as string) &&
-    typeof doc === 'string' &&
-    isDefault
-  )
 }

@@ -150,12 +150,13 @@ t.test('from=head sends only new events, which stay in order with more segments'
   await receiver.hasAccepted(1, 2, 3, 4, 5, 6, 7, 8)
 })
 
-t.test('an invalid configuration is refused, and an invalid key is named without its content', async t => {
-  const { server, activate, append, status } = await setUp(t)
+t.test('an invalid configuration or key is refused, and the error does not quote it', async t => {
+  const { server, activate } = await setUp(t)
   for (const [config, expected] of [
     [{ url: 'https://ann:hunter2@shop.example' }, /must not contain credentials/],
     [{ url: 'file:///hunter2' }, /url must be an http or https URL/],
     [{ 'signing-key': 'hunter2' }, /signing-key is sensitive/],
+    [{ 'signing-key': 'secret:bad' }, /Nothing was changed.*signing-key must be whsec_/],
     [{ from: 'yesterday' }, /from must be tail, head or a position/],
     [{ 'batch-size': 1001 }, /batch-size must be from 1 to 1000/],
     [{ 'body-size': '17MB' }, /body-size must be from/],
@@ -165,11 +166,6 @@ t.test('an invalid configuration is refused, and an invalid key is named without
     t.match(message, expected)
     t.notMatch(message, 'hunter2')
   }
-  await activate({ 'signing-key': 'secret:bad' })
-  await until('the status names it', async () =>
-    /plugin webhook is not working.*whsec_/s.test(await status())
-  )
-  await append('A')
   t.notMatch(JSON.stringify(server.log), 'hunter2')
 })
 

@@ -154,22 +154,16 @@ function formatPlugins(plugins: readonly PluginJson[]): string {
     const [first = ['', perContext ? '' : 'Node-wide'], ...others] = contexts
     return [[name, version, ...first, nodes.join(',') || 'none'], ...others.map(other => ['', '', ...other])]
   })
-  const failures = plugins.flatMap(({ name, contextInfoList }) =>
-    contextInfoList.flatMap(({ context, failures }) =>
-      failures.map(({ node, reason }) => `${name} is not working in ${context} on ${node}: ${reason}`)
-    )
+  const notes = plugins.flatMap(({ name, version, contextInfoList }) =>
+    contextInfoList.flatMap(({ context, versionRange, failures }) => [
+      ...(versionRange === version ? [] : [`${name} may run in ${context} in the versions ${versionRange}`]),
+      ...failures.map(({ node, reason }) => `${name} is not working in ${context} on ${node}: ${reason}`)
+    ])
   )
   const table = fixedWidthTable(
     [30, 15, 20, 10, 0],
     [['Name', 'Version', 'Context', 'Status', 'Nodes'], ...rows]
   )
-  return (
-    table +
-    (failures.length === 0
-      ? ''
-      : `\n${fixedWidthTable(
-          [0],
-          [...new Set(failures)].map(line => [line])
-        )}`)
-  )
+  const lines = [...new Set(notes)].map(line => [line])
+  return lines.length === 0 ? table : `${table}\n${fixedWidthTable([0], lines)}`
 }

@@ -20,7 +20,7 @@ const EXIT_CODES = { unknown: 3, unfinished: 4 }
 export const shred: AdminCommand = {
   name: 'shred',
   summary: "destroy the encryption keys of data subjects, which erases those subjects' encrypted fields",
-  description: `Usage: myelin shred SUBJECT... This cannot be undone, but can safely be repeated. It needs the plugin encryption and the role TRANSFORM_ADMIN. Exits with ${EXIT_CODES.unknown} if a subject has no key, and otherwise with ${EXIT_CODES.unfinished} if a member has not yet erased the keys from its disks. See docs/how-to/encrypt-personal-data.md.`,
+  description: `Takes the subjects as arguments. This cannot be undone, but can safely be repeated. It needs the plugin encryption and the role TRANSFORM_ADMIN. Exits with ${EXIT_CODES.unknown} if a subject has no key, and otherwise with ${EXIT_CODES.unfinished} if a member has not yet erased the keys from its disks. See docs/how-to/encrypt-personal-data.md.`,
   operands: { usage: '<subjects...>', description: 'the data subjects, at most 1000' },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
