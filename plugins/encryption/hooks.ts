@@ -1,4 +1,4 @@
-import { type Clock, type Hooks, type InterceptedEvent, yieldToEventLoop } from '../../src/plugin-api.js'
+import type { Hooks, InterceptedEvent } from '../../src/plugin-api.js'
 import {
   encryptFields,
   findEncryptedFields,
@@ -11,18 +11,18 @@ import { findFields } from './fields.js'
 import { PayloadError } from './json-tree.js'
 import { type KeyStore, SHREDDED, type Throttle } from './key-store.js'
 import type { Rule } from './rules.js'
+import type { TimeSlicer } from './time-slicer.js'
 
 export interface HookOptions {
   readonly rules: ReadonlyMap<string, readonly Rule[]>
   readonly keyStore: KeyStore
   readonly ignoresLostKeys: boolean
-  readonly clock: Clock
+  readonly slicer: TimeSlicer
 }
 
 const NULL = Buffer.from('null')
 /** Bounds the memory of one transaction, and the keys that it can create. */
 const TRANSACTION_FIELDS_MAX = 50_000
-const SLICE_MS = 10
 
 /** Returns the hooks that encrypt and decrypt. They are synchronous for a batch that needs no key. */
 export function encryptionHooks(options: HookOptions): Hooks {
@@ -31,11 +31,11 @@ export function encryptionHooks(options: HookOptions): Hooks {
       // Otherwise a client could have a copied ciphertext decrypted, or store an event that nobody can read.
       events.find(isMarked)?.refuse(`The metadata key ${MARKER_KEY} is reserved for the plugin encryption`)
       const selected = events.filter(({ payload }) => options.rules.has(payload.type))
-      return selected.length > 0 && encrypt(selected, options, createThrottle(options.clock, signal))
+      return selected.length > 0 && encrypt(selected, options, createThrottle(options.slicer, signal))
     },
     read(events, { signal }) {
       const marked = events.filter(isMarked)
-      return marked.length > 0 && decrypt(marked, options, createThrottle(options.clock, signal))
+      return marked.length > 0 && decrypt(marked, options, createThrottle(options.slicer, signal))
     }
   }
 }
@@ -109,13 +109,9 @@ function refuse(event: InterceptedEvent, reason: string): never {
   return event.refuse(`The plugin encryption cannot encrypt ${event.payload.type}, because ${reason}`)
 }
 
-function createThrottle(clock: Clock, signal: AbortSignal): Throttle {
-  let yieldedMs = clock.monotonicMs()
+function createThrottle(slicer: TimeSlicer, signal: AbortSignal): Throttle {
   return () => {
     signal.throwIfAborted()
-    if (clock.monotonicMs() - yieldedMs < SLICE_MS) return undefined
-    return yieldToEventLoop(clock).then(() => {
-      yieldedMs = clock.monotonicMs()
-    })
+    return slicer.pause()
   }
 }

@@ -7,12 +7,14 @@ import {
   HttpRoutes,
   PluginState,
   PluginStates,
+  provide,
   withTimeout
 } from '../../src/plugin-api.js'
 import { encryptionHooks } from './hooks.js'
 import { KeyStore } from './key-store.js'
 import { parseRules } from './rules.js'
 import { shredRoute } from './shred-route.js'
+import { TimeSlicer } from './time-slicer.js'
 
 const SECRET_LENGTH_MIN = 32
 const HEADER_TIMEOUT_MS = 1000
@@ -22,7 +24,10 @@ export default definePlugin({
   name: 'encryption',
   version: '1.0.0',
   kernel: '*',
-  services: [contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))],
+  services: [
+    provide(TimeSlicer, Clock, clock => new TimeSlicer(clock)),
+    contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))
+  ],
   perContext: {
     config: [
       {
@@ -45,9 +50,15 @@ export default definePlugin({
         doc: 'Whether a field whose key is lost, rather than shredded, reads as null. Otherwise the read fails.'
       }
     ],
-    inject: { config: ContextConfig, context: ContextInfo, state: PluginState, clock: Clock },
+    inject: {
+      config: ContextConfig,
+      context: ContextInfo,
+      state: PluginState,
+      slicer: TimeSlicer,
+      clock: Clock
+    },
     validate: config => void parseRules(config.list('fields')),
-    async intercept({ config, context, state, clock }) {
+    async intercept({ config, context, state, slicer, clock }) {
       const secret = config.string('key')!
       if (secret.length < SECRET_LENGTH_MIN)
         throw new Error(
@@ -61,7 +72,7 @@ export default definePlugin({
       )
       if (typeof header === 'string') keyStore.unlock(header)
       const rules = parseRules(config.list('fields'))
-      return encryptionHooks({ rules, keyStore, clock, ignoresLostKeys: config.boolean('ignore-lost-keys') })
+      return encryptionHooks({ rules, keyStore, slicer, ignoresLostKeys: config.boolean('ignore-lost-keys') })
     }
   }
 })

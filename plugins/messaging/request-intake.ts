@@ -85,7 +85,7 @@ export class RequestIntake {
   intercept(request: Buffer, call: ServerCall, intercepted: InterceptedCall): MaybePromise<Buffer> {
     const { hook, envelope } = INTERCEPTED_AS[this.kind]
     validateMessage(request, REQUEST_SCHEMAS[this.kind])
-    const edited = this.interception.inOrder(call, [request], () =>
+    const edited = this.interception.inOrder(call, hook, [request], () =>
       intercepted.edit(hook, envelope, [request])
     )
     return andThen(edited, ([only]) => only!)

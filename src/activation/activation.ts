@@ -103,7 +103,7 @@ export class Activation {
         `version ${plugin.manifest.version} ${record.intercepts ? 'has no' : 'has'} interceptors, unlike the version that was activated. Activate it again`
       )
     const config = await resolveConfiguration(plugin, record, deps.readSecret, this.#secrets)
-    perContext.preflight?.(config)
+    await perContext.preflight?.(config)
     this.#log = plugin.log.child({ context })
     const logRetry = retryLogger(this.#log, deps.clock)
     const injected = plugin.inject([

@@ -36,7 +36,8 @@ export function checkConfiguration(plugin: ContextPlugin, { config, isActive }: 
     ...(isActive ? missing.map(({ name }) => `${name} is required.`) : [])
   ]
   try {
-    if (all.length === 0 && missing.every(({ sensitive }) => sensitive)) validate?.(settings)
+    if (all.length === 0 && missing.every(({ sensitive }) => sensitive))
+      requireSynchronous(validate?.(settings))
   } catch (error) {
     all.push(`${reasonOf(error)}.`)
   }
@@ -45,6 +46,13 @@ export function checkConfiguration(plugin: ContextPlugin, { config, isActive }: 
       'AXONIQ-2701',
       `The configuration of plugin ${plugin.manifest.name} is invalid: ${all.join(' ')}`
     )
+}
+
+function requireSynchronous(result: unknown): void {
+  if (!(result instanceof Promise)) return
+  // An unhandled rejection would end the process.
+  result.catch(() => {})
+  throw new TypeError("The plugin's validate must not be async")
 }
 
 /** Validates a configuration, and replaces the references to secrets. `secrets` receives each secret that is read. */
@@ -69,7 +77,7 @@ export function redactError(error: unknown, secrets: readonly string[]): unknown
   if (secrets.length === 0) return error
   const redact = (text: unknown) =>
     secrets.reduce((rest, secret) => rest.replaceAll(secret, '******'), String(text))
-  if (!(error instanceof Error)) return redact(error)
+  if (!(error instanceof Error)) return redact(reasonOf(error))
   const message = redact(error.message)
   const copy =
     error instanceof ServerError

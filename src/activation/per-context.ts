@@ -18,13 +18,13 @@ export interface PerContext<Injected extends Dependency = Dependency> {
   readonly roles?: readonly Role[]
   /** What `intercept` and `lead` receive. Besides the usual dependencies, it can have the services of the activation. */
   readonly inject?: Injected
-  /** Throws if the configuration is invalid. Runs before a change is stored, so sensitive properties hold their references. */
+  /** Throws if the configuration is invalid. Runs before a change is stored, so sensitive properties hold their references. Not async. */
   validate?(config: ContextConfig): void
   /**
    * Throws if this node cannot run with the configuration, for example because a secret is malformed. Runs before `intercept` and `lead`,
    * and in the trial before a change is accepted. Sensitive properties hold their secrets.
    */
-  preflight?(config: ContextConfig): void
+  preflight?(config: ContextConfig): void | Promise<void>
   /**
    * Creates the context's interceptor. A node on which this fails does not serve the context, and tries again. It is also called for a trial
    * before an activation is accepted. The context's calls wait for it, so it must not make any. `signal` is aborted when the hooks are no

@@ -2,11 +2,11 @@ import validRange from 'semver/ranges/valid.js'
 import type { Cluster, ContextRecord } from '../cluster/index.js'
 import { type ContextPlugins, type PluginRecord, pluginFeature } from '../eventstore/index.js'
 import { formatList, reasonOf } from '../kernel/index.js'
-import { defineRpc, type NodeService, RpcClient, rpcHandler } from '../peers/index.js'
-import { unknownContextError } from '../wire/grpc/index.js'
+import { defineRpc, type NodeService } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
 import { Activation, type ActivationDeps, findPlugin, matchesVersion } from './activation.js'
 import { checkConfiguration, perContextOf } from './configuration.js'
+import { ContextCalls } from './context-calls.js'
 import type { PluginHost } from './plugin-host.js'
 
 export interface PluginAdministrationDeps extends ActivationDeps {
@@ -28,6 +28,7 @@ type Edit = (existing: PluginRecord | undefined) => PluginRecord | undefined
 const TRY = defineRpc<{ context: string; record: PluginRecord }, { failure?: string | undefined }>(
   '/myelin.Plugins/Try'
 )
+const STORED = defineRpc<{ context: string }, ContextPlugins>('/myelin.Plugins/Stored')
 /** How long a change waits for the members of a context to run it, apart from the time that a plugin may take to start. */
 const CONFIRMATION_MS = 5000
 
@@ -36,13 +37,23 @@ const CONFIRMATION_MS = 5000
  * or cannot run the plugin. Errors: AXONIQ-2700 for an unknown plugin, and AXONIQ-2701 if it is misconfigured or cannot run.
  */
 export class PluginAdministration implements NodeService {
-  readonly methods = [
-    rpcHandler(TRY, async ({ context, record }) => ({ failure: await this.#tryLocally(context, record) }))
-  ]
-  readonly #rpc: RpcClient
+  readonly methods: NodeService['methods']
+  readonly #calls: ContextCalls
 
   constructor(private readonly deps: PluginAdministrationDeps) {
-    this.#rpc = new RpcClient(deps.cluster.options.calls, deps.clock)
+    const { cluster, clock } = deps
+    this.#calls = new ContextCalls(cluster, clock)
+    this.methods = [
+      this.#calls.serve(TRY, async ({ context, record }) => ({
+        failure: await this.#tryLocally(context, record)
+      })),
+      this.#calls.serve(STORED, async ({ context }) => {
+        const store = cluster.view.eventStore.get(context)
+        await store.caughtUp()
+        const { revision, records } = store.feature(pluginFeature).plugins
+        return { revision, records }
+      })
+    ]
   }
 
   /** Sets some properties, and resets those that are null. Registers the plugin if necessary, but does not activate it. */
@@ -66,25 +77,26 @@ export class PluginAdministration implements NodeService {
     return this.#change(
       target.name,
       this.#registered(target),
+      'optional',
       existing => existing && { ...existing, isActive: false }
     )
   }
 
   /** Drops the configuration, but keeps the plugin's state. */
   async unregister(target: PluginTarget): Promise<string[]> {
-    return this.#change(target.name, this.#registered(target), () => undefined)
+    return this.#change(target.name, this.#registered(target), 'optional', () => undefined)
   }
 
   /** Returns a plugin's record in a context. Throws AXONIQ-1302 if the context does not exist. */
   recordOf(name: string, context: string): PluginRecord | undefined {
-    return this.deps.host.pluginsOf(this.#find(context)).records.find(record => record.name === name)
+    return this.deps.host.pluginsOf(this.#calls.find(context)).records.find(record => record.name === name)
   }
 
   async #register(target: PluginTarget, edit: (record: PluginRecord) => PluginRecord): Promise<string[]> {
     const { name, context } = target
-    const registered = context === undefined ? this.#contextsWith(name) : [this.#find(context)]
-    const contexts = registered.length > 0 ? registered : [this.#find('default')]
-    return this.#change(name, contexts, existing => {
+    const registered = context === undefined ? this.#contextsWith(name) : [this.#calls.find(context)]
+    const contexts = registered.length > 0 ? registered : [this.#calls.find('default')]
+    return this.#change(name, contexts, 'required', existing => {
       const plugin = this.#loaded(name, target.version ?? existing?.version)
       const version = target.version ?? existing?.version ?? plugin.manifest.version
       const intercepts = perContextOf(plugin).intercept !== undefined
@@ -117,7 +129,7 @@ export class PluginAdministration implements NodeService {
   }
 
   #registered({ name, version, context }: PluginTarget): ContextRecord[] {
-    const contexts = context === undefined ? this.#contextsWith(name) : [this.#find(context)]
+    const contexts = context === undefined ? this.#contextsWith(name) : [this.#calls.find(context)]
     const matching = contexts.filter(one => {
       const record = this.recordOf(name, one.name)
       return record !== undefined && (version === undefined || matchesVersion(version, record.version))
@@ -130,11 +142,28 @@ export class PluginAdministration implements NodeService {
     )
   }
 
-  /** Checks the change for all contexts before it stores any. */
-  async #change(name: string, contexts: readonly ContextRecord[], edit: Edit): Promise<string[]> {
+  /**
+   * Checks the change for all contexts before it stores any. It starts from the plugins in each context's log, which the metadata lacks for a
+   * while after a restore. `leader` says whether the change needs that.
+   */
+  async #change(
+    name: string,
+    contexts: readonly ContextRecord[],
+    leader: 'required' | 'optional',
+    edit: Edit
+  ): Promise<string[]> {
     const { host, cluster, clock } = this.deps
     const changes: { context: ContextRecord; plugins: ContextPlugins; isActive: boolean }[] = []
     for (const context of contexts) {
+      try {
+        host.learn(context, await this.#calls.callLeader(STORED, { context: context.name }))
+      } catch (error) {
+        if (leader === 'required')
+          throw new ServerError(
+            'AXONIQ-2701',
+            `Nothing was changed, because the leader of context ${context.name} must report its plugins first: ${reasonOf(error)}. See "myelin status"`
+          )
+      }
       const { revision, records } = host.pluginsOf(context)
       const existing = records.find(record => record.name === name)
       const changed = edit(existing)
@@ -166,7 +195,7 @@ export class PluginAdministration implements NodeService {
   }
 
   async #requireMajority(context: ContextRecord, record: PluginRecord): Promise<void> {
-    const { node, metadata } = this.deps.cluster.view
+    const { metadata } = this.deps.cluster.view
     const primaries = metadata()
       .membersOf(context)
       .filter(({ role }) => role === 'PRIMARY')
@@ -174,11 +203,9 @@ export class PluginAdministration implements NodeService {
     const request = { context: context.name, record }
     const failures = await Promise.all(
       primaries.map(async other => {
-        const failure = await (other === node
-          ? this.#tryLocally(context.name, record)
-          : this.#rpc
-              .call(other, TRY, request, this.deps.timeoutMs + CONFIRMATION_MS)
-              .then(response => response.failure, reasonOf))
+        const failure = await this.#calls
+          .call(other, TRY, request, this.deps.timeoutMs + CONFIRMATION_MS)
+          .then(response => response.failure, reasonOf)
         return failure === undefined ? [] : `On ${other}: ${failure}.`
       })
     )
@@ -250,11 +277,5 @@ export class PluginAdministration implements NodeService {
     return this.deps.cluster.admin.metadata.contexts.filter(
       context => this.recordOf(name, context.name) !== undefined
     )
-  }
-
-  #find(context: string): ContextRecord {
-    const record = this.deps.cluster.admin.metadata.find(context)
-    if (record === undefined) throw unknownContextError(context)
-    return record
   }
 }

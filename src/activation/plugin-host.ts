@@ -1,6 +1,7 @@
 import type { Cluster, ContextPluginReport, ContextRecord, LoadedPluginReport } from '../cluster/index.js'
 import { type ContextPlugins, NO_PLUGINS, pluginFeature } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
+import { unknownContextError } from '../wire/grpc/index.js'
 import { ContextActivations, type ContextActivationsDeps } from './context-activations.js'
 
 export interface PluginHostDeps extends Omit<ContextActivationsDeps, 'node' | 'changed'> {
@@ -21,6 +22,8 @@ export class PluginHost {
   readonly #contexts = new Map<string, ContextActivations>()
   /** The contexts for which this node, as their leader, is waiting for a change. */
   readonly #busy = new Set<string>()
+  /** The deleted contexts that had plugins, until their names are reused. */
+  readonly #deleted = new Set<string>()
   #timer: Timer | undefined
 
   constructor(private readonly deps: PluginHostDeps) {}
@@ -61,6 +64,12 @@ export class PluginHost {
     for (const context of this.#contexts.values()) context.close()
   }
 
+  /** Adopts a revision that has been read from the context's log on another node. */
+  learn(record: ContextRecord, plugins: ContextPlugins): void {
+    if (this.deps.cluster.admin.metadata.find(record.name)?.contextId === record.contextId)
+      this.#adopt(record, plugins)
+  }
+
   /** Returns the newest revision of a context's plugins that this node knows. */
   pluginsOf({ name }: ContextRecord): ContextPlugins {
     return this.#contexts.get(name)?.plugins ?? NO_PLUGINS
@@ -73,6 +82,12 @@ export class PluginHost {
       if (metadata.find(name)?.contextId === context.contextId) continue
       context.close()
       this.#contexts.delete(name)
+      this.#deleted.add(name)
+      this.deps.interception.end(name, () => unknownContextError(name))
+    }
+    for (const name of this.#deleted) {
+      if (metadata.find(name) === undefined) continue
+      this.#deleted.delete(name)
       this.deps.interception.open(name, '', [])
     }
     for (const record of metadata.contexts) this.#adopt(record, record.plugins ?? NO_PLUGINS)
@@ -83,6 +98,7 @@ export class PluginHost {
     const { name, contextId } = record
     if (this.#timer === undefined || (plugins.revision === 0 && !this.#contexts.has(name))) return
     const { node, metadata, eventStore } = this.deps.cluster.view
+    this.#deleted.delete(name)
     const context =
       this.#contexts.get(name) ??
       new ContextActivations(name, contextId, { ...this.deps, node, changed: () => this.#refresh() })

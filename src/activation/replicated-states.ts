@@ -1,17 +1,8 @@
-import { type Cluster, type ContextRecord, storesEvents } from '../cluster/index.js'
+import { type Cluster, storesEvents } from '../cluster/index.js'
 import { pluginFeature, transformationFeature, type ValueChange } from '../eventstore/index.js'
 import { type Clock, reasonOf, sleep } from '../kernel/index.js'
-import {
-  defineRpc,
-  isLeadershipError,
-  type NodeService,
-  noRouteError,
-  RpcClient,
-  type RpcMethod,
-  rpcHandler
-} from '../peers/index.js'
-import { unknownContextError } from '../wire/grpc/index.js'
-import { ServerError } from '../wire/index.js'
+import { defineRpc, type NodeService } from '../peers/index.js'
+import { ContextCalls } from './context-calls.js'
 import type { PluginState, PluginStates } from './per-context.js'
 
 type Values = (string | null)[]
@@ -35,28 +26,29 @@ const POLL_MS = 100
 
 /** Implements `PluginState` on any node. Writes go to the context's leader, and so do the reads of a node without a replica. */
 export class ReplicatedStates implements PluginStates, NodeService {
-  readonly #handlers = new Map<RpcMethod<never, unknown>, (request: never) => unknown>()
   readonly methods: NodeService['methods']
-  readonly #rpc: RpcClient
+  readonly #calls: ContextCalls
 
   constructor(
     private readonly cluster: Cluster,
     private readonly clock: Clock
   ) {
-    this.#rpc = new RpcClient(cluster.options.calls, clock)
+    this.#calls = new ContextCalls(cluster, clock)
     const store = (context: string) => cluster.view.eventStore.get(context)
     this.methods = [
-      this.#serve(GET, async ({ context, plugin, keys, linearizable }) => {
+      this.#calls.serve(GET, async ({ context, plugin, keys, linearizable }) => {
         if (linearizable) await store(context).caughtUp()
         return store(context).feature(pluginFeature).get(plugin, keys)
       }),
-      this.#serve(CHANGE, ({ context, ...change }) => store(context).feature(pluginFeature).change(change)),
-      this.#serve(COMPACT, async ({ context }) => {
+      this.#calls.serve(CHANGE, ({ context, ...change }) =>
+        store(context).feature(pluginFeature).change(change)
+      ),
+      this.#calls.serve(COMPACT, async ({ context }) => {
         const transformations = store(context).feature(transformationFeature)
         await transformations.compact()
         return transformations.progress.saved.compactions
       }),
-      this.#serve(PROGRESS, ({ context, compaction }) => {
+      this.#calls.serve(PROGRESS, ({ context, compaction }) => {
         const { finishedCompactions, obstacle } = store(context).feature(transformationFeature).progress
         return finishedCompactions >= compaction ? undefined : (obstacle ?? 'it is still erasing')
       })
@@ -67,7 +59,9 @@ export class ReplicatedStates implements PluginStates, NodeService {
     const change = async (entries: ReadonlyMap<string, string | undefined>, ifAbsent: boolean) => {
       checkEntries(entries)
       const listed = [...entries].map(([key, value]) => [key, value ?? null] as const)
-      return listed.length === 0 ? [] : this.#onLeader(CHANGE, { context, plugin, entries: listed, ifAbsent })
+      return listed.length === 0
+        ? []
+        : this.#calls.callLeader(CHANGE, { context, plugin, entries: listed, ifAbsent })
     }
     return {
       get: async (keys, { linearizable = false } = {}) => {
@@ -75,8 +69,8 @@ export class ReplicatedStates implements PluginStates, NodeService {
         const request = { context, plugin, keys, linearizable }
         // A backup node without a leader would skip the read barrier.
         const values = await (eventStore.has(context) && !linearizable
-          ? this.#call(node, GET, request)
-          : this.#onLeader(GET, request))
+          ? this.#calls.call(node, GET, request)
+          : this.#calls.callLeader(GET, request))
         return values.map(value => value ?? undefined)
       },
       putIfAbsent: async entries => {
@@ -91,51 +85,19 @@ export class ReplicatedStates implements PluginStates, NodeService {
   async #purge(context: string, timeoutMs: number): ReturnType<PluginState['purge']> {
     const { clock } = this
     const deadlineMs = clock.monotonicMs() + timeoutMs
-    const compaction = await this.#onLeader(COMPACT, { context })
+    const compaction = await this.#calls.callLeader(COMPACT, { context })
     const members = this.cluster.admin.metadata
-      .membersOf(this.#find(context))
+      .membersOf(this.#calls.find(context))
       .filter(({ role }) => storesEvents(role))
     const unfinished = members.map(async ({ node }) => {
       for (;;) {
-        const reason = await this.#call(node, PROGRESS, { context, compaction }).catch(reasonOf)
+        const reason = await this.#calls.call(node, PROGRESS, { context, compaction }).catch(reasonOf)
         if (reason === undefined) return []
         if (clock.monotonicMs() >= deadlineMs) return [{ node, reason }]
         await sleep(clock, POLL_MS)
       }
     })
     return (await Promise.all(unfinished)).flat()
-  }
-
-  /** Retries only while it is certain that nothing was stored. */
-  async #onLeader<In extends Request, Out>(method: RpcMethod<In, Out>, request: NoInfer<In>): Promise<Out> {
-    const { reports } = this.cluster.view
-    const deadlineMs = this.clock.monotonicMs() + this.cluster.options.waitForLeaderMs
-    do {
-      const leader = reports.leaderOf(this.#find(request.context).group)
-      try {
-        if (leader !== undefined) return await this.#call(leader, method, request)
-      } catch (error) {
-        if (!isLeadershipError(error)) throw error
-      }
-      await reports.waitForChange(POLL_MS)
-    } while (this.clock.monotonicMs() < deadlineMs)
-    throw noRouteError(request.context, 'leader')
-  }
-
-  async #call<In, Out>(node: string, method: RpcMethod<In, Out>, request: NoInfer<In>): Promise<Out> {
-    if (node !== this.cluster.view.node) return this.#rpc.call(node, method, request)
-    return this.#handlers.get(method as never)!(request as never) as Out
-  }
-
-  #serve<In, Out>(method: RpcMethod<In, Out>, handle: (request: In) => NoInfer<Out> | Promise<NoInfer<Out>>) {
-    this.#handlers.set(method as never, handle)
-    return rpcHandler(method, handle)
-  }
-
-  #find(context: string): ContextRecord {
-    const record = this.cluster.admin.metadata.find(context)
-    if (record === undefined) throw unknownContextError(context)
-    return record
   }
 }
 
@@ -148,8 +110,7 @@ function checkEntries(entries: ReadonlyMap<string, string | undefined>): void {
     const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value)]
     totalBytes += keyBytes + valueBytes
     if (keyBytes > KEY_BYTES_MAX || valueBytes > VALUE_BYTES_MAX || totalBytes > CHANGE_BYTES_MAX)
-      throw new ServerError(
-        'AXONIQ-2001',
+      throw new RangeError(
         `A plugin may store keys of ${KEY_BYTES_MAX} bytes and values of ${VALUE_BYTES_MAX} bytes, and ${CHANGE_BYTES_MAX} bytes in one write`
       )
   }

@@ -37,8 +37,17 @@ export function pluginError(
 
 /** Returns the first line of an error's message without the trailing period, for embedding in another message. */
 export function reasonOf(error: unknown): string {
-  const text = error instanceof Error ? error.message || error.name : String(error)
+  const text = error instanceof Error ? String(error.message || error.name) : toText(error)
   return text.trim().split('\n', 1)[0]!.replace(/\.$/, '')
+}
+
+/** A plugin may throw anything, including an object that cannot be converted. */
+function toText(value: unknown): string {
+  try {
+    return String(value)
+  } catch {
+    return typeof value
+  }
 }
 
 function fill(template: string, values: Readonly<Record<string, string>>): string {

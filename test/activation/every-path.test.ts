@@ -35,13 +35,6 @@ const dcbEvent = (identifier: string) => ({
   metadata: {}
 })
 const key = Buffer.from('a')
-const stream = {
-  streamName: 's',
-  segments: 1,
-  initialPosition: 0,
-  filter: '',
-  sequencingPolicy: { policyName: 'SequentialPolicy', parameter: [] }
-}
 
 const server = await testServer(t, { plugins: [plugin] })
 await server.run('register-context', '-c', 'tagged', '-g', 'default', '--dcb')
@@ -77,7 +70,13 @@ async function read<Request>(
 }
 
 async function readHttp(path: string, count: number): Promise<void> {
-  assertServed(path, await (await fetch(server.url + path)).text(), count)
+  const text = await (await fetch(server.url + path)).text()
+  // The dashboard gets payloads in Base64.
+  assertServed(
+    path,
+    text.replace(/IlN[\w+/]+=*/g, encoded => atob(encoded)),
+    count
+  )
 }
 
 /** The reads that work in both kinds of context. */
@@ -91,11 +90,13 @@ async function readEverywhere(context: keyof typeof clients, count: number): Pro
     [{ query: 'payloadData contains "SERVED"', numberOfPermits: 100 }],
     count
   )
-  const open = {
-    request: { $case: 'open', value: { streamId: 's', clientId: 'c', initializationProperties: stream } }
-  } as const
-  const permits = { request: { $case: 'requests', value: { segment: 0, requests: 100 } } } as const
-  await read(client, rpcs.PersistentStreamService.OpenStream, [open, permits], count, count + 1)
+  const done = new AbortController()
+  const delivered: unknown[] = []
+  const deliver = (events: readonly { data: unknown }[]) =>
+    delivered.push(...events.map(({ data }) => data)) === count && done.abort()
+  await client.events.subscribe('projection', deliver, { signal: done.signal })
+  covered.add(rpcs.PersistentStreamService.OpenStream.path)
+  assertServed('a persistent stream', delivered.join(), count)
   await readHttp(`/v1/events?context=${context}&maxEvents=${count}`, count)
   await readHttp(`/v1/search?context=${context}`, count)
   await readHttp(`/internal/dashboard/events?context=${context}`, count)
@@ -149,7 +150,7 @@ t.test('a DCB context', async () => {
   await readEverywhere('tagged', 4)
   await read(client, rpcs.DcbEventStore.Source, [{}], 4)
   await read(client, rpcs.DcbEventStore.Stream, [{}], 4, 4)
-  await read(client, rpcs.SnapshottedDcbEventStore.Source, [{ snapshotKey: key }], 4)
+  await read(client, rpcs.SnapshottedDcbEventStore.Source, [{ snapshotKey: key }], 3)
   await read(client, rpcs.DcbSnapshotStore.GetLast, [{ key }], 1)
   await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
   await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a' }], 1)

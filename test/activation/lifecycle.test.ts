@@ -10,7 +10,7 @@ import {
 } from '../../src/plugin-api.js'
 import type { TestServer } from '../../src/testing.js'
 import { collect } from '../client/support/helpers.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled, runMyelin, until } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
 
 const SECRET = 'correct-horse-battery'
@@ -190,7 +190,7 @@ t.test(
     )
     await state.put(new Map([['new', undefined]]))
     t.same(await state.get(['new']), [undefined])
-    await t.rejects(state.put(new Map([['large', 'x'.repeat(65 * 1024)]])), { code: 'AXONIQ-2001' })
+    await t.rejects(state.put(new Map([['large', 'x'.repeat(65 * 1024)]])), RangeError)
     await server.run('pause-plugin', '-p', 'counter')
     await server.client.events.append([{ type: 'Three' }])
     await until('the status is OK', async () => /OK/.test(await statusOf(server)))
@@ -220,3 +220,73 @@ t.test('a preserved context keeps its plugins, and a new context with the same n
   await create()
   t.equal(await labelOfNext(server, 'orders'), undefined)
 })
+
+t.test('a plugin whose functions misbehave cannot end the process', async t => {
+  const manifest = { version: '1.0.0', kernel: '*' }
+  const plugins = [
+    definePlugin({
+      ...manifest,
+      name: 'late',
+      perContext: { validate: () => Promise.reject(new Error('late')), lead: async () => {} }
+    }),
+    definePlugin({
+      ...manifest,
+      name: 'odd',
+      perContext: { lead: () => Promise.reject(Object.create(null)) }
+    })
+  ]
+  const server = await testServer(t, { plugins })
+  await t.rejects(server.activate('late'), { message: /2701.*validate must not be async/ })
+  await server.activate('odd')
+  await until('the plugin is named', async () => /odd is not working/.test(await server.run('plugins')))
+})
+
+t.test(
+  'changing another plugin right after a context is restored or recreated keeps the plugins of its store',
+  async t => {
+    const idle = definePlugin({
+      name: 'idle',
+      version: '1.0.0',
+      kernel: '*',
+      perContext: { lead: async () => {} }
+    })
+    const server = await testServer(t, { plugins: [label, idle] })
+    const post = (path: string, body: object) =>
+      fetch(server.url + path, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body)
+      })
+    const createAndChange = async (context: string) => {
+      await until('the name is free', async () => (await post('/v1/context', { context })).ok)
+      const listed = await (await fetch(`${server.url}/v1/plugins`)).text()
+      await until(
+        'the change is accepted',
+        async () => (await post('/v1/plugins/configuration', { name: 'idle', context, properties: {} })).ok
+      )
+      t.equal(await labelOfNext(server, context), 'kept')
+      return listed
+    }
+    await server.activate('label', { text: 'kept' })
+    await labelOfNext(server)
+    t.match(await runMyelin(['backup', 'create', 'second', '-S', server.url]), { exitCode: 0 })
+    const restore = [
+      'backup',
+      'restore',
+      join(server.directory, 'second'),
+      '--context',
+      'default',
+      '--as',
+      'copy',
+      '--into-cluster'
+    ]
+    t.match(await runMyelin(restore, server.directory), { exitCode: 0 })
+    await createAndChange('copy')
+    await server.run('delete-context', '-c', 'copy', '--preserve-event-store')
+    t.match(
+      await createAndChange('copy'),
+      '"context":"copy","active":true',
+      'a preserved context has its plugins from the start'
+    )
+  }
+)

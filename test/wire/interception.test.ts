@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { ManualClock } from '../../src/kernel/index.js'
+import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { SubscriptionQueryRequest } from '../../src/wire/generated/query.js'
 import {
@@ -55,7 +55,7 @@ t.test(
     const { interception } = setUp({ read() {} })
     t.notOk((['write', 'command', 'query'] as const).some(kind => interception.applies('orders', kind)))
     const unreadable = Buffer.of(0xff)
-    t.equal((interception.read(ORIGIN, READ.event, [unreadable]) as Buffer[])[0], unreadable)
+    t.equal((await interception.read(ORIGIN, READ.event, [unreadable]))[0], unreadable)
     const committed = Promise.resolve()
     t.equal(
       interception.write(ORIGIN, WRITTEN.event, [unreadable], () => committed),
@@ -120,7 +120,7 @@ t.test("node-wide hooks run before a context's on the way in, and after them on 
   const { interception, write, keys } = setUp(recording('node'))
   interception.open('orders', 'key', [{ name: 'own', hooks: recording('context') }])
   await write()
-  interception.read(ORIGIN, READ.event, [EVENT])
+  await interception.read(ORIGIN, READ.event, [EVENT])
   t.same(calls.splice(0), [
     ...['append', 'beforeCommit', 'afterCommit'].flatMap(hook => [`${hook} node`, `${hook} context`]),
     'read context',
@@ -283,9 +283,88 @@ t.test("calls wait while a context's plugins start, and fail if they cannot run"
   await t.rejects(late, { code: 'AXONIQ-1400', message: /have not started/ })
   interception.refuse('orders', () => new ServerError('AXONIQ-1400', 'missing'))
   await t.rejects(write(), { message: /missing/ })
-  t.throws(() => interception.read(ORIGIN, READ.event, [EVENT]), { message: /missing/ })
+  await t.rejects(async () => interception.read(ORIGIN, READ.event, [EVENT]), { message: /missing/ })
   t.same(stored, [])
   await t.resolves(write([EVENT], { ...ORIGIN, context: 'other' }))
+})
+
+t.test('a write keeps its place behind a waiting one after the plugin has been paused', async t => {
+  const { releases, hook } = gate()
+  const { interception, write, stored } = setUp()
+  interception.open('orders', 'key', [{ name: 'own', hooks: { append: hook } }])
+  const events = [testEvent('first', 0), testEvent('second', 0)]
+  const first = write([events[0]!])
+  interception.open('orders', '', [])
+  const second = write([events[1]!])
+  releases[0]!()
+  await Promise.all([first, second])
+  t.same([stored, interception.applies('orders', 'write')], [events, false])
+})
+
+t.test('a waiting write does not hold up the queries of its connection', async t => {
+  const { releases, hook } = gate()
+  const { interception, write } = setUp({ append: hook, query() {} })
+  const written = write()
+  t.equal(
+    interception.inOrder(ORIGIN, 'query', [], () => 'passed'),
+    'passed'
+  )
+  releases[0]!()
+  await written
+})
+
+t.test(
+  'only a bounded number of reads run their hooks at once, and waiting does not count toward the deadline',
+  async t => {
+    const { releases, hook } = gate()
+    const { interception, clock, stats } = setUp({ read: hook })
+    const reads = Array.from({ length: 100 }, () => interception.read(ORIGIN, READ.event, [EVENT]))
+    const other = interception.read({ ...ORIGIN, context: 'other' }, READ.event, [EVENT])
+    await setImmediate()
+    t.same([releases.length, stats.waitingReads], [32 + 1, 68])
+    while (releases.length > 0) {
+      clock.advance(HOOK_TIMEOUT_MS - 1)
+      for (const release of releases.splice(0)) release()
+      await setImmediate()
+    }
+    await t.resolves(Promise.all([...reads, other]))
+  }
+)
+
+t.test('slow read hooks get a share of each turn of the event loop, in small batches', async t => {
+  const sizes: number[] = []
+  let nowMs = 0
+  const clock = Object.assign(Object.create(systemClock), { monotonicMs: () => nowMs })
+  const read = (events: readonly unknown[]) => {
+    sizes.push(events.length)
+    nowMs += 6
+  }
+  const { interception } = createInterception([{ read }], { clock })
+  const reads = Array.from({ length: 10 }, () =>
+    interception.read(ORIGIN, READ.event, Array(200).fill(EVENT))
+  )
+  await setImmediate()
+  t.ok(sizes.length <= 4, `${sizes.length} batches in two turns`)
+  t.same(
+    (await Promise.all(reads)).map(({ length }) => length),
+    Array(10).fill(200)
+  )
+  t.equal(Math.max(...sizes), 128)
+})
+
+t.test('a call that outlives its context is not served without the hooks', async t => {
+  const { interception } = setUp()
+  interception.open('orders', 'key', [{ name: 'own', hooks: { read() {} } }])
+  const call = interception.begin(ORIGIN)
+  await call.edit('read', READ.event, [EVENT])
+  interception.end('orders', () => new ServerError('AXONIQ-1302', 'deleted'))
+  await t.rejects(async () => interception.read(ORIGIN, READ.event, [EVENT]), { code: 'AXONIQ-1302' })
+  interception.open('orders', '', [])
+  await t.rejects(
+    async () => call.edit('read', READ.event, [EVENT]),
+    { code: 'AXONIQ-1302' },
+    'even if the name is reused'
+  )
 })
 
 t.test('an interceptor cannot grow a message beyond the maximum message size', async t => {

@@ -29,7 +29,10 @@ export function createContext(
   if (state.contexts.some(context => context.name === name))
     throw new ServerError('AXONIQ-1304', `Context ${name} already exists`)
   const added = addContext(withGroupFor(withoutPreservedContext(state, name, follows), change), change)
-  return firstStore ? withInitialStore(added, name, { ...firstStore, atMs }) : added
+  if (!firstStore) return added
+  const { plugins } = state.preserved?.find(({ contextId }) => contextId === firstStore.contextId) ?? {}
+  const kept = plugins ? withUpdate(added, findContext(added, name), { plugins }) : added
+  return withInitialStore(kept, name, { ...firstStore, atMs })
 }
 
 /** Sets the given properties of a context, and leaves the others unchanged. */

@@ -24,10 +24,16 @@ export function withPreservedReplicas(
 
 function withPreserved(state: MetadataState, contexts: readonly ContextRecord[]): MetadataState {
   const added = contexts.map(
-    ({ name, contextId, replicationGroup, settled, dcb = false }): PreservedContext => {
+    ({ name, contextId, replicationGroup, settled, dcb = false, plugins }): PreservedContext => {
       const { members, revision } = findGroup(state, replicationGroup)
       const primaries = settled < revision ? [] : members.filter(({ role }) => role === 'PRIMARY')
-      return { name, contextId, dcb, primaries: primaries.map(({ node }) => node) }
+      return {
+        name,
+        contextId,
+        dcb,
+        primaries: primaries.map(({ node }) => node),
+        ...(plugins && { plugins })
+      }
     }
   )
   return {

@@ -93,6 +93,8 @@ export interface PreservedContext {
   readonly dcb: boolean
   /** The nodes that were its primaries. Empty if a membership change was in progress, because the primaries are then unknown. */
   readonly primaries: readonly string[]
+  /** The store has them too, but the nodes that route messages must know them before it is open. */
+  readonly plugins?: ContextRecord['plugins']
 }
 
 /** Describes a context's recovery from quorum loss, which left it with a single replica. */

@@ -7,6 +7,7 @@ import type { Envelope, OpenedEnvelope } from './envelopes.js'
 import type { HookName, RequestScope } from './interceptor.js'
 import type { InterceptorChain, Step } from './interceptor-chain.js'
 import { HookTimeoutError, type InterceptorStats } from './interceptor-stats.js'
+import type { ReadThrottle } from './read-throttle.js'
 
 /** The gRPC call or HTTP request that messages belong to. */
 export interface MessageOrigin {
@@ -16,14 +17,16 @@ export interface MessageOrigin {
   readonly peer?: string
   /** Charged for the messages that wait for a hook. */
   readonly memory?: Reservation
+  readonly cancelled?: boolean
 }
 
 export interface InterceptedCallOptions {
   readonly messageBytesMax: number
   /** The deadline for one call of one hook, and for a context's plugins to start. */
   readonly timeoutMs: number
-  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
+  readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>
   readonly stats: InterceptorStats
+  readonly reads: ReadThrottle
   chainOf(context: string): InterceptorChain
 }
 
@@ -44,28 +47,39 @@ const BATCH_HOOKS: readonly HookName[] = ['append', 'beforeCommit', 'afterCommit
  */
 export class InterceptedCall {
   readonly #scope: Scope
+  /** The chain that the call has last used. */
+  #chain: InterceptorChain
 
   constructor(
     private readonly origin: MessageOrigin,
     private readonly options: InterceptedCallOptions
   ) {
     this.#scope = new Scope(origin)
+    this.#chain = options.chainOf(origin.context)
   }
 
   /** Calls `use` with the context's current chain, once its plugins are running. Fails with AXONIQ-1400 if they cannot run here. */
   withChain<T>(use: (chain: InterceptorChain) => MaybePromise<T>): MaybePromise<T> {
-    const chain = this.options.chainOf(this.origin.context)
+    const chain = this.#chain.last ?? this.options.chainOf(this.origin.context)
+    this.#chain = chain
     if (chain.refusal !== undefined) throw chain.refusal()
     return chain.starting === undefined ? use(chain) : this.#awaitStart().then(() => this.withChain(use))
   }
 
   /** Passes messages through one hook of the current chain, and returns them with their changes. */
   edit(hook: HookName, envelope: Envelope, messages: readonly Buffer[]): MaybePromise<readonly Buffer[]> {
-    const edited = this.withChain(({ steps }) => {
-      if (steps[hook] === undefined) return messages
-      const opened = messages.map(envelope)
-      return andThen(this.run(hook, steps[hook], opened), () => opened.map(({ seal }) => seal()))
-    })
+    const editBatch = (batch: readonly Buffer[]) =>
+      this.withChain(({ steps }) => {
+        if (steps[hook] === undefined) return batch
+        const opened = batch.map(envelope)
+        return andThen(this.run(hook, steps[hook], opened), () => opened.map(({ seal }) => seal()))
+      })
+    const edited =
+      hook === 'read'
+        ? this.options.reads.run(this.origin, messages, batch =>
+            this.origin.cancelled ? [] : editBatch(batch)
+          )
+        : editBatch(messages)
     return edited instanceof Promise ? this.whileCharged(messages, edited) : edited
   }
 
@@ -182,9 +196,13 @@ export class InterceptedCall {
     const isStored = stats.hook === 'afterCommit'
     if (!isStored && (error instanceof ServerError || error instanceof MalformedMessageError)) {
       stats.refused++
-      return redact(error)
+      return error instanceof ServerError ? redact(error) : error
     }
-    this.options.stats.recordFailure(stats, this.origin.context, redact(error))
+    this.options.stats.recordFailure(
+      stats,
+      this.origin.context,
+      error instanceof HookTimeoutError ? error : redact(error)
+    )
     const detail =
       error instanceof HookTimeoutError ? `: ${error.message}` : '; see the server log for details'
     const failed = `The interceptor ${stats.interceptor} failed${detail}`

@@ -19,8 +19,9 @@ import {
   type InterceptorChain,
   type NamedHooks
 } from './interceptor-chain.js'
+import { ReadThrottle } from './read-throttle.js'
 
-export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf'>
+export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf' | 'reads'>
 
 /** Stores messages that the chain with this key has intercepted. */
 export type Commit<Result> = (messages: readonly Buffer[], key: string) => Promise<Result>
@@ -37,8 +38,8 @@ export class Interception {
   readonly #chains = new Map<string, InterceptorChain>()
   /** Wakes the calls that wait for a context's plugins to start. */
   readonly #onStarted = new Map<string, () => void>()
-  /** The connections that have a request waiting for a hook. */
-  readonly #queues = new Map<string, Mutex>()
+  /** By kind of call and context, and then by connection: the requests that are waiting for a hook. */
+  readonly #queues = new Map<string, Map<string, Mutex>>()
 
   /** Throws if an interceptor has no name, no hook, or a misspelled hook. */
   constructor(nodeWide: readonly Interceptor[], options: InterceptionOptions) {
@@ -48,7 +49,11 @@ export class Interception {
     }
     this.#nodeWide = nodeWide.map(hooks => ({ name: hooks.name, hooks }))
     this.#defaultChain = compileChain('', this.#nodeWide, options.stats)
-    this.#options = { ...options, chainOf: context => this.#chainOf(context) }
+    this.#options = {
+      ...options,
+      reads: new ReadThrottle(options.clock, options.stats),
+      chainOf: context => this.#chainOf(context)
+    }
   }
 
   /** Puts the interceptors of a context's plugins in force. `key` identifies them, and is empty if there are none. */
@@ -69,9 +74,23 @@ export class Interception {
     this.#replace(context, closedChain({ refusal }))
   }
 
-  /** Returns whether calls of this kind must pass through `begin`. The result changes when a plugin is activated. */
+  /** Fails the calls of a deleted context, which may still hold some of its data, until `open` is called for a new context. */
+  end(context: string, refusal: () => ServerError): void {
+    const chain = this.#chains.get(context)
+    if (chain === undefined) return
+    chain.last = closedChain({ refusal })
+    this.#replace(context, chain.last)
+  }
+
+  /**
+   * Returns whether calls of this kind must pass through `begin`. That changes when a plugin is activated, and after a pause once no request
+   * is waiting that a new one could overtake.
+   */
   applies(context: string, kind: CallKind): boolean {
-    return this.#chainOf(context).intercepts[kind]
+    return (
+      this.#chainOf(context).intercepts[kind] ||
+      (this.#queues.size > 0 && this.#queues.has(`${kind} ${context}`))
+    )
   }
 
   begin(origin: MessageOrigin): InterceptedCall {
@@ -79,11 +98,12 @@ export class Interception {
   }
 
   /**
-   * Intercepts a request. The hooks of different requests run concurrently, but the results on one connection are released in the order
+   * Intercepts a request. The hooks of different requests run concurrently, but the results of one kind on one connection are released in the order
    * of these calls. Fails with AXONIQ-1900 if the caller has no memory left for the request to wait in.
    */
   inOrder<T>(
     origin: MessageOrigin,
+    kind: CallKind,
     messages: readonly Buffer[],
     intercept: () => MaybePromise<T>
   ): MaybePromise<T> {
@@ -93,19 +113,23 @@ export class Interception {
     const result = intercept()
     const isPending = result instanceof Promise
     if (!isPending && this.#queues.size === 0) return result
-    const key = `${context} ${peer}`
-    if (!isPending && !this.#queues.has(key)) return result
+    // The peer of a forwarded call is a node, so only the caller tells that node's clients apart.
+    const [key, sender] = [`${kind} ${context}`, `${peer} ${origin.rights.identity.id}`]
+    const queues = this.#queues.get(key) ?? new Map<string, Mutex>()
+    if (!isPending && !queues.has(sender)) return result
     // The promise may reject before its turn.
     if (isPending) result.catch(() => {})
-    const queue = this.#queues.get(key) ?? new Mutex()
-    this.#queues.set(key, queue)
+    const queue = queues.get(sender) ?? new Mutex()
+    this.#queues.set(key, queues.set(sender, queue))
     const waiting = memory?.fork()
     waiting?.charge(bytes)
     return queue
       .run(async () => result)
       .finally(() => {
         waiting?.close()
-        if (queue.pending === 0) this.#queues.delete(key)
+        if (queue.pending > 0 || queues.get(sender) !== queue) return
+        queues.delete(sender)
+        if (queues.size === 0) this.#queues.delete(key)
       })
   }
 
@@ -116,10 +140,9 @@ export class Interception {
     messages: readonly Buffer[],
     commit: Commit<Result>
   ): Promise<Result> {
-    const chain = this.#chainOf(origin.context)
-    return chain.intercepts.write
+    return this.applies(origin.context, 'write')
       ? this.#write(origin, envelope, messages, commit)
-      : commit(messages, chain.key)
+      : commit(messages, this.#chainOf(origin.context).key)
   }
 
   /** Runs the read hooks on one batch, for a reader that is not a stream of responses. */
@@ -151,7 +174,9 @@ export class Interception {
     }
     let isStored = false
     try {
-      const { steps, key, opened } = await this.inOrder(origin, messages, () => call.withChain(prepare))
+      const { steps, key, opened } = await this.inOrder(origin, 'write', messages, () =>
+        call.withChain(prepare)
+      )
       const edited = opened.map(({ seal }) => seal())
       const result = await call.whileCharged(edited, commit(edited, key))
       isStored = true

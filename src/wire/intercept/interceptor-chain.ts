@@ -41,6 +41,8 @@ export interface InterceptorChain {
   readonly starting?: Promise<void>
   /** Set if this node cannot run the context's plugins. Creates the error for its calls. */
   readonly refusal?: () => ServerError
+  /** Set once the context has been deleted. The calls that have used this chain get that one, even if the name is reused. */
+  last?: InterceptorChain
 }
 
 /** Compiles interceptors. On the way back to a client they run in reverse order, so that each can undo what it did on the way in. */

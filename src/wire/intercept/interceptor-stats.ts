@@ -45,6 +45,7 @@ const FINDING_MS = 60_000
 /** Counts, logs and reports what interceptors do. */
 export class InterceptorStats implements MetricsSource, HealthCheck {
   readonly name = 'interceptors'
+  waitingReads = 0
   readonly #hooks = new Map<string, HookStats>()
   /** One entry for each context and interceptor. `check` removes the old ones. */
   readonly #failures = new Map<string, RecentFailure>()
@@ -89,6 +90,12 @@ export class InterceptorStats implements MetricsSource, HealthCheck {
   }
 
   *measurements(): Iterable<Measurement> {
+    if (this.#hooks.size > 0)
+      yield gauge(
+        'myelin.interceptor.reads.waiting',
+        'Reads that are waiting for their turn at the read hooks',
+        this.waitingReads
+      )
     for (const { interceptor, hook, durations, pending, refused, failed } of this.#hooks.values()) {
       const tags = { interceptor, hook }
       yield histogram(
