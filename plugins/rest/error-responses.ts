@@ -31,7 +31,7 @@ export const SpringErrorJson = Type.Object({
   product: Type.String({ examples: ['Myelin'] })
 })
 
-/** Builds error responses. An error of the server or of a client becomes plain text with its code. Any other error becomes JSON, or HTML for a browser. */
+/** Builds error responses. An error with an error code becomes plain text. Any other error becomes JSON, or HTML for a browser. */
 export class ErrorResponses {
   #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 

@@ -352,6 +352,13 @@ t.test('slow read hooks get a share of each turn of the event loop, in small bat
   t.equal(Math.max(...sizes), 128)
 })
 
+t.test('no hook runs for a reader that has cancelled its call', async t => {
+  const { interception } = setUp({ read: () => t.fail('the hook ran') })
+  await t.rejects(async () => interception.read({ ...ORIGIN, cancelled: true }, READ.event, [EVENT]), {
+    message: /cancelled/
+  })
+})
+
 t.test('a call that outlives its context is not served without the hooks', async t => {
   const { interception } = setUp()
   interception.open('orders', 'key', [{ name: 'own', hooks: { read() {} } }])

@@ -76,9 +76,11 @@ export class InterceptedCall {
       })
     const edited =
       hook === 'read'
-        ? this.options.reads.run(this.origin, messages, batch =>
-            this.origin.cancelled ? [] : editBatch(batch)
-          )
+        ? this.options.reads.run(this.origin, messages, batch => {
+            if (this.origin.cancelled)
+              throw new ServerError('AXONIQ-0001', 'The reader has cancelled the call')
+            return editBatch(batch)
+          })
         : editBatch(messages)
     return edited instanceof Promise ? this.whileCharged(messages, edited) : edited
   }

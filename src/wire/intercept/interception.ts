@@ -98,8 +98,8 @@ export class Interception {
   }
 
   /**
-   * Intercepts a request. The hooks of different requests run concurrently, but the results of one kind on one connection are released in the order
-   * of these calls. Fails with AXONIQ-1900 if the caller has no memory left for the request to wait in.
+   * Intercepts a request. The hooks of different requests run concurrently, but the results of one kind on one connection are released
+   * in the order of these calls. Fails with AXONIQ-1900 if the caller has no memory left for the request to wait in.
    */
   inOrder<T>(
     origin: MessageOrigin,
