@@ -1,4 +1,4 @@
-/** A program that enrols students until its standard input ends, and prints each enrolment. Arguments: its name, the seats per course, and the servers. */
+/** Enrols students until standard input ends, and prints each enrolment. Arguments: a name, the seats per course, and the servers. */
 import { connect } from '../../../src/client/entry.js'
 
 interface Courses {

@@ -11,8 +11,11 @@ import { peersHealth } from '../../../plugins/peers/health.js'
 import { stateStoreHealth } from '../../../plugins/rocksdb/health.js'
 import { tlsHealth } from '../../../plugins/tls/expiry.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { pluginHealth } from '../../../src/activation/index.js'
+import { PluginReports } from '../../../src/cluster/routing/plugin-reports.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
 import { type HealthCheck, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { InterceptorStats } from '../../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'
 
 const DAY_MS = 86_400_000
@@ -52,8 +55,12 @@ export async function failingComponents(
   const streams = { failing: () => [{ id: 'mail', segment: 0, error: 'boom' }] }
   const admission = smallAdmission()
   admission.memory.reserve(testOwner('1@shop', 'x')).refuse(1)
+  const interceptors = new InterceptorStats(systemClock, silentLogger)
+  interceptors.recordFailure(interceptors.of('mask', 'append'), 'x', new Error('boom'))
   return [
     admission,
+    interceptors,
+    failingPlugins(),
     { name: 'thirdParty', check: () => ({ status: 'WARN' }) },
     router,
     diskSpaceHealth({ stores: () => new Map([['state', '/']]), thresholdBytes: Number.MAX_SAFE_INTEGER }),
@@ -85,4 +92,20 @@ export async function failingComponents(
       )
     )
   ]
+}
+
+/** Node b cannot run the plugin of `x`, and lacks a node-wide plugin of node a. */
+function failingPlugins(): HealthCheck {
+  const plugins = new PluginReports()
+  const failing = [{ plugin: 'mask', reason: 'it is missing', isBlocking: true }]
+  plugins.set('a', {
+    loaded: [{ name: 'audit', version: '1.0.0', isNodeWide: true, isPerContext: false }],
+    contexts: []
+  })
+  plugins.set('b', { loaded: [], contexts: [{ contextId: 1, running: 1, stored: 1, failing }] })
+  const metadata = { findById: () => ({ name: 'x' }), membersOf: () => [{ node: 'b', role: 'PRIMARY' }] }
+  return pluginHealth(
+    { view: { node: 'b', metadata: () => metadata, reports: { plugins }, connected: () => ['a'] } } as never,
+    []
+  )
 }

@@ -32,7 +32,7 @@ const WITHOUT_FINDINGS = ['ping', 'livenessState', 'readinessState', 'cluster', 
 
 t.setTimeout(300_000)
 t.test('every node of a real cluster reports the true status', async t => {
-  const cluster = new ClusterProcesses()
+  const cluster = new ClusterProcesses({ 'myelin.node-local-plugins': 'saboteur' })
   t.teardown(() => cluster.remove())
   const plugin = join(testDirectory(t, { 'plugin.mjs': PLUGIN }), 'plugin.mjs')
   const [a, b, c] = await Promise.all([
