@@ -42,6 +42,15 @@ ANY GET /v1/public/context
 ANY GET /v1/public/visiblecontexts?includeAdmin=false
 ANY GET /v1/public/context-properties
 ANY GET /v1/info/third-party
+VIEW_CONFIGURATION|ADMIN GET /v1/plugins
+ADMIN POST /v1/plugins => 405
+ADMIN POST /v1/plugins/configuration {"name":"webhook","context":"orders","properties":{"webhook":{"url":"http://localhost:9"}}}
+ADMIN GET /v1/plugins/configuration?name=webhook&version=1.0.0&targetContext=orders
+ADMIN POST /v1/plugins/status?name=webhook&version=1.0.0&targetContext=orders&active=false
+ADMIN DELETE /v1/plugins/context?name=webhook&version=1.0.0&targetContext=orders
+ADMIN POST /v1/plugins/configuration {"name":"webhook","context":"orders","properties":{}}
+ADMIN DELETE /v1/plugins?name=webhook&version=1.0.0
+TRANSFORM_ADMIN POST /v1/encryption/shred?context=orders {"subjects":["customer-7"]}
 ANY GET /v1/roles/user
 ANY GET /v1/roles/application
 ANY GET /v1/replicationgroups/roles

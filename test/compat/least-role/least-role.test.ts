@@ -34,6 +34,7 @@ const start = (name: string, [grpc, http, internal]: number[]) =>
       'server.port': `${http}`,
       'axoniq.axonserver.internal-port': `${internal}`,
       'axoniq.axonserver.devmode.enabled': 'true',
+      'myelin.plugins': '+webhook,+encryption',
       [`${ACCESS}.enabled`]: 'true',
       [`${ACCESS}.admin-token`]: tokenOf('SETUP'),
       [`${ACCESS}.internal-token`]: tokenOf('NODE')
