@@ -98,7 +98,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       return rest(server, 'POST', `/v1/plugins/status?name=idle&targetContext=${context}&active=true`)
     },
     accepted: /"warnings":\[\]/,
-    refused: /Nothing was changed.*older version/
+    refused: /Nothing was changed.*(older version|may run another version)/
   }
 ]
 
