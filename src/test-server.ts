@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { type CliEnvironment, runCommandLine } from './cli/index.js'
 import type { Schema } from './client/index.js'
+import { DEFAULT_PLUGINS } from './kernel/config/properties/myelin.js'
 import { Kernel } from './kernel/kernel.js'
 import { findPluginCommands } from './kernel/loader/plugin-commands.js'
 import { readPluginList } from './kernel/loader/plugin-list.js'
@@ -153,12 +154,13 @@ function inputsOf({ plugins = [], dcb = false, properties }: TestServerOptions, 
     ...(listed.length > 0 && { 'myelin.plugins': listed.join(',') }),
     ...properties
   }
+  const list = all['myelin.plugins']
   return {
     argv: Object.entries(all).map(([name, value]) => `--${name}=${value}`),
     env: {},
     cwd,
     plugins: [
-      ...readPluginList(String(all['myelin.plugins'] ?? '+grpc').split(',')).entries,
+      ...(list === undefined ? DEFAULT_PLUGINS : readPluginList(String(list).split(',')).entries),
       ...plugins.filter(plugin => typeof plugin !== 'string')
     ]
   }

@@ -13,7 +13,7 @@ export interface ServiceInstance {
 export interface ContextPlugin {
   readonly manifest: Pick<Plugin, 'name' | 'version'> & Required<Pick<Plugin, 'perContext'>>
   readonly log: Logger
-  /** Validates values against `perContext.config`. The settings are usable only if there are no problems. */
+  /** Validates values against `perContext.config`. Ignore the settings if there are problems. */
   configure(values: Readonly<Record<string, string>>): {
     readonly settings: PluginSettings
     readonly problems: readonly string[]

@@ -14,7 +14,7 @@ const PREFIX = 'axoniq.axonserver'
 /** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */
 const PROGRESS_DELAY_MS = 10
 
-/** The gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
+/** The gRPC service, health check, metrics and dashboard statistics of persistent streams. */
 export const STREAM_BINDINGS = [
   contributeService(streamService),
   contribute(HealthCheck, EventStoreToken, streamHealth),
