@@ -69,6 +69,11 @@ t.test(
       return contexts.every(({ roles, changePending }) => roles.length === 3 && !changePending)
     })
 
+    await until(
+      'node-2 knows that all replicas are complete',
+      async () => (await tryRun('node-2', 'status', ...identity)).exitCode === 0
+    )
+
     t.match(await tryRun('node-1', 'contexts'), {
       exitCode: 1,
       errors: /specify the CA certificate with --cacert/
@@ -110,7 +115,11 @@ t.test(
 
     const renewed = await runMyelin(['certs', 'node-2'], directory)
     t.equal(renewed.exitCode, 0)
-    await nodes.server('node-2').waitFor(/reloaded certificates/, 10_000)
+    // A port that polled between the writes of the key and the certificate reports a mismatch until its next poll.
+    await until(
+      'all three ports have the new certificate',
+      () => nodes.server('node-2').output.match(/reloaded certificates/g)?.length === 3
+    )
     await client.append('order-1', 10, 1)
 
     const { http } = await nodes.ports('node-2')
