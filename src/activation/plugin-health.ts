@@ -17,7 +17,7 @@ function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem>
     if (record === undefined) continue
     const { name: context } = record
     const members = metadata().membersOf(record)
-    const role = members.find(member => member.node === node)?.role
+    const role = roleOf(view, node, contextId)
     const isAble = (name: string) =>
       (name === node || connected().includes(name)) && !reports.plugins.lacks(name, contextId)
     const isOffline = !members.some(member => member.role === 'PRIMARY' && isAble(member.node))
@@ -45,7 +45,9 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
     loaded.filter(({ isNodeWide }) => isNodeWide).map(({ name }) => name)
   )
   const blocking = reports
-    .flatMap(({ node, contexts }) => contexts.filter(({ contextId }) => isPrimary(view, node, contextId)))
+    .flatMap(({ node, contexts }) =>
+      contexts.filter(({ contextId }) => roleOf(view, node, contextId) === 'PRIMARY')
+    )
     .flatMap(({ failing }) => failing.filter(({ isBlocking }) => isBlocking).map(({ plugin }) => plugin))
   for (const plugin of [...new Set(nodeWide)].sort()) {
     const byVersion = groupBy(reports, ({ loaded }) => loaded.find(({ name }) => name === plugin)?.version)
@@ -67,12 +69,8 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
   }
 }
 
-function isPrimary({ metadata }: Cluster['view'], node: string, contextId: number): boolean {
+function roleOf({ metadata }: Cluster['view'], node: string, contextId: number) {
   const record = metadata().findById(contextId)
-  return (
-    record !== undefined &&
-    metadata()
-      .membersOf(record)
-      .some(member => member.node === node && member.role === 'PRIMARY')
-  )
+  const members = record === undefined ? [] : metadata().membersOf(record)
+  return members.find(member => member.node === node)?.role
 }

@@ -42,7 +42,7 @@ export { dcbFeature } from './features/dcb/dcb-feature.js'
 export type { DcbOptions } from './features/dcb/tag-limits.js'
 export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
-export { pluginFeature } from './features/plugins/plugin-feature.js'
+export { pluginFeature, pluginsOfCheckpoint } from './features/plugins/plugin-feature.js'
 export type { ValueChange } from './features/plugins/plugin-state.js'
 export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {

@@ -221,6 +221,15 @@ t.test('a preserved context keeps its plugins, and a new context with the same n
   t.equal(await labelOfNext(server, 'orders'), undefined)
 })
 
+t.test('a purged context keeps its plugins', async t => {
+  const properties = { 'axoniq.axonserver.devmode.enabled': true }
+  const server = await testServer(t, { plugins: [label], properties })
+  await server.activate('label', { text: 'kept' })
+  t.ok((await fetch(`${server.url}/v1/devmode/purge-events`, { method: 'DELETE' })).ok)
+  await allSettled(server.url)
+  t.equal(await labelOfNext(server), 'kept')
+})
+
 t.test('a plugin whose functions misbehave cannot end the process', async t => {
   const manifest = { version: '1.0.0', kernel: '*' }
   const plugins = [
@@ -281,7 +290,11 @@ t.test(
       '--into-cluster'
     ]
     t.match(await runMyelin(restore, server.directory), { exitCode: 0 })
-    await createAndChange('copy')
+    t.match(
+      await createAndChange('copy'),
+      '"context":"copy","active":true',
+      'a restored context has its plugins from the start'
+    )
     await server.run('delete-context', '-c', 'copy', '--preserve-event-store')
     t.match(
       await createAndChange('copy'),

@@ -21,6 +21,8 @@ export interface InitialStore {
   readonly nodes: readonly string[]
   /** The id of the context that the store belonged to. */
   readonly contextId: number
+  /** The plugins of a store that was restored from a backup. With these, every node intercepts the context from its creation on. */
+  readonly plugins?: ContextPlugins
 }
 
 /** A change to the cluster metadata. It is stored as JSON in the `_admin` log, and every later release must be able to read it. */

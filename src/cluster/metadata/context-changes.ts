@@ -30,7 +30,8 @@ export function createContext(
     throw new ServerError('AXONIQ-1304', `Context ${name} already exists`)
   const added = addContext(withGroupFor(withoutPreservedContext(state, name, follows), change), change)
   if (!firstStore) return added
-  const { plugins } = state.preserved?.find(({ contextId }) => contextId === firstStore.contextId) ?? {}
+  const { plugins } =
+    state.preserved?.find(({ contextId }) => contextId === firstStore.contextId) ?? firstStore
   const kept = plugins ? withUpdate(added, findContext(added, name), { plugins }) : added
   return withInitialStore(kept, name, { ...firstStore, atMs })
 }

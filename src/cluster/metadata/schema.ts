@@ -38,6 +38,7 @@ const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
 const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
 const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
+const PLUGINS = { revision: 3, records: { name: 3, version: 3, isActive: 3, intercepts: 3, config: 3 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
@@ -75,7 +76,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     roles: ROLE,
     atMs: 1,
     follows: 2,
-    firstStore: { nodes: 2, contextId: 2 }
+    firstStore: { nodes: 2, contextId: 2, plugins: PLUGINS }
   },
   updateContext: { kind: 1, name: 1, metaData: 1 },
   deleteContext: { kind: 1, name: 1, preserve: 2 },
@@ -87,7 +88,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     name: 3,
     contextId: 3,
     follows: 3,
-    plugins: { revision: 3, records: { name: 3, version: 3, isActive: 3, intercepts: 3, config: 3 } }
+    plugins: PLUGINS
   },
   access: {
     kind: 1,

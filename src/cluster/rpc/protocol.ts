@@ -1,5 +1,5 @@
 import type { Fork, GroupRole } from '../../consensus/index.js'
-import type { RecoverableEvents } from '../../eventstore/index.js'
+import type { ContextPlugins, RecoverableEvents } from '../../eventstore/index.js'
 import type { Problem } from '../../kernel/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TokenRange, TransactionHeader } from '../../storage/index.js'
@@ -173,6 +173,8 @@ export interface PreservedStoreInfo {
   readonly contextId: number
   readonly dcb: boolean
   readonly logEnd: { readonly index: number; readonly term: number }
+  /** Only for a store that was restored from a backup. The metadata has the plugins of a preserved one. */
+  readonly plugins?: ContextPlugins
 }
 
 /** Asks a running replica for the transaction that contains a token. */

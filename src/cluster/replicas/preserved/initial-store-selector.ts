@@ -47,7 +47,8 @@ export class InitialStoreSelector {
         'AXONIQ-2311',
         `The event store of ${name} on ${nodes.join(', ')} belongs to a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or use a different name`
       )
-    return { ...follows, firstStore: { nodes, contextId: newest.contextId } }
+    const { contextId, plugins } = newest
+    return { ...follows, firstStore: { nodes, contextId, ...(plugins && { plugins }) } }
   }
 
   /**

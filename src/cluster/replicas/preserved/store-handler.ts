@@ -1,4 +1,4 @@
-import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID, pluginsOfCheckpoint } from '../../../eventstore/index.js'
 import {
   findTransactionHeader,
   OfflineSegments,
@@ -34,8 +34,9 @@ export class PreservedStoreHandler {
       : eventStore.preserved.find(name, false))
     if (directory === undefined) return {}
     try {
-      const { contextId, dcb, logEnd } = await eventStore.preserved.manifest(directory)
-      return { store: { contextId, dcb, logEnd } }
+      const { contextId, dcb, logEnd, checkpoint } = await eventStore.preserved.manifest(directory)
+      const plugins = isFromBackup ? pluginsOfCheckpoint(checkpoint) : undefined
+      return { store: { contextId, dcb, logEnd, ...(plugins && { plugins }) } }
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
       throw new ServerError('AXONIQ-9000', `${error.message}. Move ${directory} out of the event storage`)

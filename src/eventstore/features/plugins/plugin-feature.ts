@@ -2,6 +2,7 @@ import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { ContextPlugins } from '../../core/plugin-records.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import {
   PluginEntry,
   PluginFeatureState,
@@ -10,6 +11,7 @@ import {
   type ValueChange
 } from './plugin-state.js'
 
+const NAME = 'plugins'
 /** The feature version that introduced plugins per context. */
 const PLUGIN_FEATURE_VERSION = 5
 
@@ -61,7 +63,7 @@ export class PluginApi {
 
 /** The plugins of a context. The feature adds nothing to the checkpoints of a context that has never had one. */
 export const pluginFeature = defineFeature({
-  name: 'plugins',
+  name: NAME,
   entryKinds: PluginEntry,
   keyKinds: PluginKeyKind,
   // Compacting these keys is what erases an overwritten encryption key.
@@ -78,3 +80,9 @@ export const pluginFeature = defineFeature({
     return hasPlugins ? { bypassesFence: true, claim: () => undefined, finish: async () => saved } : undefined
   }
 })
+
+/** Returns the plugins in a checkpoint or manifest, or undefined if its context has never had one. */
+export function pluginsOfCheckpoint(checkpoint: FeatureCheckpoints): ContextPlugins | undefined {
+  const saved = checkpoint[NAME] as SavedPlugins | undefined
+  return saved && { revision: saved.revision, records: saved.records }
+}
