@@ -1,7 +1,9 @@
 import t, { type Test } from 'tap'
+import { withSecret } from '../plugins/encryption/fixtures.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses } from '../support/cluster-processes.js'
+import { ClusterProcesses, runMyelin } from '../support/cluster-processes.js'
+import { filesWith } from '../support/files-with.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
 
@@ -9,19 +11,28 @@ const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_00
 const NODES = ['one', 'two', 'three']
 
 t.test(
-  "a single node passes the connector's DCB checks and the Axon Framework 5 storage engine suite, and runs an application",
+  "a single node passes the connector's DCB checks and the Axon Framework 5 storage engine suite, and runs an application with encryption",
   options,
   async t => {
     const server = await ServerProcess.start({
       standalone: false,
-      properties: { 'axoniq.axonserver.standalone-dcb': 'true' }
+      properties: { 'axoniq.axonserver.standalone-dcb': 'true', 'myelin.plugins': '+encryption' }
     })
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
     reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 55)
+
+    withSecret(server.directory)
+    const properties = [
+      'key=secret:master',
+      'fields=myelin.compat.dcb.Courses$Enrolled:tag.student:$.student'
+    ]
+    for (const args of [['configure-plugin', '-prop', ...properties], ['activate-plugin']])
+      t.match(await runMyelin([...args, '-p', 'encryption', '-S', server.url]), { exitCode: 0 }, args[0]!)
     const application = await startEnrolments(t, [server.address])
     await application.tell('enrol')
     await application.check()
+    t.not(filesWith(server.directory, '"student":"enc1:').length, 0, 'the field is stored encrypted')
   }
 )
 
