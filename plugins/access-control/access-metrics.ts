@@ -7,12 +7,17 @@ export function accessMetrics(control: AccessControl, { passwords }: AccessAdmin
     *measurements() {
       for (const [reason, count] of control.refusals)
         yield counter('myelin.access.refused', 'Rejected calls and logins', count, { reason })
-      const { chain, waiting, size } = control.authenticationCache
+      const { chain, waiting, size, revalidations } = control.authenticationCache
       yield gauge('myelin.access.authenticators.pending', 'Authenticator requests in progress', chain.pending)
       yield gauge(
         'myelin.access.authenticators.waiting',
         'Calls waiting for the result of an authenticator request that another call started',
         waiting.total
+      )
+      yield gauge(
+        'myelin.access.authenticators.revalidations',
+        'Callers with open calls that are waiting to be authenticated again',
+        revalidations
       )
       yield gauge('myelin.access.authenticators.remembered', 'Cached authenticator results', size)
       yield counter(

@@ -24,6 +24,7 @@ export function bearerAuthenticator(
       if (remainingMs() <= 0)
         throw new ServerError('AXONIQ-1001', 'the token has expired, or has no exp claim')
       const claims = await issuer.verify(jwt, options.audience)
+      requireBearerToken(claims, options.login?.clientId)
       return { ...principalOf(claims, options.mapping), lifetimeMs: remainingMs() }
     } catch (error) {
       // Anyone can send tokens, so the reason is neither returned nor logged by default.
@@ -43,6 +44,16 @@ export function bearerAuthenticator(
       return undefined
     }
   }
+}
+
+/** A provider signs several kinds of token with the same keys, and their audiences may overlap (RFC 8725 §2.8). */
+function requireBearerToken(claims: JWTPayload, dashboardId: string | undefined): void {
+  const reject = (reason: string) => new ServerError('AXONIQ-1001', reason)
+  const isFromLogin =
+    'nonce' in claims && dashboardId !== undefined && [claims.aud].flat().includes(dashboardId)
+  if (isFromLogin || 'at_hash' in claims || 'c_hash' in claims) throw reject('it is an ID token')
+  if ('events' in claims) throw reject('it is a logout token or another security event')
+  if ('cnf' in claims) throw reject('it requires a proof of possession, which Myelin does not check')
 }
 
 function tryDecode(jwt: string): JWTPayload | undefined {

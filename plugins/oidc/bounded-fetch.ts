@@ -21,6 +21,8 @@ export async function boundedFetch(issuer: string, url: string, init: RequestIni
 
 /** Returns the message of the error's cause if it has one, because `fetch` and `openid-client` wrap errors in vague ones. */
 export function reasonOf(error: unknown): string {
+  // Its message quotes the response, which may hold a token.
+  if (error instanceof SyntaxError) return 'The response is not JSON'
   const { message, cause, code } = error as NodeJS.ErrnoException
   return cause instanceof Error ? reasonOf(cause) : message || String(code)
 }

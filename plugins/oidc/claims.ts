@@ -11,13 +11,14 @@ export interface ClaimMapping {
 
 /** Distinguishes the caller from a registered user or application of the same name, in the audit log and in interceptors. */
 const NAME_PREFIX = 'oidc:'
-const VALID_NAME = /^\P{C}{1,250}$/u
+const NAME_CHARACTERS_MAX = 250
+const PRINTABLE = /^\P{C}+$/u
 
 /** Maps verified claims to a caller. Throws AXONIQ-1001 if they yield no name or no role. */
 export function principalOf(claims: Claims, mapping: ClaimMapping): Principal {
   const { nameClaim, roleClaims } = mapping
   const name = claimAt(claims, nameClaim)
-  if (typeof name !== 'string' || !VALID_NAME.test(name))
+  if (typeof name !== 'string' || name.length > NAME_CHARACTERS_MAX || !PRINTABLE.test(name))
     throw new ServerError('AXONIQ-1001', `the claim ${nameClaim} is missing, unverified or not a valid name`)
   const values = roleClaims.flatMap(path => valuesOf(claims, path))
   const roles = values.flatMap(value => mapping.roles.get(value) ?? [])

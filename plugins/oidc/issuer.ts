@@ -14,12 +14,15 @@ import type { OidcOptions } from './options.js'
 interface Discovery {
   readonly metadata: ServerMetadata
   readonly keys: JWTVerifyGetKey
+  readonly isEmpty: boolean
   readonly fetchedMs: number
 }
 
 const REFRESH_INTERVAL_MS = 60_000
 /** The minimum time between two refreshes, however many tokens name an unknown key. Failed refreshes are retried at this rate. */
 const COOLDOWN_MS = 5_000
+/** Anyone can send tokens with an unknown key, so those must not use up the authenticator's quota of pending requests. */
+const WAITING_TOKENS_MAX = 20
 /** Shorter than an authenticator's own timeout. */
 const REFRESH_TIMEOUT_MS = 4_000
 /** How long keys are trusted while the provider is down. It may have withdrawn them meanwhile. */
@@ -38,6 +41,7 @@ export class Issuer {
   #attemptedMs = Number.NEGATIVE_INFINITY
   #abort: AbortController | undefined
   #next: Timer | undefined
+  #waitingTokens = 0
   #isStopped = false
 
   constructor(
@@ -102,10 +106,20 @@ export class Issuer {
     } catch (error) {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error
       // The provider may have rotated its keys.
-      await this.#refreshOnDemand(true)
+      await this.#awaitNewKeys()
       if (this.#failure !== undefined) throw this.#unavailable()
       return this.#current().keys(header, jws)
     }
+  }
+
+  async #awaitNewKeys(): Promise<void> {
+    const refresh = this.#refreshOnDemand(true)
+    if (refresh === undefined) return
+    if (this.#waitingTokens >= WAITING_TOKENS_MAX)
+      throw new ServerError('AXONIQ-1900', 'too many tokens are waiting for new keys')
+    this.#waitingTokens++
+    await refresh
+    this.#waitingTokens--
   }
 
   #hasKeys(): boolean {
@@ -149,6 +163,8 @@ export class Issuer {
     this.refreshes++
     try {
       this.#discovery = await this.#discover(abort.signal)
+      // This is checked only now, so that the withdrawal of the last key takes effect.
+      if (this.#discovery.isEmpty) throw new Error('The provider publishes no keys')
       if (this.#failure !== undefined) log.info({ issuer }, 'the identity provider is available again')
       this.#failure = undefined
     } catch (error) {
@@ -177,7 +193,8 @@ export class Issuer {
     )) as ServerMetadata
     if (metadata.issuer !== issuer)
       throw new Error(`The provider's issuer is ${metadata.issuer}, not ${issuer}`)
-    const keys = createLocalJWKSet((await get(String(metadata.jwks_uri))) as JSONWebKeySet)
-    return { metadata, keys, fetchedMs: this.clock.monotonicMs() }
+    const published = (await get(String(metadata.jwks_uri))) as JSONWebKeySet
+    const keys = createLocalJWKSet(published)
+    return { metadata, keys, isEmpty: published.keys.length === 0, fetchedMs: this.clock.monotonicMs() }
   }
 }

@@ -31,17 +31,11 @@ export function readOptions(settings: Settings): OidcOptions {
   return options
 }
 
-/** Reports invalid and risky properties for `myelin config check`. It does not contact the provider. */
+/** Reports invalid properties for `myelin config check`. It does not contact the provider. */
 export function checkOptions(settings: Settings): Findings {
   const problems: string[] = []
-  const { audience, login } = read(settings, problems)
-  const warnings =
-    login !== undefined && audience.includes(login.clientId)
-      ? [
-          `${OWN}.audience contains the dashboard's client ID, so ID tokens would be accepted as access tokens. Use a separate audience`
-        ]
-      : []
-  return { problems, warnings, notes: [] }
+  read(settings, problems)
+  return { problems, warnings: [], notes: [] }
 }
 
 function read(settings: Settings, problems: string[]): OidcOptions {
@@ -70,6 +64,10 @@ function read(settings: Settings, problems: string[]): OidcOptions {
   if (audience.length === 0 && login === undefined)
     problems.push(
       `The plugin oidc has nothing to do. Set ${OWN}.audience to accept bearer tokens, or ${OAUTH2}.enabled=true for single sign-on`
+    )
+  if (login !== undefined && audience.includes(login.clientId))
+    problems.push(
+      `${OWN}.audience contains the dashboard's client ID, so ID tokens would be accepted as access tokens. Use a separate audience`
     )
   return { issuer, algorithms, audience, mapping, login }
 }

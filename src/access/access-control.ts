@@ -156,8 +156,11 @@ export class AccessControl implements AccessGate {
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
     for (const { identity } of this.#watchedCalls) if (identity.roles !== undefined) identities.add(identity)
+    if (identities.size === 0) return
+    // Callers that have expired, or that an unfinished round has revoked, must not wait for a slow authenticator.
+    this.changed()
     await Promise.all([...identities].map(identity => this.authenticationCache.recheck(identity)))
-    if (identities.size > 0) this.changed()
+    this.changed()
   }
 
   /** Checks a password that is not cached. `user` is the registered user of that name, if there is one. */

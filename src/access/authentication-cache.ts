@@ -1,6 +1,6 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { type Clock, lruCache } from '../kernel/index.js'
+import { type Clock, lruCache, Semaphore } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import type { AuthenticationInput, AuthenticationResult, AuthenticatorChain } from './authenticator-chain.js'
 import { clientNetworkKey } from './client-network-key.js'
@@ -19,6 +19,9 @@ interface Caller {
 }
 
 const ENTRIES_MAX = 10_000
+/** Longer credentials count as several entries, which bounds the memory of the cache. */
+const ENTRY_CHARACTERS = 2048
+const CONCURRENT_REVALIDATIONS_MAX = 50
 const WAITING_LIMITS = { totalMax: 20_000, perNetworkMax: 5_000 }
 /** Maximum lifetime of a login, which cannot be revalidated. Without a limit, an active session would keep its roles forever. */
 const LOGIN_MS_MAX = 60 * 60_000
@@ -31,6 +34,10 @@ export class AuthenticationCache {
   /** Callers by identity. An entry outlives eviction from the cache for as long as an open stream or a session uses the identity. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
+  /** Callers with different names take turns, so that one with many streams does not delay the revocation of another. */
+  readonly #revalidationPermits = new Semaphore(CONCURRENT_REVALIDATIONS_MAX)
+  /** At most one for each open call. */
+  readonly #revalidating = new Set<Caller>()
   readonly #secret = randomBytes(32)
 
   constructor(
@@ -41,6 +48,11 @@ export class AuthenticationCache {
 
   get size(): number {
     return this.#byKey.size
+  }
+
+  /** The number of revalidations that are running or waiting. */
+  get revalidations(): number {
+    return this.#revalidating.size
   }
 
   /** Returns the cached identity for these credentials, or undefined if there is none or it is stale. */
@@ -60,16 +72,9 @@ export class AuthenticationCache {
     if (!(token || authorization || certificate || password)) return undefined
     const key = this.#keyOf(request)
     const pending = this.#pending.get(key)
-    if (pending !== undefined) {
-      this.waiting.check(clientNetworkKey(from))
-      return this.waiting.count(clientNetworkKey(from), pending)
-    }
-    const store = (result: AuthenticationResult | undefined) => result && this.#store(key, request, result)
-    const result = this.chain.authenticate(request)
-    if (!(result instanceof Promise)) return store(result)
-    const identity = result.then(store).finally(() => this.#pending.delete(key))
-    this.#pending.set(key, identity)
-    return identity
+    if (pending === undefined) return this.#runChain(key, request, false)
+    this.waiting.check(clientNetworkKey(from))
+    return this.waiting.count(clientNetworkKey(from), pending)
   }
 
   /**
@@ -85,14 +90,23 @@ export class AuthenticationCache {
   /** Revalidates a stale identity, and revokes it if the authenticators now reject it or return different roles. */
   async recheck(identity: Identity): Promise<void> {
     const caller = this.#byIdentity.get(identity)
-    if (caller?.request === undefined || this.clock.monotonicMs() < caller.staleMs) return
+    const request = caller?.request
+    if (caller === undefined || request === undefined) return
+    const nowMs = this.clock.monotonicMs()
+    if (nowMs < caller.staleMs || nowMs >= caller.expiresMs || this.#revalidating.has(caller)) return
+    const key = this.#keyOf(request)
+    const revalidate = async () =>
+      this.cached(request) ?? this.#pending.get(key) ?? this.#runChain(key, request, true)
+    this.#revalidating.add(caller)
     try {
-      const current = this.cached(caller.request) ?? (await this.authenticate(caller.request))
+      const current = await this.#revalidationPermits.run(revalidate, identity.id)
       if (isDeepStrictEqual(current, identity)) caller.staleMs = this.#byIdentity.get(current!)!.staleMs
       else caller.expiresMs = Number.NEGATIVE_INFINITY
     } catch (error) {
       // An authenticator outage must not terminate all open streams. The next check retries.
       if (!(error instanceof ServerError)) throw error
+    } finally {
+      this.#revalidating.delete(caller)
     }
   }
 
@@ -101,9 +115,18 @@ export class AuthenticationCache {
     return this.#track(result, undefined).identity
   }
 
+  #runChain(key: string, request: AuthenticationInput, isRevalidation: boolean) {
+    const store = (result: AuthenticationResult | undefined) => result && this.#store(key, request, result)
+    const result = this.chain.authenticate(request, isRevalidation)
+    if (!(result instanceof Promise)) return store(result)
+    const identity = result.then(store).finally(() => this.#pending.delete(key))
+    this.#pending.set(key, identity)
+    return identity
+  }
+
   #store(key: string, request: AuthenticationInput, result: AuthenticationResult): Identity {
     const caller = this.#track(result, request.password === undefined ? request : undefined)
-    this.#byKey.set(key, caller)
+    this.#byKey.set(key, caller, { size: Math.ceil(key.length / ENTRY_CHARACTERS) })
     return caller.identity
   }
 

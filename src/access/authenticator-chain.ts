@@ -5,7 +5,7 @@ import type { AuthenticationRequest, Authenticator } from './authenticator.js'
 import { clientNetworkKey } from './client-network-key.js'
 import { formatGrants, parseGrants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
-import { PendingAuthLimiter } from './pending-auth-limiter.js'
+import { PendingAuthLimiter, tooManyPendingError } from './pending-auth-limiter.js'
 
 export type AuthenticationInput = Omit<AuthenticationRequest, 'signal'>
 
@@ -49,23 +49,28 @@ export class AuthenticatorChain {
   /**
    * Returns the result of the first authenticator that identifies the caller, or undefined if the caller is unknown or rejected. Returns a
    * promise only if an authenticator is asynchronous. Throws AXONIQ-1500 if an authenticator fails, and AXONIQ-1900 if it is overloaded
-   * with pending requests.
+   * with pending requests. A revalidation is exempt from that limit, so that other callers cannot prevent a revocation.
    */
   authenticate(
     request: AuthenticationInput,
+    isRevalidation: boolean,
     index = 0
   ): AuthenticationResult | undefined | Promise<AuthenticationResult | undefined> {
     const link = this.#links[index]
     if (link === undefined) return undefined
     const next = (outcome: AuthenticationResult | 'passed' | undefined) =>
-      outcome === 'passed' ? this.authenticate(request, index + 1) : outcome
-    const outcome = this.#runOne(link, request)
+      outcome === 'passed' ? this.authenticate(request, isRevalidation, index + 1) : outcome
+    const outcome = this.#runOne(link.authenticator, request, isRevalidation ? undefined : link.pending)
     return outcome instanceof Promise ? outcome.then(next) : next(outcome)
   }
 
-  #runOne({ authenticator, pending }: Link, request: AuthenticationInput) {
+  #runOne(
+    authenticator: Authenticator,
+    request: AuthenticationInput,
+    pending: PendingAuthLimiter | undefined
+  ) {
     const network = clientNetworkKey(request.from)
-    pending.check(network)
+    pending?.check(network)
     const timeout = new AbortController()
     try {
       const principal = authenticator.authenticate({
@@ -75,8 +80,8 @@ export class AuthenticatorChain {
         }
       })
       if (!principal || !('then' in principal)) return toResult(authenticator, principal)
-      return pending
-        .count(network, this.#withDeadline(principal, timeout))
+      const outcome = this.#withDeadline(principal, timeout)
+      return (pending?.count(network, outcome) ?? outcome)
         .then(resolved => toResult(authenticator, resolved))
         .catch((error: unknown) => this.#failed(authenticator, error))
     } catch (error) {
@@ -94,6 +99,7 @@ export class AuthenticatorChain {
   /** Handles an authenticator failure. The caller is not authenticated, so the cause is only logged and is left out of the response. */
   #failed({ name }: Authenticator, error: unknown): undefined {
     if (error instanceof ServerError && error.code === 'AXONIQ-1001') return undefined
+    if (error instanceof ServerError && error.code === 'AXONIQ-1900') throw tooManyPendingError()
     this.failures++
     const line = this.#lines.next(name)
     if (line !== undefined) this.log.error({ ...line, authenticator: name, error }, 'authenticator failed')

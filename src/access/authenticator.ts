@@ -9,7 +9,8 @@ export interface Authenticator {
   readonly order?: number
   /**
    * Returns the caller, or undefined to defer to the next authenticator. Throw a `ServerError` with code AXONIQ-1001 to reject the caller
-   * without consulting the remaining authenticators. After any other error, or a timeout of 5 s, the caller gets the retryable AXONIQ-1500.
+   * without consulting the remaining authenticators, or with AXONIQ-1900 to report an overload. After any other error, or a timeout of 5 s,
+   * the caller gets the retryable AXONIQ-1500.
    */
   authenticate(request: AuthenticationRequest): Principal | undefined | Promise<Principal | undefined>
 }

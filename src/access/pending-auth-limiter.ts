@@ -11,10 +11,7 @@ export class PendingAuthLimiter {
   check(network: string): void {
     const { totalMax, perNetworkMax } = this.limits
     if (this.total < totalMax && (this.#byNetwork.get(network) ?? 0) < perNetworkMax) return
-    throw new ServerError(
-      'AXONIQ-1900',
-      'Too many callers are waiting for an authenticator. Try again shortly'
-    )
+    throw tooManyPendingError()
   }
 
   /** Counts the `wait` promise against the quota until that promise settles. */
@@ -29,4 +26,11 @@ export class PendingAuthLimiter {
     if (count === 0) this.#byNetwork.delete(network)
     else this.#byNetwork.set(network, count)
   }
+}
+
+export function tooManyPendingError(): ServerError {
+  return new ServerError(
+    'AXONIQ-1900',
+    'Too many callers are waiting for an authenticator. Try again shortly'
+  )
 }

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
@@ -87,6 +88,8 @@ t.test(
     t.equal(asked.length, 2)
     for (let i = 0; i < 10_001; i++) await identify(`${i}`)
     t.equal(gate.authenticationCache.size, 10_000)
+    for (let i = 0; i < 1500; i++) await identify(`${i}`.padEnd(15_000))
+    t.equal(gate.authenticationCache.size, 1250, 'long credentials count as several entries')
   }
 )
 
@@ -126,6 +129,39 @@ for (const [what, last] of [
     }
   })
 }
+
+t.test('a caller is revalidated however many streams and pending requests others have', async t => {
+  let isHung = false
+  const { gate, clock, identify, asked } = gateWith(async ({ token }) => {
+    if (token === 'victim') return isHung ? undefined : GUEST
+    return isHung ? never() : { ...GUEST, name: 'attacker' }
+  })
+  const refused: string[] = []
+  for (const token of [...Array.from({ length: 800 }, (_, i) => `${i}`), 'victim']) {
+    const identity = await identify(token)
+    gate.hold({ identity, operation: 'LIST_EVENTS', context: 'default', refuse: () => refused.push(token) })
+  }
+  isHung = true
+  clock.advance(30_000)
+  asked.length = 0
+  for (let round = 0; round < 3; round++) {
+    for (let i = 0; i < 100; i++) identify(`new-${i}`).catch(() => {})
+    void gate.recheck()
+    await setImmediate()
+    if (round === 0) t.match(gate.authenticationCache, { revalidations: 801, chain: { pending: 100 } })
+    clock.advance(5000)
+    await setImmediate()
+  }
+  t.same(refused, ['victim'])
+  t.ok(gate.authenticationCache.revalidations <= 800, 'no caller is queued twice')
+  t.equal(asked.length, 3 * 100 + 4 * 50 + 1, 'at most 50 revalidations run at once')
+})
+
+t.test('an authenticator that reports an overload has not failed', async t => {
+  const { gate, identify } = gateWith(() => Promise.reject(new ServerError('AXONIQ-1900', 'busy')))
+  await t.rejects(identify('last'), { code: 'AXONIQ-1900' })
+  t.equal(gate.authenticationCache.chain.failures, 0)
+})
 
 t.test(
   'an open call ends with the lifetime of its principal, even if the authenticator is failing',

@@ -142,7 +142,7 @@ async function ambientIdentity(
   options: AuthGuardOptions
 ): Promise<Identity | undefined> {
   const identity = options.sessions.identityOf(request)
-  if (identity !== undefined) return identity
+  if (identity !== undefined && options.gate.may(identity, 'AUTHENTICATED', undefined)) return identity
   const credentials = readCredentials(request, options)
   if (credentials.certificate === undefined && credentials.authorization === undefined) return undefined
   try {

@@ -83,7 +83,9 @@ export class PropertyIndex {
   #findInMaps(key: string): PropertyMatch | undefined {
     const elements = splitKey(key)
     const last = elements.at(-1)!
-    const index = elements.length > 2 && /^\[\d+\]$/.test(last) ? Number(last.slice(1, -1)) : undefined
+    // A number directly after a map's prefix is a key, not an index.
+    const isIndex = /^\[\d+\]$/.test(last) && !this.#maps.has(normalizeKey(elements.slice(0, -1).join('.')))
+    const index = elements.length > 2 && isIndex ? Number(last.slice(1, -1)) : undefined
     if (index !== undefined) elements.pop()
     for (let length = elements.length - 1; length > 0; length--) {
       const maps = this.#maps.get(normalizeKey(elements.slice(0, length).join('.')))
@@ -127,7 +129,7 @@ function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatc
 function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): PropertyMatch {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
   // Environment variables do not preserve dots, dashes or case, so map keys are compared without them.
-  const id = `${property.name} ${normalizeEnvVarName(key)}`
+  const id = `${property.name} ${property.hasExactKeys ? key : normalizeEnvVarName(key)}`
   return {
     property,
     name: `${prefix}.${mapKey}`,

@@ -22,6 +22,8 @@ export interface Property<Name extends string = string> {
   /** Alternative names. Spelling variants that `normalizeKey` already handles are not listed. */
   readonly aliases?: readonly string[]
   readonly sensitive?: boolean
+  /** Set for a map whose keys differ even if only their case or punctuation does. */
+  readonly hasExactKeys?: boolean
   /** The unit of a duration given as a plain number. Defaults to milliseconds. */
   readonly unit?: DurationUnit
   readonly choices?: readonly string[]

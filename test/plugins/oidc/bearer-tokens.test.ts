@@ -40,7 +40,7 @@ t.test(
 
 t.test('rejects invalid tokens, and logs the reason but not the token', async t => {
   const provider = await IdentityProvider.start(t)
-  const { identify, lines } = assemble(t, provider)
+  const { identify, lines, options } = assemble(t, provider)
   const key = provider.keys[0]!
   const valid = await provider.craft({})
   await t.resolves(identify(valid))
@@ -67,6 +67,15 @@ t.test('rejects invalid tokens, and logs the reason but not the token', async t 
     ['expired', provider.craft({ exp: nowSeconds - 10 }), /expired/],
     ['no expiry', provider.craft({ exp: undefined }), /exp/],
     ['not yet valid', provider.craft({ nbf: nowSeconds + 600 }), /nbf/],
+    [
+      "the dashboard's ID token",
+      provider.craft({ aud: [...options.audience, 'dashboard'], nonce: 'a' }),
+      /ID token/
+    ],
+    ['another ID token', provider.craft({ at_hash: 'a' }), /ID token/],
+    ['a logout token', provider.craft({ events: {} }), /logout token/],
+    ['bound to a key', provider.craft({ cnf: { jkt: 'a' } }), /proof of possession/],
+    ['a name that is too long', provider.craft({ sub: '😀'.repeat(130) }), /claim sub/],
     ['no name', provider.craft({ sub: undefined }), /claim sub/],
     ['a line break in the name', provider.craft({ sub: 'a\nb' }), /claim sub/],
     ['values that are not mapped', provider.craft({ roles: ['ADMIN', 'constructor', 7] }), /has no role/]
@@ -150,6 +159,23 @@ t.test('tokens with unknown keys cause at most one refresh in five seconds', asy
   t.equal(provider.requests.filter(path => path === '/jwks').length, 2)
 })
 
+t.test('tokens that wait for an unknown key do not crowd out valid ones', async t => {
+  const provider = await IdentityProvider.start(t)
+  const { clock, identify } = assemble(t, provider)
+  await identify(await provider.craft({}))
+  const valid = await provider.craft({ sub: 'other' })
+  const forged = await Promise.all(
+    Array.from({ length: 100 }, (_, i) => provider.craft({}, { ...otherKey, kid: `${i}` }))
+  )
+  provider.fault = () => {}
+  clock.advance(5_000)
+  const codes: string[] = []
+  for (const token of forged) identify(token).catch(({ code }) => codes.push(code))
+  await until('all but 20 are refused', () => codes.length === 80)
+  t.same(new Set(codes), new Set(['AXONIQ-1900']))
+  await t.resolves(identify(valid))
+})
+
 t.test('an outage gives a retryable error and a problem, until the provider is back', async t => {
   const provider = await IdentityProvider.start(t)
   const token = await provider.accessToken()
@@ -186,7 +212,9 @@ t.test('a faulty provider counts as down', async t => {
     [(_, response) => response.writeHead(302, { Location: '/elsewhere' }).end(), /status 302/],
     [discovery({ issuer: 'https://example.com' }), /issuer is https:\/\/example.com/],
     [discovery({ issuer: provider.url, jwks_uri: 'data:,{"keys":[]}' }), /must use https/],
-    [discovery({ issuer: provider.url, jwks_uri: provider.url }), /malformed/]
+    [discovery({ issuer: provider.url, jwks_uri: provider.url }), /malformed/],
+    [discovery({ issuer: provider.url, jwks_uri: provider.url, keys: [] }), /publishes no keys/],
+    [(_, response) => response.end('{"a": hunter2}'), /^The response is not JSON\. /]
   ]
   const token = await provider.craft({})
   for (const [fault, meaning] of faults) {

@@ -39,7 +39,7 @@ t.test('myelin config check reports each mistake, and never shows the client sec
     [{ 'myelin.oidc.roles.operators': 'KING@default' }, /"KING@default", which is not ROLE/],
     [{ 'myelin.oidc.roles.operators': 'ADMIN@' }, /"ADMIN@", which is not ROLE/],
     [{ 'myelin.oidc.session-lifetime': '2h' }, /Errors:\n.*session-lifetime/],
-    [{ 'myelin.oidc.audience': 'dashboard' }, /ID tokens would be accepted/],
+    [{ 'myelin.oidc.audience': 'dashboard' }, /Errors:\n.*ID tokens would be accepted/],
     [{ 'myelin.oidc.audience': '', [`${OAUTH2}.enabled`]: 'false' }, /has nothing to do/],
     [{ [`${REGISTRATION}.oidcclient.client-id`]: '' }, /client-id must be set/],
     [
@@ -97,4 +97,12 @@ t.test("Axon Server's properties for Google need only a role mapping", async t =
     login: { clientId: 'id', scope: 'openid email', mapping: { nameClaim: 'email' } }
   })
   t.same([...options.mapping.roles], [['ann@example.com', ['ADMIN']]])
+})
+
+t.test('claim values that differ only in case or punctuation keep their own roles', async t => {
+  const values = ['ann.lee@example.com', 'annlee@example.com', 'team-a', 'team_a', 'Admins', 'admins', '1001']
+  const mapping = values.map(value => [`myelin.oidc.roles[${value}]`, 'READ'])
+  const required = { 'myelin.oidc.issuer': 'https://id.example.com', 'myelin.oidc.audience': 'myelin' }
+  const options = readOptions(createSettings({ ...required, ...Object.fromEntries(mapping) }) as Settings)
+  t.same([...options.mapping.roles.keys()], values)
 })

@@ -98,6 +98,12 @@ t.test('a login uses PKCE, state and nonce, and starts a new session of limited 
   t.equal((await user(sessionOf(response))).statusCode, 200)
   clock.advance(1)
   t.equal((await user(sessionOf(response))).statusCode, 401)
+  const authorization = `Bearer ${await provider.craft({ exp: clock.now() / 1000 + 60 })}`
+  t.equal(
+    (await get('/axon/v1/public/user', sessionOf(response), { authorization })).statusCode,
+    200,
+    'an expired session does not hide other credentials'
+  )
 })
 
 t.test('a callback that this browser did not begin is rejected without contacting the provider', async t => {

@@ -33,7 +33,7 @@ export const OIDC_PROPERTIES = [
       '.roles.<value>',
       null,
       'Roles of callers who have this value in one of the role claims, as a comma-separated list of `ROLE@context`.',
-      OIDC
+      { ...OIDC, hasExactKeys: true }
     ),
     duration(
       '.session-lifetime',
