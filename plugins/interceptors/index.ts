@@ -34,6 +34,7 @@ export default definePlugin({
           messageBytesMax: messageBytesMax(settings),
           timeoutMs: settings.number('myelin.interceptor.timeout'),
           clock,
+          idleMs: () => performance.nodeTiming.idleTime,
           stats
         })
     ),

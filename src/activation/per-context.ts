@@ -83,7 +83,7 @@ export interface PluginState {
   /** Atomically sets the keys. An undefined value deletes its key. */
   put(entries: ReadonlyMap<string, string | undefined>): Promise<void>
   /**
-   * Erases overwritten and deleted values from the disks of all members, by compacting the context. Resolves with the members that have not
+   * Erases overwritten and deleted values from the disks of all replicas, by compacting the context. Resolves with the members that have not
    * finished after `timeoutMs`; they continue in the background. Backups are not changed.
    */
   purge(timeoutMs: number): Promise<{ readonly node: string; readonly reason: string }[]>

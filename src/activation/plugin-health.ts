@@ -20,7 +20,11 @@ function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem>
     const role = roleOf(view, node, contextId)
     const isAble = (name: string) =>
       (name === node || connected().includes(name)) && !reports.plugins.lacks(name, contextId)
-    const isOffline = !members.some(member => member.role === 'PRIMARY' && isAble(member.node))
+    // A leader whose demotion is pending keeps serving until it has a successor.
+    const leader = reports.leaderOf(record.group)
+    const isOffline = !members.some(
+      one => (one.role === 'PRIMARY' || one.node === leader) && isAble(one.node)
+    )
     for (const { plugin, reason, isBlocking } of failing) {
       if (role !== 'PRIMARY' && !(role === 'MESSAGING_ONLY' && isBlocking)) continue
       const blocked = isOffline

@@ -98,6 +98,25 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
   t.ok(holdsCard(lacking!))
 })
 
+t.test('the only node with the plugin keeps serving while its demotion is pending', async t => {
+  const cluster = new ClusterProcesses()
+  t.teardown(() => cluster.remove())
+  const [able] = await Promise.all([cluster.start('node-1', WITH_MASK), cluster.start('node-2')])
+  await cluster.run('node-1', 'init-cluster')
+  await cluster.settled('node-1')
+  t.match(await cluster.run('node-1', 'activate-plugin', '-p', 'mask'), { exitCode: 0 })
+  const { internal } = await cluster.ports('node-1')
+  await cluster.run('node-2', 'register-node', '-h', 'localhost', '-p', `${internal}`)
+  await cluster.settled('node-1')
+  await cluster.run('node-1', 'add-node-to-context', '-c', 'default', '-n', 'node-1', '-r', 'PASSIVE_BACKUP')
+  await until('node-2 knows of the demotion', async () =>
+    (await cluster.contexts('node-2')).some(({ changePending }) => changePending)
+  )
+  const { output } = await cluster.run('node-2', 'status')
+  t.match(output.replace(/\s+/g, ' '), /^WARNING.*The node does not serve the context/)
+  t.equal((await post(able)).status, 200)
+})
+
 t.test('the status names the nodes whose node-wide plugins differ, and each start logs them', async t => {
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())

@@ -5,13 +5,20 @@ export const HOOK_TIMEOUT_MS = 5000
 
 export interface InterceptionFixture {
   readonly clock?: Clock
+  /** By default, the event loop is never idle. */
+  readonly idleMs?: () => number
   readonly log?: Logger
   readonly messageBytesMax?: number
 }
 
 /** Creates the interception of a node whose node-wide interceptors have these hooks, and are all named `tested`. */
 export function createInterception(all: readonly Hooks[], fixture: InterceptionFixture = {}) {
-  const { clock = systemClock, log = silentLogger, messageBytesMax = 4 * 1024 * 1024 } = fixture
+  const {
+    clock = systemClock,
+    idleMs = () => 0,
+    log = silentLogger,
+    messageBytesMax = 4 * 1024 * 1024
+  } = fixture
   const stats = new InterceptorStats(clock, log)
   const interceptors = all.map(hooks => ({ name: 'tested', ...hooks }))
   return {
@@ -20,6 +27,7 @@ export function createInterception(all: readonly Hooks[], fixture: InterceptionF
       messageBytesMax,
       timeoutMs: HOOK_TIMEOUT_MS,
       clock,
+      idleMs,
       stats
     })
   }

@@ -331,6 +331,34 @@ t.test(
   }
 )
 
+t.test('full batches run their hooks concurrently only as far as the event loop is idle', async t => {
+  const { releases, hook } = gate()
+  const clock = new ManualClock()
+  let idleMs = 0
+  const { interception, stats } = createInterception([{ read: hook }], { clock, idleMs: () => idleMs })
+  const reads = Array.from({ length: 100 }, () =>
+    interception.read(ORIGIN, READ.event, Array(128).fill(EVENT))
+  )
+  const runningAfter = async (periods: number, idleMsEach: number) => {
+    for (let i = 0; i < periods; i++) {
+      idleMs += idleMsEach
+      clock.advance(10)
+      await setImmediate()
+    }
+    return releases.length
+  }
+  t.equal(await runningAfter(10, 1), 2, 'on a busy node')
+  t.equal(await runningAfter(5, 9), 7, 'while the hooks only wait')
+  t.equal(await runningAfter(40, 9), 32)
+  while (releases.length > 0) {
+    for (const release of releases.splice(0)) release()
+    await runningAfter(1, 0)
+    if (releases.length > 2) t.fail(`${releases.length} batches run on a node that is busy again`)
+  }
+  await Promise.all(reads)
+  t.same([stats.waitingReads, clock.pending], [0, 0])
+})
+
 t.test('slow read hooks get a share of each turn of the event loop, in small batches', async t => {
   const sizes: number[] = []
   let nowMs = 0

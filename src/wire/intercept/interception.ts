@@ -19,9 +19,10 @@ import {
   type InterceptorChain,
   type NamedHooks
 } from './interceptor-chain.js'
-import { ReadThrottle } from './read-throttle.js'
+import { ReadThrottle, type ReadThrottleOptions } from './read-throttle.js'
 
-export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf' | 'reads'>
+export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf' | 'reads'> &
+  Pick<ReadThrottleOptions, 'idleMs'>
 
 /** Stores messages that the chain with this key has intercepted. */
 export type Commit<Result> = (messages: readonly Buffer[], key: string) => Promise<Result>
@@ -51,7 +52,7 @@ export class Interception {
     this.#defaultChain = compileChain('', this.#nodeWide, options.stats)
     this.#options = {
       ...options,
-      reads: new ReadThrottle(options.clock, options.stats),
+      reads: new ReadThrottle(options),
       chainOf: context => this.#chainOf(context)
     }
   }

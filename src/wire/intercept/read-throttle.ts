@@ -1,11 +1,22 @@
-import { type Clock, Semaphore, TickBudget } from '../../kernel/index.js'
+import { type Clock, TickBudget, type Timer } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { InterceptorStats } from './interceptor-stats.js'
 
+export interface ReadThrottleOptions {
+  readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>
+  readonly stats: Pick<InterceptorStats, 'waitingReads'>
+  /** Returns the total time for which the event loop has been idle. */
+  idleMs(): number
+}
+
 /** Keeps one call of a hook short. */
 const BATCH_EVENTS_MAX = 128
-/** Per context. With more, the batches of a CPU-bound hook would all be in progress for so long that they miss their deadline together. */
 const RUNNING_BATCHES_MAX = 32
+/** The work of a hook is estimated from the size of its batch, in which each event counts this much more than it has. */
+const EVENT_OVERHEAD_BYTES = 1024
+/** Two full batches of small events, or many short ones. */
+const RUNNING_BYTES_MAX = 384 * 1024
+const IDLE_CHECK_MS = 10
 /** How long the synchronous parts of read hooks may run in one iteration of the event loop. */
 const ITERATION_MS_MAX = 10
 
@@ -16,13 +27,10 @@ const ITERATION_MS_MAX = 10
 export class ReadThrottle {
   readonly #budget: TickBudget
   /** Only those that are in use. */
-  readonly #semaphores = new Map<string, Semaphore>()
+  readonly #queues = new Map<string, BatchQueue>()
 
-  constructor(
-    private readonly clock: Pick<Clock, 'defer' | 'monotonicMs'>,
-    private readonly stats: Pick<InterceptorStats, 'waitingReads'>
-  ) {
-    this.#budget = new TickBudget(ITERATION_MS_MAX, clock)
+  constructor(private readonly options: ReadThrottleOptions) {
+    this.#budget = new TickBudget(ITERATION_MS_MAX, options.clock)
   }
 
   /** Passes the messages to `edit` in small batches, one at a time, and returns the results. */
@@ -31,32 +39,95 @@ export class ReadThrottle {
     messages: readonly Buffer[],
     edit: (batch: readonly Buffer[]) => readonly Buffer[] | Promise<readonly Buffer[]>
   ): Promise<Buffer[]> {
-    // Plugins have permits of their own, because the hooks that hold the others may be waiting for their reads.
+    // Plugins have a queue of their own, because the hooks that fill the other may be waiting for their reads.
     const key = `${context} ${rights.identity.id.startsWith('plugin/')}`
     const edited: Buffer[] = []
     for (let at = 0; at < messages.length; at += BATCH_EVENTS_MAX) {
       const batch = messages.slice(at, at + BATCH_EVENTS_MAX)
-      const semaphore = this.#semaphores.get(key) ?? new Semaphore(RUNNING_BATCHES_MAX)
-      this.#semaphores.set(key, semaphore)
-      this.stats.waitingReads++
+      const bytes = batch.reduce((sum, { length }) => sum + length + EVENT_OVERHEAD_BYTES, 0)
+      const queue = this.#queues.get(key) ?? new BatchQueue(this.options)
+      this.#queues.set(key, queue)
+      this.options.stats.waitingReads++
+      await queue.enter(bytes)
       try {
-        edited.push(...(await semaphore.run(() => this.#withinBudget(context, async () => edit(batch)))))
+        edited.push(...(await this.#withinBudget(context, async () => edit(batch))))
       } finally {
-        if (semaphore.available === semaphore.permits && this.#semaphores.get(key) === semaphore)
-          this.#semaphores.delete(key)
+        queue.leave(bytes)
+        if (queue.isEmpty) this.#queues.delete(key)
       }
     }
     return edited
   }
 
   #withinBudget<T>(context: string, task: () => Promise<T>): Promise<T> {
+    const { clock, stats } = this.options
     return new Promise(resolve =>
       this.#budget.run(() => {
-        const startMs = this.clock.monotonicMs()
-        this.stats.waitingReads--
+        const startMs = clock.monotonicMs()
+        stats.waitingReads--
         resolve(task())
-        this.#budget.spend(Math.max(Number.EPSILON, this.clock.monotonicMs() - startMs))
+        this.#budget.spend(Math.max(Number.EPSILON, clock.monotonicMs() - startMs))
       }, context)
     )
+  }
+}
+
+/**
+ * Starts the batches of one context in order. What a hook computes after an `await` cannot be measured or deferred, so many running batches
+ * could stall the event loop, or miss their deadline together. Therefore few run at once, and more start only while the event loop is idle,
+ * which shows that their hooks are waiting for I/O.
+ */
+class BatchQueue {
+  readonly #waiting: { readonly bytes: number; start(): void }[] = []
+  #running = 0
+  #runningBytes = 0
+  #idleCheck: Timer | undefined
+
+  constructor(private readonly options: ReadThrottleOptions) {}
+
+  get isEmpty(): boolean {
+    return this.#running === 0
+  }
+
+  /** Resolves when the batch may start. Call `leave` once it has finished. */
+  enter(bytes: number): Promise<void> {
+    return new Promise(start => {
+      this.#waiting.push({ bytes, start })
+      this.#startNext(0)
+    })
+  }
+
+  leave(bytes: number): void {
+    this.#running--
+    this.#runningBytes -= bytes
+    this.#startNext(0)
+  }
+
+  /** Starts the batches that fit, and `extra` more. */
+  #startNext(extra: number): void {
+    while (this.#waiting.length > 0 && this.#running < RUNNING_BATCHES_MAX) {
+      const { bytes, start } = this.#waiting[0]!
+      const fits = this.#running === 0 || this.#runningBytes + bytes <= RUNNING_BYTES_MAX
+      if (!fits && extra-- === 0) {
+        this.#idleCheck ??= this.#scheduleIdleCheck()
+        return
+      }
+      this.#waiting.shift()
+      this.#running++
+      this.#runningBytes += bytes
+      start()
+    }
+    this.#idleCheck?.cancel()
+    this.#idleCheck = undefined
+  }
+
+  #scheduleIdleCheck(): Timer {
+    const { clock, idleMs } = this.options
+    const [startMs, idleBeforeMs] = [clock.monotonicMs(), idleMs()]
+    return clock.after(IDLE_CHECK_MS, () => {
+      this.#idleCheck = undefined
+      const wasMostlyIdle = 2 * (idleMs() - idleBeforeMs) > clock.monotonicMs() - startMs
+      this.#startNext(wasMostlyIdle ? 1 : 0)
+    })
   }
 }

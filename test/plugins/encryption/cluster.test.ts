@@ -132,7 +132,7 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     t.not(filesWithKey(directoryOf('node-3'), adaKey).length, 0)
     await (await start('node-3')).waitFor(/compaction finished/, DEADLINE_MS)
     t.strictSame(filesWithKey(directoryOf('node-3'), adaKey), [])
-    t.match(await run('node-3', 'shred', 'ada'), /^ada: already shredded\nEvery member has erased/)
+    t.match(await run('node-3', 'shred', 'ada'), /^ada: already shredded\nEvery replica has erased/)
     for (const node of NODES) t.not(filesWithKey(directoryOf(node), bobKey).length, 0, 'other keys remain')
   })
 
@@ -163,7 +163,7 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     t.equal((await runMyelin(['backup', 'restore', join(backups, 'before')], directory)).errors, '')
     await start('restored')
     await becomes('the data is back', async () => [...new Set(await read('restored', 'ada'))], [ADA])
-    t.match(await run('restored', 'shred', 'ada'), /^ada: shredded\nEvery member has erased/)
+    t.match(await run('restored', 'shred', 'ada'), /^ada: shredded\nEvery replica has erased/)
     t.strictSame(new Set(await read('restored', 'ada')), new Set([null]))
     t.strictSame(filesWithKey(directory, adaKey), [])
   })

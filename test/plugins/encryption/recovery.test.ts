@@ -74,6 +74,6 @@ t.test('a preserved store has the keys, the tombstones and the activation', asyn
   )
   await becomes('the context is served', () => read('bob'), 'bob@example.com')
   t.equal(await read('ada'), null)
-  t.match(await run('shred', 'bob'), /^bob: shredded\nEvery member has erased/)
+  t.match(await run('shred', 'bob'), /^bob: shredded\nEvery replica has erased/)
   t.strictSame(filesWithKey(directory, bobKey), [])
 })

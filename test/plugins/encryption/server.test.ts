@@ -62,7 +62,7 @@ async function checkPaths(
   await check(`"${EMAIL}"`)
   t.strictSame(filesWith(server.directory, EMAIL), [])
   t.not(filesWith(server.directory, '"email":"enc1:').length, 0)
-  t.match(await server.shred('7'), /^7: shredded\nEvery member has erased/)
+  t.match(await server.shred('7'), /^7: shredded\nEvery replica has erased/)
   await check('null')
   t.notMatch(JSON.stringify(server.log), EMAIL)
 }
@@ -176,7 +176,7 @@ t.test('a transformation encrypts an earlier event, and delays the erasure of ke
     const [newest] = await collect(client.call(service.Transformations, [{}]))
     return newest!.state === TransformationState.APPLIED
   })
-  t.match(await shred('8'), /^8: already shredded\nEvery member has erased/)
+  t.match(await shred('8'), /^8: already shredded\nEvery replica has erased/)
   t.strictSame(filesWith(directory, EMAIL), [])
   t.match(await read(2), [joined('7'), joined('8', null)])
 })

@@ -50,7 +50,7 @@ export const shred: AdminCommand = {
     if (unfinished.length > 0)
       lines.push('The erasure continues in the background. Repeat the command to check it.')
     else if (outcomes.some(outcome => outcome !== 'unknown'))
-      lines.push('Every member has erased the keys from its disks. Earlier backups still hold them.')
+      lines.push('Every replica has erased the keys from its disks. Earlier backups still hold them.')
     return {
       text: `${client.isJson ? response : lines.join('\n')}\n`,
       exitCode: outcomes.includes('unknown')

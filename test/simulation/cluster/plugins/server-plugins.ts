@@ -31,6 +31,7 @@ export class ServerPlugins {
       messageBytesMax: 1024 * 1024,
       timeoutMs: TIMEOUT_MS,
       clock,
+      idleMs: () => clock.monotonicMs(),
       stats
     })
     const plugins: ContextPlugin[] = []
