@@ -104,8 +104,9 @@ function failingPlugins(): HealthCheck {
   })
   plugins.set('b', { loaded: [], contexts: [{ contextId: 1, running: 1, stored: 1, failing }] })
   const metadata = { findById: () => ({ name: 'x' }), membersOf: () => [{ node: 'b', role: 'PRIMARY' }] }
+  const reports = { plugins, leaderOf: () => 'b' }
   return pluginHealth(
-    { view: { node: 'b', metadata: () => metadata, reports: { plugins }, connected: () => ['a'] } } as never,
+    { view: { node: 'b', metadata: () => metadata, reports, connected: () => ['a'] } } as never,
     []
   )
 }

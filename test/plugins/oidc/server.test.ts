@@ -66,7 +66,7 @@ t.test(
       'a token of 12 KB'
     )
     await t.rejects(connect(await provider.accessToken('urn:other')).lastToken(), /PERMISSION_DENIED/)
-    t.match(server.output, /rejected a bearer token/)
+    await server.waitFor(/rejected a bearer token/, 10_000)
 
     const namesake = `Bearer ${await provider.craft({ sub: 'ann', roles: ['operators'] })}`
     t.equal(
