@@ -30,6 +30,15 @@ const KEYS_AGE_MS_MAX = 10 * 60_000
 /** Tolerates a provider whose clock is ahead. The expiry of a bearer token is also checked without any tolerance. */
 const CLOCK_TOLERANCE_SECONDS = 30
 
+/** An empty key set is not an outage: open streams outlive an outage, but must end when their key is withdrawn. */
+const NO_KEYS: Problem = {
+  severity: 'degraded',
+  title: 'The identity provider publishes no keys',
+  meaning:
+    'All its tokens are rejected, and single sign-on fails. Registered users and applications are not affected',
+  remedy: 'Add a signing key at the provider'
+}
+
 /** Caches the provider's metadata (OpenID Connect Discovery 1.0) and signing keys, refreshes them, and verifies its tokens. */
 export class Issuer {
   refreshes = 0
@@ -88,7 +97,7 @@ export class Issuer {
   }
 
   problems(): Problem[] {
-    if (this.#failure === undefined) return []
+    if (this.#failure === undefined) return this.#discovery?.isEmpty ? [NO_KEYS] : []
     return [
       {
         severity: 'degraded',
@@ -163,8 +172,6 @@ export class Issuer {
     this.refreshes++
     try {
       this.#discovery = await this.#discover(abort.signal)
-      // This is checked only now, so that the withdrawal of the last key takes effect.
-      if (this.#discovery.isEmpty) throw new Error('The provider publishes no keys')
       if (this.#failure !== undefined) log.info({ issuer }, 'the identity provider is available again')
       this.#failure = undefined
     } catch (error) {

@@ -143,6 +143,27 @@ t.test('follows a key rotation, and ends the calls of a withdrawn key', async t 
   await t.rejects(identify(old), REJECTED)
 })
 
+t.test('withdrawing the last key ends its calls, and is reported', async t => {
+  const provider = await IdentityProvider.start(t)
+  const { gate, clock, identify, issuer } = assemble(t, provider)
+  const token = await provider.accessToken()
+  let isRefused = false
+  gate.hold({
+    identity: await identify(token),
+    operation: 'LIST_EVENTS',
+    context: 'default',
+    refuse: () => (isRefused = true)
+  })
+  provider.fault = (_, response) =>
+    response.end(JSON.stringify({ issuer: provider.url, jwks_uri: provider.url, keys: [] }))
+  clock.advance(60_000)
+  await until('the problem is reported', () => issuer.problems().length === 1)
+  t.match(JSON.stringify(issuer.problems()), /publishes no keys/)
+  await gate.recheck()
+  t.ok(isRefused)
+  await t.rejects(identify(token), REJECTED)
+})
+
 t.test('tokens with unknown keys cause at most one refresh in five seconds', async t => {
   const provider = await IdentityProvider.start(t)
   const { clock, identify } = assemble(t, provider)
@@ -213,7 +234,6 @@ t.test('a faulty provider counts as down', async t => {
     [discovery({ issuer: 'https://example.com' }), /issuer is https:\/\/example.com/],
     [discovery({ issuer: provider.url, jwks_uri: 'data:,{"keys":[]}' }), /must use https/],
     [discovery({ issuer: provider.url, jwks_uri: provider.url }), /malformed/],
-    [discovery({ issuer: provider.url, jwks_uri: provider.url, keys: [] }), /publishes no keys/],
     [(_, response) => response.end('{"a": hunter2}'), /^The response is not JSON\. /]
   ]
   const token = await provider.craft({})
