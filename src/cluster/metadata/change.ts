@@ -21,7 +21,7 @@ export interface InitialStore {
   readonly nodes: readonly string[]
   /** The id of the context that the store belonged to. */
   readonly contextId: number
-  /** The plugins of a store that was restored from a backup. With these, every node intercepts the context from its creation on. */
+  /** The plugins recorded in a restored backup, so that nodes can apply their interceptors before the context has a leader. */
   readonly plugins?: ContextPlugins
 }
 

@@ -128,7 +128,7 @@ function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatc
 
 function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): PropertyMatch {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
-  // Environment variables do not preserve dots, dashes or case, so map keys are compared without them.
+  // Environment variables do not preserve dots, dashes or case, so by default map keys are compared without them.
   const id = `${property.name} ${property.hasExactKeys ? key : normalizeEnvVarName(key)}`
   return {
     property,

@@ -12,7 +12,7 @@ export interface ReadThrottleOptions {
 /** Keeps one call of a hook short. */
 const BATCH_EVENTS_MAX = 128
 const RUNNING_BATCHES_MAX = 32
-/** The work of a hook is estimated from the size of its batch, in which each event counts this much more than it has. */
+/** A batch's size serves as the estimate of its CPU cost. This is added per event, to account for the fixed cost of each. */
 const EVENT_OVERHEAD_BYTES = 1024
 /** Two full batches of small events, or many short ones. */
 const RUNNING_BYTES_MAX = 384 * 1024
