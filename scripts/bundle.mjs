@@ -18,6 +18,17 @@ const fingerprintFile = join(target, 'inputs.sha256')
 const INPUT_DIRECTORIES = ['src', 'plugins', 'scripts']
 const INPUT_FILES = ['tsconfig.json', 'package-lock.json', 'node_modules/.package-lock.json']
 
+/** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
+const dropUnusedModules = {
+  name: 'drop-unused-modules',
+  setup(builder) {
+    builder.onResolve({ filter: /./ }, async ({ path, kind, resolveDir, pluginData }) => {
+      if (pluginData || kind === 'entry-point') return undefined
+      return { ...(await builder.resolve(path, { kind, resolveDir, pluginData: true })), sideEffects: false }
+    })
+  }
+}
+
 await vendorEngines(root)
 
 // Computed before the build and written after it, so that the next run rebuilds if this one is interrupted or a file is edited meanwhile.
@@ -85,6 +96,20 @@ async function bundle() {
     outdir: target,
     bundle: true,
     packages: 'external',
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    logLevel: 'warning'
+  })
+  // The read worker is built separately too. It starts on demand, so it should load only the few modules that its tasks use.
+  await build({
+    absWorkingDir: root,
+    entryPoints: {
+      'plugins/eventstore/read-worker-main': join(root, 'plugins/eventstore/read-worker-main.ts')
+    },
+    outdir: target,
+    bundle: true,
+    plugins: [dropUnusedModules],
     format: 'esm',
     platform: 'node',
     target: 'node20',

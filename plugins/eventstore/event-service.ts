@@ -17,6 +17,7 @@ import type { GrpcMethod, GrpcService, ServerCall } from '../../src/wire/grpc/in
 import { encodeMessage, READ, requestDecoder, WRITTEN } from '../../src/wire/index.js'
 import { aggregateSnapshots } from './aggregate-snapshots.js'
 import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
+import type { Messages } from './flow-controlled-stream.js'
 import { decodeGetEventsRequest, ListEventsCall } from './list-events.js'
 import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from './methods.js'
 import type { EventServiceOptions } from './service-options.js'
@@ -104,8 +105,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
   return { methods, drain: () => eventStore.endStreams() }
 }
 
-function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Buffer[]> {
-  const events = store.feature(aggregateFeature).events(decodeGetAggregateEventsRequest(request), call)
+function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Messages> {
+  const events = store.feature(aggregateFeature).batches(decodeGetAggregateEventsRequest(request), call)
   return store.stats.aggregateReads.measureStream(events)
 }
 

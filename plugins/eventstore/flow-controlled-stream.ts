@@ -1,5 +1,12 @@
 import type { Clock, Loan } from '../../src/kernel/index.js'
-import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import {
+  type MessageBatch,
+  releaseBatch,
+  type StreamCall,
+  type StreamListener,
+  writeBatch,
+  writeEach
+} from '../../src/wire/grpc/index.js'
 import { admit, ServerError } from '../../src/wire/index.js'
 
 export interface FlowControlOptions {
@@ -14,13 +21,16 @@ export interface FlowControlOptions {
   readonly isEndless?: boolean
 }
 
+/** Messages in separate buffers, or in one. */
+export type Messages = Buffer[] | MessageBatch
+
 /**
  * A batch of messages, or a promise that resolves when more are available. The stream holds no loan while it awaits the promise.
  *
  * The stream empties each batch. A suspended generator retains its variables and what it has yielded, and thousands of streams may be waiting
  * for a loan, with nothing charged. For the same reason, a generator that converts the batches of another one must empty those.
  */
-type Batch = Buffer[] | { readonly until: Promise<void> }
+type Batch = Messages | { readonly until: Promise<void> }
 type Batches = AsyncIterator<Batch>
 
 /** The memory of an ordinary batch: the bytes that are read, and the messages that are made from them. */
@@ -94,15 +104,24 @@ export class FlowControlledStream implements StreamListener {
       await batch.value.until
       return 'sent'
     }
-    const outcome = batch.value.length === 0 ? 'largeFollows' : 'sent'
-    // Write the whole batch despite backpressure. Messages held back here would not be charged to anyone.
-    for (const message of batch.value)
-      this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
-    batch.value.length = 0
+    const outcome = this.#write(batch.value) === 0 ? 'largeFollows' : 'sent'
     // A small batch is usually the last one. Keeping the loan saves queueing again, only to find that out.
     if (outcome !== 'sent' || bytes !== BATCH_BYTES || this.#hasBackpressure || this.options.isEndless)
       this.#repay()
     return outcome
+  }
+
+  /** Writes and empties the whole batch despite backpressure, because messages held back here would not be charged to anyone. */
+  #write(messages: Messages): number {
+    const count = Array.isArray(messages) ? messages.length : messages.count
+    if (count === 0) return 0
+    if (Array.isArray(messages))
+      this.#hasBackpressure = !writeEach(this.call, messages.splice(0)) || this.#hasBackpressure
+    else {
+      this.#hasBackpressure = !writeBatch(this.call, messages) || this.#hasBackpressure
+      releaseBatch(messages)
+    }
+    return count
   }
 
   #repay(): void {

@@ -9,6 +9,7 @@ import {
   Sequencer
 } from '../../src/eventstore/index.js'
 import {
+  Admission,
   all,
   Clock,
   contribute,
@@ -22,11 +23,12 @@ import {
   type Resolved,
   Settings
 } from '../../src/kernel/index.js'
-import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
+import { FileSystem, KeyValueStore, resolveJournalDirectory, WorkerPool } from '../../src/storage/index.js'
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
+import { createReadWorkers, readWorkerMeasurements } from './read-workers.js'
 import { schedulerService } from './scheduler-service.js'
 import { contributeService, readAppendLimits } from './service-options.js'
 import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
@@ -37,6 +39,7 @@ const EVENT_STORE = {
   sequencer: Sequencer,
   store: KeyValueStore,
   fs: FileSystem,
+  readWorkers: WorkerPool,
   // The plugin that evaluates the filters of persistent streams also reads the event store.
   selectors: lazy(all(EventSelector)),
   settings: Settings,
@@ -51,6 +54,12 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   services: [
+    provide(
+      WorkerPool,
+      { settings: Settings, admission: Admission, clock: Clock, log: Logger },
+      createReadWorkers
+    ),
+    contribute(MetricsSource, WorkerPool, pool => ({ measurements: () => readWorkerMeasurements(pool) })),
     provide(EventStoreToken, EVENT_STORE, createEventStore),
     contributeService(eventService),
     contributeService(schedulerService),
@@ -64,7 +73,9 @@ export default definePlugin({
       ({ eventStore, settings }) =>
         eventStoreMetrics(eventStore, settings.boolean(`${PREFIX}.legacy-metrics-enabled`))
     )
-  ]
+  ],
+  inject: WorkerPool,
+  stop: workers => workers.close()
 })
 
 function createEventStore({

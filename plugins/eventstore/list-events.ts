@@ -1,6 +1,11 @@
 import type { ContextStore, EventTracker } from '../../src/eventstore/index.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
-import { type StreamCall, type StreamListener, streamClosedError } from '../../src/wire/grpc/index.js'
+import {
+  type StreamCall,
+  type StreamListener,
+  streamClosedError,
+  writeBatch
+} from '../../src/wire/grpc/index.js'
 import { requestDecoder } from '../../src/wire/index.js'
 import { StreamMemory } from './stream-memory.js'
 
@@ -31,7 +36,7 @@ export class ListEventsCall implements StreamListener {
       purpose: [request.processor, request.componentName]
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),
-      send: event => this.call.write(event),
+      send: batch => writeBatch(this.call, batch),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),
       end: error => {

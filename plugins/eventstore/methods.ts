@@ -6,7 +6,7 @@ import {
   unaryMethod
 } from '../../src/wire/grpc/index.js'
 import { type Envelope, InterceptedStream, type Interception, type Operation } from '../../src/wire/index.js'
-import { FlowControlledStream, type FlowControlOptions } from './flow-controlled-stream.js'
+import { FlowControlledStream, type FlowControlOptions, type Messages } from './flow-controlled-stream.js'
 
 type Handler<Result> = (request: Buffer, call: ServerCall) => Result
 
@@ -47,7 +47,7 @@ export function flowControlledMethod(
   path: string,
   operation: Operation,
   options: FlowControlOptions,
-  respond: Handler<AsyncIterable<Buffer[]>>
+  respond: Handler<AsyncIterable<Messages>>
 ): StreamMethod {
   return {
     path,

@@ -98,7 +98,7 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
   }
 }
 
-function* readCache({ cache: { stats, bytesMax } }: EventStore): Iterable<Measurement> {
+function* readCache({ cache: { stats, bytesMax, scheduler } }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.read.cache'
   yield gauge(
     `${prefix}.used`,
@@ -124,6 +124,14 @@ function* readCache({ cache: { stats, bytesMax } }: EventStore): Iterable<Measur
   )
   yield gauge(`${prefix}.files`, 'Segment files that are open for reading', stats.openFiles)
   yield gauge(`${prefix}.waiting`, 'Disk reads waiting for the thread pool', stats.waitingReads)
+  const { waiting, inProcess } = scheduler.stats
+  for (const [kind, jobs] of Object.entries(waiting))
+    yield gauge('myelin.read.jobs.waiting', 'Read jobs that are waiting for their turn', jobs, { kind })
+  yield counter(
+    'myelin.read.jobs.in.process',
+    'Read jobs that ran on the main thread, not in a worker',
+    inProcess
+  )
 }
 
 function* indexes({

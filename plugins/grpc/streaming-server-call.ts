@@ -1,9 +1,12 @@
 import {
+  MESSAGE_PREFIX_BYTES,
+  type MessageBatch,
   type OversizeReader,
   type StreamCall,
   type StreamListener,
   type StreamMethod,
-  streamClosedError
+  streamClosedError,
+  writeBatch
 } from '../../src/wire/grpc/index.js'
 import type { TransportCall } from '../../src/wire/http2/index.js'
 import { admit, GrpcStatus, retainableSlice, ServerError, SlicePacker } from '../../src/wire/index.js'
@@ -74,6 +77,13 @@ export class StreamingServerCall extends ServerCallBase implements StreamCall {
     this.counters.messagesSent++
     this.counters.bytesSent += message.length
     return this.call.write(message)
+  }
+
+  writeBatch(batch: MessageBatch): boolean {
+    if (this.isEnded || this.cancelled || batch.count === 0) return true
+    this.counters.messagesSent += batch.count
+    this.counters.bytesSent += batch.bytes.length - batch.count * MESSAGE_PREFIX_BYTES
+    return writeBatch(this.call, batch)
   }
 
   get unsentBytes(): number | undefined {

@@ -27,6 +27,7 @@ export { Sequencer } from './core/ports.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './core/preserved/preserved-state.js'
 export type { LastEvent } from './core/preserved/preserved-stores.js'
 export { ReusableSegments } from './core/preserved/reusable-segments.js'
+export type { BatchFormat } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export type { QuarantineEntry, QuarantineReason } from './core/removal/quarantine.js'
 export type { QuarantinedEvents, QuarantinedRange } from './core/removal/quarantined-events.js'
@@ -69,3 +70,4 @@ export {
   transformationFeature
 } from './features/transformations/transformation-feature.js'
 export type { TransformationSummary } from './features/transformations/transformation-summary.js'
+export { READ_TASKS } from './read-tasks.js'

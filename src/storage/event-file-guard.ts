@@ -112,7 +112,6 @@ function protectFile(file: OpenFile): OpenFile {
     path: file.path,
     size: () => file.size(),
     read: (target, position) => file.read(target, position),
-    readNow: (target, position) => file.readNow(target, position),
     write: (buffers, position) => file.write(buffers, position),
     writeNow: (buffers, position) => file.writeNow(buffers, position),
     sync: () => file.sync(),

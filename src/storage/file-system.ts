@@ -38,11 +38,14 @@ export interface FileSystem {
 /** An open file. All reads and writes take an explicit byte position. */
 export interface OpenFile {
   readonly path: string
+  /**
+   * The operating system's descriptor, if reading it returns the same bytes as `read`. Worker threads use it. Without one, the work on the
+   * bytes is done on the main thread.
+   */
+  readonly descriptor?: number | undefined
   size(): Promise<number>
   /** Fills `target` with the bytes at `position`, and returns the number of bytes read. Reads are short only at the end of the file. */
   read(target: Buffer, position: number): Promise<number>
-  /** Synchronous version of `read`, for small reads and for data that is known to be in the page cache. */
-  readNow(target: Buffer, position: number): number
   /** Writes the buffers consecutively, starting at `position`. The data is not durable until the next `sync`. */
   write(buffers: readonly Buffer[], position: number): Promise<void>
   /** Synchronous version of `write`. For small writes, copying into the page cache is cheaper than a round trip through the thread pool. */

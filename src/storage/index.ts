@@ -59,6 +59,7 @@ export {
   type TransactionHeader
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
+export { defineEventTask, type EventEncoder, type EventEncoding } from './segments/read/event-task.js'
 export { cacheKey, ReadCache } from './segments/read/read-cache.js'
 export { decodeTransactionId, readFirstTransactionId } from './segments/recovery/segment-identity.js'
 export {
@@ -115,3 +116,7 @@ export {
   StorageFullError,
   StorageIoError
 } from './storage-errors.js'
+export type { RunJob } from './workers/read-scheduler.js'
+export type { JobFile, ReadTask, ReadWorkers, TaskContext, TaskFile } from './workers/read-task.js'
+export { WorkerPool } from './workers/worker-pool.js'
+export { type WorkerOptions, WorkerServer } from './workers/worker-server.js'

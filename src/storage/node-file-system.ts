@@ -1,4 +1,4 @@
-import { fdatasyncSync, fstatSync, readSync, writevSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, writevSync } from 'node:fs'
 import {
   type FileHandle,
   link,
@@ -124,6 +124,10 @@ class NodeFile implements OpenFile {
     private readonly handle: FileHandle
   ) {}
 
+  get descriptor(): number {
+    return this.handle.fd
+  }
+
   /** Uses a synchronous fstat: the kernel already knows the size of an open file, so a trip through the thread pool would cost far more. */
   size(): Promise<number> {
     return translatingErrors(this.path, 'read', async () => fstatSync(this.handle.fd).size)
@@ -137,20 +141,6 @@ class NodeFile implements OpenFile {
       )
       if (bytesRead === 0) break
       done += bytesRead
-    }
-    return done
-  }
-
-  readNow(target: Buffer, position: number): number {
-    let done = 0
-    try {
-      while (done < target.length) {
-        const bytesRead = readSync(this.handle.fd, target, done, target.length - done, position + done)
-        if (bytesRead === 0) break
-        done += bytesRead
-      }
-    } catch (error) {
-      throw translate(this.path, 'read', error)
     }
     return done
   }

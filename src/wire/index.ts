@@ -124,7 +124,7 @@ export {
   validateMessage,
   validateMessageWithLists
 } from './scan/validation.js'
-export { writeVarint } from './scan/varint.js'
+export { varintSize, writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
 export { findTlsEnablingProperty, type PortTls, resolvePortTls, Tls, type TlsPort } from './tls.js'

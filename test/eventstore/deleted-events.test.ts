@@ -14,7 +14,8 @@ import {
 import { SeededRandom } from '../../src/storage/testing.js'
 import { scanEvent, wrapMessage } from '../../src/wire/index.js'
 import { type PlainSelection, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
-import { append, dcbDisk, idOf, NEVER_CANCELLED, source } from './dcb/dcb-fixture.js'
+import { sourceEvents, streamEvents } from './batches.js'
+import { append, dcbDisk, idOf, source } from './dcb/dcb-fixture.js'
 import { ReferenceStore } from './dcb/reference-store.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, type MemberOptions, streamOf, transferState } from './transfer-fixture.js'
@@ -217,7 +218,11 @@ t.test('a stream starts at the first remaining event, even with many tombstones'
   await append(store, [tagged('new', 'all=1')])
   for (const n of [0, 2045, 2046, 2047, 4999]) await t.rejects(source(store, withTag(`n=${n}`)), DELETED)
   const { reads } = store.feature(dcbFeature)
-  const stream = reads.stream(reads.decodeSelection(sourceRequest(withTag('all=1'))), new AbortController())
+  const stream = streamEvents(
+    reads,
+    reads.decodeSelection(sourceRequest(withTag('all=1'))),
+    new AbortController()
+  )
   t.same(
     ((await stream.next()).value as { event: Buffer }[]).map(({ event }) => idOf(event)),
     ['new']
@@ -233,7 +238,7 @@ t.test('Source fails if events that it has not delivered yet are deleted', async
       Array.from({ length: 700 }, () => tagged('e', 'all=1'))
     )
   const { reads } = store.feature(dcbFeature)
-  const batches = reads.source(reads.decodeSelection(sourceRequest(withTag('all=1'))), 2100, NEVER_CANCELLED)
+  const batches = sourceEvents(reads, reads.decodeSelection(sourceRequest(withTag('all=1'))), 2100)
   await batches.next()
   await deleteBefore(store, 2099)
   await t.rejects(async () => {

@@ -5,6 +5,7 @@ import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { sendEach } from './batches.js'
 
 /** Holds events in memory, and records the tokens that one tracker has sent. */
 class Fixture {
@@ -12,6 +13,8 @@ class Fixture {
   readonly tail = new TailNotifier(systemClock)
   readonly clock = new ManualClock()
   readonly sent: number[] = []
+  /** The memory of each sent message. */
+  readonly buffers: ArrayBufferLike[] = []
   ended: unknown[] = []
   accepts = true
   isAsync = false
@@ -32,10 +35,11 @@ class Fixture {
       clock: this.clock
     }
     const sink = {
-      send: (message: Buffer) => {
+      send: sendEach(message => {
         this.sent.push(decodeMessage(EventWithToken, message).token)
+        this.buffers.push(message.buffer)
         return this.accepts
-      },
+      }),
       hasCapacityFor: (bytes: number) => bytes <= this.capacity,
       end: (error?: unknown) => void this.ended.push(error)
     }
@@ -51,7 +55,7 @@ class Fixture {
   #cursor(from: number) {
     let next = from
     return {
-      next: (countMax: number): EventRun | Promise<EventRun> => {
+      nextEncoded: (_encoding: unknown, { countMax }: { countMax: number }): EventRun | Promise<EventRun> => {
         this.beforeRead?.()
         const run = { firstToken: next, events: this.events.slice(next, next + countMax) }
         next += run.events.length
@@ -160,7 +164,7 @@ t.test('backpressure pauses the stream until the transport drains', async t => {
   const tracker = fixture.track(0)
   tracker.start(10_000)
   await settle()
-  t.equal(fixture.sent.length, 1, 'a full transport receives no more messages')
+  t.equal(fixture.sent.length, 500, 'a full transport receives no further batch')
   fixture.accepts = true
   tracker.resume()
   await settle()
@@ -188,14 +192,14 @@ t.test('a tracker that is stopped before its scheduled round reads no events', a
   await settle()
   t.equal(fixture.tail.size, 0)
   fixture.accepts = false
-  fixture.append('wanted', 5)
+  fixture.append('wanted', 505)
   const behind = fixture.track(0)
-  behind.start(10)
+  behind.start(1000)
   await settle()
   behind.resume()
   behind.stop()
   await settle()
-  t.same(fixture.sent, [0])
+  t.same(fixture.sent, tokens(0, 500))
 })
 
 t.test('excluded payload types use bounded memory, regardless of their length', async t => {
@@ -236,18 +240,32 @@ t.test('streams send large events one at a time, yielding to the event loop in b
   }
 })
 
-t.test('streams share one copy of a large event, which is freed once none of them needs it', async t => {
+t.test('live streams send before replays, which still get one turn in each tick', async t => {
   const scheduler = new SendScheduler(systemClock)
-  const large = event('x'.repeat(300_000))
-  const send = (token: number) =>
-    new Promise<Buffer>(resolve => scheduler.add(() => resolve(scheduler.encodeMessage(token, large))))
-  const messages = await Promise.all([7, 7, 8].map(send))
+  let order = ''
+  for (const name of 'ABCabcd')
+    scheduler.add(() => {
+      order += name
+      scheduler.sent(1024 * 1024)
+    }, name < 'a')
+  for (const expected of ['abA', 'abAcdB', 'abAcdBC']) {
+    await new Promise(setImmediate)
+    t.equal(order, expected)
+  }
+})
+
+t.test('streams share one copy of a large event, which is freed once none of them needs it', async t => {
+  const fixture = new Fixture()
+  fixture.append('x'.repeat(300_000), 2)
+  for (const from of [0, 0, 1]) fixture.track(from).start(1)
+  await settle()
+  fixture.track(1).start(1)
+  await settle()
+  t.same(fixture.sent, [0, 0, 1, 1])
   t.same(
-    messages.map(message => decodeMessage(EventWithToken, message).token),
-    [7, 7, 8]
+    fixture.buffers.map(buffer => fixture.buffers.indexOf(buffer)),
+    [0, 0, 2, 3]
   )
-  t.ok(messages[0] === messages[1])
-  t.ok((await send(8)) !== messages[2])
 })
 
 t.test(

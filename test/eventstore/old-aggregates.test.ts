@@ -159,30 +159,3 @@ for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as co
     }
   )
 }
-
-t.test(
-  'uses blocking reads for old events only if the same events were read within the last minute',
-  async t => {
-    const options = disk(new GroupHistory(), { event: { ...SIZES, extentBytes: 4096 } })
-    const writer = await Member.open(options)
-    await writer.store.feature(aggregateFeature).append([event('a', 0), event('a', 1), event('a', 2)])
-    for (let i = 0; i < 100; i++) await writer.store.feature(aggregateFeature).append([event('b', i)])
-    await writer.close()
-    const member = await Member.open({ ...options, known: options.history.lastIndex })
-    t.teardown(() => member.close())
-    const { files } = member.eventStore.cache
-    const blockingReads = t.capture(files, 'readNow', files.readNow)
-    const blocks = async (initialSequence: number, maxSequence: number) => {
-      const request = { aggregateId: 'a', initialSequence, maxSequence, allowSnapshots: false }
-      for await (const events of member.store.feature(aggregateFeature).events(request))
-        t.equal(events.length, maxSequence - initialSequence + 1)
-      return blockingReads().length > 0
-    }
-    t.notOk(await blocks(0, 1), 'the first read')
-    t.ok(await blocks(0, 1), 'the same events')
-    t.notOk(await blocks(1, 2), 'a later event')
-    t.notOk(await blocks(0, 2), 'an earlier event')
-    member.clock.advance(60_001)
-    t.notOk(await blocks(0, 2), 'after a minute')
-  }
-)

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
+import { sendEach } from './batches.js'
 import { event } from './store-fixture.js'
 import {
   AGGREGATES,
@@ -180,7 +181,7 @@ t.test(
     await behind.checkpoint()
     const got: Buffer[] = []
     const tracker = behind.store.track(0, {
-      send: message => got.push(message) > 0,
+      send: sendEach(message => got.push(message) > 0),
       end: () => t.fail('ended')
     })
     tracker.start(1000)
@@ -216,7 +217,7 @@ t.test('a stream that is waiting for events receives those of a newly installed 
   const joined = await Member.open(options)
   const got: Buffer[] = []
   const tracker = joined.store.track(0, {
-    send: message => got.push(message) > 0,
+    send: sendEach(message => got.push(message) > 0),
     end: () => t.fail('ended')
   })
   tracker.start(10_000)

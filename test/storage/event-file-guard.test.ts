@@ -84,5 +84,5 @@ t.test('a protected file allows synchronous writes, fsyncs and reads', async t =
   file.syncNow()
   t.equal(String(disk.files.get(pathOf(0))!.syncedContent), 'events')
   const target = Buffer.alloc(4)
-  t.same([file.readNow(target, 2), String(target)], [4, 'ents'])
+  t.same([await file.read(target, 2), String(target)], [4, 'ents'])
 })

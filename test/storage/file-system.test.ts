@@ -40,7 +40,7 @@ for (const [name, make] of disks) {
     const target = Buffer.alloc(20, 0xff)
     t.equal(await file.read(target, 0), 15)
     t.equal(target.subarray(0, 15).toString(), 'onetwo\0\0\0\0THREE')
-    t.equal(file.readNow(target.subarray(0, 5), 10), 5)
+    t.equal(await file.read(target.subarray(0, 5), 10), 5)
     t.equal(target.subarray(0, 5).toString(), 'THREE')
     t.equal(await file.read(target, 100), 0)
     await file.truncate(3)
@@ -210,12 +210,12 @@ t.test('FaultyFileSystem', async t => {
   })
 })
 
-t.test('NodeFileSystem reports a short synchronous read, and errors of synchronous calls', async t => {
+t.test('NodeFileSystem reports a short read, and errors on a closed file', async t => {
   const root = t.testdir({ file: 'abc' })
   const fs = new NodeFileSystem()
   const file = await fs.open(join(root, 'file'), 'write')
-  t.equal(file.readNow(Buffer.alloc(10), 1), 2)
+  t.equal(await file.read(Buffer.alloc(10), 1), 2)
   await file.close()
-  t.throws(() => file.readNow(Buffer.alloc(1), 0), { name: 'StorageIoError', message: /^Cannot read / })
+  await t.rejects(file.read(Buffer.alloc(1), 0), { name: 'StorageIoError', message: /^Cannot read / })
   t.throws(() => file.syncNow(), { name: 'StorageIoError', message: /^Cannot sync / })
 })

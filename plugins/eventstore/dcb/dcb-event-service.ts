@@ -1,26 +1,24 @@
 import {
-  asDcbEvent,
+  type BatchFormat,
   type ContextStore,
   dcbFeature,
   type EventStore,
   encodeRetryMarker,
   estimateQueryMemoryBytes,
   isConflict,
-  keyedSnapshotFeature,
-  type MatchedEvent
+  keyedSnapshotFeature
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import {
   type Envelope,
   encodeInt64Fields,
-  eventWithToken,
   LastFields,
   READ,
   requestDecoder,
   wrapMessage
 } from '../../../src/wire/index.js'
-import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
+import { FlowControlledStream, type FlowControlOptions, type Messages } from '../flow-controlled-stream.js'
 import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from '../methods.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
@@ -113,12 +111,11 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
   ]
 }
 
-async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
+async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
   const { reads } = store.feature(dcbFeature)
   const selection = reads.decodeSelection(request)
   const head = await reads.head()
-  for await (const events of reads.source(selection, head, call))
-    yield encodeSequenced(events, SourceField.event)
+  yield* reads.source(selection, sequencedIn(SourceField.event), head, call)
   yield [encodeInt64Fields([head], SourceField.marker)]
 }
 
@@ -126,14 +123,13 @@ async function* sourceFromSnapshot(
   store: ContextStore,
   request: Buffer,
   call: ServerCall
-): AsyncGenerator<Buffer[]> {
+): AsyncGenerator<Messages> {
   const { reads } = store.feature(dcbFeature)
   const { criteria } = reads.decodeSelection(request, 'fromSnapshot')
   const from = yield* lastSnapshot(store, new LastFields(request).bytes(SNAPSHOT_KEY_TAG))
   // No read barrier is needed here, because the snapshot read above has already passed one.
   const head = store.lastToken() + 1
-  for await (const events of reads.source({ from, criteria }, head, call))
-    yield encodeSequenced(events, SnapshottedField.event)
+  yield* reads.source({ from, criteria }, sequencedIn(SnapshottedField.event), head, call)
   yield [encodeInt64Fields([head], SnapshottedField.marker)]
 }
 
@@ -161,14 +157,13 @@ async function* lastSnapshot(store: ContextStore, key: Buffer): AsyncGenerator<B
 function stream(store: ContextStore, call: StreamCall, options: FlowControlOptions): StreamListener {
   const { reads } = store.feature(dcbFeature)
   const controller = new AbortController()
-  const responses = new FlowControlledStream(
-    call,
-    { ...options, isEndless: true },
-    async function* (request) {
-      const selection = reads.decodeSelection(request)
-      for await (const batch of reads.stream(selection, controller, `an application (${call.peer})`))
-        yield 'until' in batch ? batch : encodeSequenced(batch, SourceField.event)
-    }
+  const responses = new FlowControlledStream(call, { ...options, isEndless: true }, request =>
+    reads.stream(
+      reads.decodeSelection(request),
+      sequencedIn(SourceField.event),
+      controller,
+      `an application (${call.peer})`
+    )
   )
   const fail = () => call.fail(controller.signal.reason)
   controller.signal.addEventListener('abort', fail)
@@ -184,9 +179,7 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
   }
 }
 
-/** Empties `events`, and returns them as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
-function encodeSequenced(events: MatchedEvent[], field: number): Buffer[] {
-  return events
-    .splice(0)
-    .map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
+/** Returns the format of a response that has a `SequencedEvent` in this field. */
+function sequencedIn(field: number): BatchFormat {
+  return { view: 'dcb', withToken: true, field }
 }

@@ -1,6 +1,12 @@
 import type { GroupPosition, Membership } from '../../consensus/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
-import type { FileSystem, KeyValueStore, OffloadedReader, ReadCache } from '../../storage/index.js'
+import type {
+  FileSystem,
+  KeyValueStore,
+  OffloadedReader,
+  ReadCache,
+  ReadWorkers
+} from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
 import type { ContextPlugins } from './plugin-records.js'
@@ -61,6 +67,8 @@ export interface EventStoreDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** The threads that read event files. Without them, the same reads run in process. */
+  readonly readWorkers?: ReadWorkers | undefined
   /** Called after a state store error. The process must exit. */
   readonly onFatal: (error: unknown) => void
 }

@@ -94,7 +94,8 @@ export class EventStore {
     this.#purger = new KeySpacePurger(deps.store, features.keyKinds)
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
-      tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
+      tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax,
+      workers: deps.readWorkers
     })
     this.indexMemory = new IndexMemory(options.index, deps.clock)
     this.checkpointer = new Checkpointer({

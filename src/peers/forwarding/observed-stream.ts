@@ -1,5 +1,5 @@
-import type { FinalResponseTracker, StreamCall } from '../../wire/grpc/index.js'
-import { CallDecorator } from '../../wire/grpc/index.js'
+import type { FinalResponseTracker, MessageBatch, StreamCall } from '../../wire/grpc/index.js'
+import { CallDecorator, splitBatch, writeBatch, writeEach } from '../../wire/grpc/index.js'
 
 /** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
 export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {
@@ -18,6 +18,10 @@ export class ObservedStream extends CallDecorator<StreamCall> implements StreamC
   write(message: Buffer): boolean {
     this.finalResponses?.note(message)
     return this.call.write(message)
+  }
+
+  writeBatch(batch: MessageBatch): boolean {
+    return this.finalResponses ? writeEach(this, splitBatch(batch)) : writeBatch(this.call, batch)
   }
 
   end(): void {

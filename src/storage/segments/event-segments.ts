@@ -9,8 +9,10 @@ import { encodeFooter } from './format/segment-footer.js'
 import { SegmentRetention } from './lifecycle/segment-retention.js'
 import { SegmentVersions } from './lifecycle/segment-versions.js'
 import { BlockReader } from './read/block-reader.js'
-import { EventCursor, type SegmentReadDeps } from './read/event-cursor.js'
+import { EventCursor } from './read/event-cursor.js'
 import { IndexedReader } from './read/indexed-reader.js'
+import { JobReader } from './read/job-reader.js'
+import type { SegmentReadDeps } from './read/read-deps.js'
 import { scanSealedSegment } from './read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions, SegmentRecovery } from './recovery/segment-recovery.js'
 import { SegmentIntegrity } from './repair/segment-integrity.js'
@@ -58,6 +60,7 @@ export class EventSegments {
   readonly versions: SegmentVersions
   readonly integrity: SegmentIntegrity
   readonly views: VirtualSegments
+  readonly jobs: JobReader
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
@@ -95,7 +98,8 @@ export class EventSegments {
       blocks: this.#blocks,
       recover: (segment, error, known) => this.integrity.recover(segment, error, known)
     }
-    this.#points = new IndexedReader(this.#source)
+    this.jobs = new JobReader(this.#source)
+    this.#points = new IndexedReader(this.#source, this.jobs)
     this.versions = new SegmentVersions(options, this.#source, () => this.integrity.repairs?.changed())
     this.retention = new SegmentRetention(options, this.#list, this.#blocks)
     const { retention, versions } = this
@@ -244,7 +248,7 @@ export class EventSegments {
 
   /** Returns a cursor that starts at this token, or at the first stored event if the token precedes it. */
   cursor(fromToken: number): EventCursor {
-    return new EventCursor(this.#source, fromToken)
+    return new EventCursor(this.#source, this.jobs, fromToken)
   }
 
   /**
@@ -259,15 +263,6 @@ export class EventSegments {
     bytesMax = Number.POSITIVE_INFINITY
   ): Buffer[] | Promise<Buffer[]> {
     return this.#points.eventsAt(token, positions.slice(from, to), bytesMax)
-  }
-
-  /** Like `eventsAt`, for events that have just been read. They are in the page cache, so the read can bypass the thread pool. */
-  rereadEventsAt(
-    token: number,
-    positions: readonly number[],
-    bytesMax = Number.POSITIVE_INFINITY
-  ): Buffer[] | Promise<Buffer[]> {
-    return this.#points.eventsAt(token, positions, bytesMax, true)
   }
 
   /** Reads and verifies a sealed segment, and visits each record. */

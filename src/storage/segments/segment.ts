@@ -48,8 +48,6 @@ export class Segment {
   patched: Promise<unknown> | undefined
   /** The block index, or undefined if it must be loaded from the fsynced footer. */
   index: BlockIndex | undefined
-  /** Data from this offset onward was written or scanned by this process, so it is probably in the page cache. */
-  cachedFromOffset = Number.POSITIVE_INFINITY
   /** Whether reads are no longer allowed. */
   closed = false
   /** The file handle for writing, which stays open until the segment is sealed and fsynced. */

@@ -241,10 +241,6 @@ export class FaultyFileSystem implements FileSystem {
       if (generation !== this.#generation) throw new CrashedError(`${path} was opened before the crash`)
       this.#step(operation, path)
     }
-    const read = (target: Buffer, position: number) => {
-      step('read')
-      return file.read(target, position)
-    }
     const write = (buffers: readonly Buffer[], position: number) => {
       step('write')
       const bytes = Buffer.concat(buffers)
@@ -267,8 +263,10 @@ export class FaultyFileSystem implements FileSystem {
     return {
       path,
       size: async () => file.size,
-      read: async (target, position) => read(target, position),
-      readNow: read,
+      read: async (target, position) => {
+        step('read')
+        return file.read(target, position)
+      },
       write: async (buffers, position) => write(buffers, position),
       writeNow: write,
       sync: async () => sync(),

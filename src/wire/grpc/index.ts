@@ -1,6 +1,7 @@
 export { CallDecorator } from './call-decorator.js'
 export { ERROR_CODE_TRAILER, streamClosedError, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
+export { MESSAGE_PREFIX_BYTES, releaseBatch, splitBatch, writeBatch, writeEach } from './message-batch.js'
 export { HANDLER_BYTES, listStreamMethod, unaryMethod } from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {
@@ -10,6 +11,7 @@ export {
   type GrpcMethod,
   GrpcService,
   type IdempotentRetry,
+  type MessageBatch,
   type OversizeReader,
   type ServerCall,
   type StreamCall,

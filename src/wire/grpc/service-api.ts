@@ -40,9 +40,17 @@ export interface UnaryCall extends ServerCall {
   onCancel(listener: () => void): void
 }
 
+/** Uncompressed messages in one buffer, each with its prefix, as they travel in DATA frames ("gRPC over HTTP2", Length-Prefixed-Message). */
+export interface MessageBatch {
+  bytes: Buffer
+  readonly count: number
+}
+
 export interface StreamCall extends ServerCall {
   /** Sends one message. Returns false if the send buffer is full. The message is still sent, but wait for `onDrain` before sending more. */
   write(message: Buffer): boolean
+  /** Like a `write` of each message, but cheaper. Services call the function `writeBatch`, which works without this method too. */
+  writeBatch?(batch: MessageBatch): boolean
   /** Bytes written but not yet sent, if known. For a forwarded call, this covers all calls on the same peer connection. */
   readonly unsentBytes?: number | undefined
   /** Completes the call with status OK. */

@@ -1,5 +1,6 @@
 import { CallDecorator } from '../grpc/call-decorator.js'
-import type { StreamCall, StreamListener } from '../grpc/service-api.js'
+import { splitBatch, writeBatch, writeEach } from '../grpc/message-batch.js'
+import type { MessageBatch, StreamCall, StreamListener } from '../grpc/service-api.js'
 import type { Envelope } from './envelopes.js'
 import type { InterceptedCall } from './intercepted-call.js'
 import type { Interception } from './interception.js'
@@ -66,8 +67,7 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
   write(message: Buffer): boolean {
     if (this.isOver) return true
     if (this.#queue === undefined) {
-      const { interception, hook } = this.options
-      if (!interception.applies(this.context, hook === 'read' ? 'read' : 'query')) return this.#send(message)
+      if (!this.#hasHook) return this.#send(message)
       this.#queue = []
       queueMicrotask(() => void this.#flush())
     }
@@ -76,6 +76,13 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
     this.memory.charge(message.length + MESSAGE_OVERHEAD_BYTES)
     this.#owesDrain ||= this.#isTransportFull || this.#queueBytes >= QUEUE_BYTES_MAX
     return !this.#owesDrain
+  }
+
+  writeBatch(batch: MessageBatch): boolean {
+    if (this.isOver) return true
+    if (this.#queue !== undefined || this.#hasHook) return writeEach(this, splitBatch(batch))
+    if (!writeBatch(this.call, batch)) this.#isTransportFull = true
+    return !this.#isTransportFull
   }
 
   end(): void {
@@ -124,6 +131,11 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
   /** Ends the underlying call after a hook has failed on a batch. */
   protected reportFailure(error: unknown, _batch: readonly Buffer[]): void {
     this.call.fail(error)
+  }
+
+  get #hasHook(): boolean {
+    const { interception, hook } = this.options
+    return interception.applies(this.context, hook === 'read' ? 'read' : 'query')
   }
 
   get #listener(): StreamListener | undefined {

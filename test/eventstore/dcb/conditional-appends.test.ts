@@ -3,6 +3,7 @@ import { dcbFeature, encodeRetryMarker } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, type PlainSelection, sourceRequest, tagsRequest } from '../../support/dcb-messages.js'
+import { streamEvents } from '../batches.js'
 import { GroupHistory, Member, transferState } from '../transfer-fixture.js'
 import { append, commit, dcbDisk, idOf, source, untilIndexIdle } from './dcb-fixture.js'
 import { ReferenceStore } from './reference-store.js'
@@ -184,9 +185,8 @@ t.test('a stream delivers each match once while events arrive and a transfer rep
   const life = new AbortController()
   const seen: string[] = []
   const reading = (async () => {
-    for await (const events of reads.stream(reads.decodeSelection(sourceRequest(SEAT_IS_FREE)), life))
-      if ('until' in events) await events.until
-      else seen.push(...events.map(({ event }) => idOf(event)))
+    for await (const events of streamEvents(reads, reads.decodeSelection(sourceRequest(SEAT_IS_FREE)), life))
+      seen.push(...events.map(({ event }) => idOf(event)))
   })()
   for (let i = 0; i < 600; i++) {
     await append(leader.store, [{ id: `${i}`, name: 'A', tags: [`seat=${i % 3}`] }])
@@ -209,7 +209,9 @@ t.test('a stream positioned beyond the head is reported for as long as it is ope
   const { store } = await Member.open(dcbDisk())
   await append(store, [SEAT])
   const streams = [1, 2].map(from =>
-    store.feature(dcbFeature).reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
+    store
+      .feature(dcbFeature)
+      .reads.stream({ from, criteria: [] }, { view: 'dcb' }, new AbortController(), `from ${from}`)
   )
   for (const stream of streams) await stream.next()
   await eventually(() => store.outOfRangeReaders.list().length > 0, 'the stream is reported')

@@ -8,6 +8,7 @@ import {
   type PlainSelection,
   sourceRequest
 } from '../../support/dcb-messages.js'
+import { sourceEvents } from '../batches.js'
 import { GroupHistory, type MemberOptions } from '../transfer-fixture.js'
 import { disk } from '../transfer-pair.js'
 
@@ -47,10 +48,10 @@ export async function commit(
 export async function source(store: ContextStore, selection: PlainSelection): Promise<string[]> {
   const { reads } = store.feature(dcbFeature)
   const ids: string[] = []
-  for await (const events of reads.source(
+  for await (const events of sourceEvents(
+    reads,
     reads.decodeSelection(sourceRequest(selection)),
-    await reads.head(),
-    NEVER_CANCELLED
+    await reads.head()
   ))
     ids.push(...events.map(({ event }) => idOf(event)))
   return ids

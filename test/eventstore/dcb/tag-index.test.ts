@@ -4,9 +4,10 @@ import { StorageFullError } from '../../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
+import { sourceEvents } from '../batches.js'
 import { event } from '../store-fixture.js'
 import { Member } from '../transfer-fixture.js'
-import { append, commit, dcbDisk, NEVER_CANCELLED, source, untilIndexIdle } from './dcb-fixture.js'
+import { append, commit, dcbDisk, source, untilIndexIdle } from './dcb-fixture.js'
 
 const TABLES = '/events/default/tags'
 const LARGE = { extentBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
@@ -148,11 +149,7 @@ t.test('a reader receives large events one at a time, each preceded by an empty 
   const { reads } = store.feature(dcbFeature)
   for (const selection of [ODD, { from: 0, criteria: [] }]) {
     let sizes = ''
-    for await (const events of reads.source(
-      reads.decodeSelection(sourceRequest(selection)),
-      8,
-      NEVER_CANCELLED
-    ))
+    for await (const events of sourceEvents(reads, reads.decodeSelection(sourceRequest(selection)), 8))
       sizes += events.length
     t.equal(sizes, '01'.repeat(8))
   }

@@ -5,6 +5,7 @@ import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { sendEach } from '../batches.js'
 import { event } from '../store-fixture.js'
 import { GroupHistory, type Member, type MemberOptions, receive, transferState } from '../transfer-fixture.js'
 import { assertSameContent, disk } from '../transfer-pair.js'
@@ -160,7 +161,7 @@ t.test('a new stream waits until its node has caught up, unless there is no lead
   })
   const sent: string[] = []
   const track = () =>
-    late.store.track(0, { send: message => sent.push(String(message)) > 0, end() {} }).start(1)
+    late.store.track(0, { send: sendEach(message => sent.push(String(message)) > 0), end() {} }).start(1)
   track()
   await inTime(late, () => sent.length === 1)
   sequencer.leaderOf = () => 'leader'

@@ -40,7 +40,6 @@ function slowly(file: OpenFile, pause: () => Promise<void>, block: () => void): 
     path: file.path,
     size: () => file.size(),
     read: (target, position) => file.read(target, position),
-    readNow: (target, position) => file.readNow(target, position),
     write: (buffers, position) => file.write(buffers, position),
     writeNow: (buffers, position) => file.writeNow(buffers, position),
     sync: async () => {

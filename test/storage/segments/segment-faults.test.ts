@@ -25,7 +25,7 @@ t.test('a file that is truncated while it is open is reported as corrupt', async
   await segments.eventsAt(0, [RECORD_HEADER_BYTES], 0, 1)
   await (await disk.open(fileOf(0), 'write')).truncate(100)
   const truncated = { message: /corrupt at byte 100: the file is truncated/ }
-  await t.rejects(async () => segments.rereadEventsAt(0, [RECORD_HEADER_BYTES]), truncated)
+  await t.rejects(async () => segments.eventsAt(0, [RECORD_HEADER_BYTES], 0, 1), truncated)
   await t.rejects(
     segments.scan(0, () => {}),
     truncated

@@ -282,18 +282,8 @@ t.test('nearby events are read together, distant ones separately, and long ones 
   t.equal(await readsOf([1000, 2000, 4000]), 3, 'far')
   t.equal(await readsOf([3000]), 2, 'the event is longer than the first read')
   t.equal(await readsOf([2998, 2999, 3000, 3001]), 3, 'the long event is between the others')
-  t.equal(await readsOf([3, 5]), 0, 'read from the block that the cursor left in the cache')
   t.equal(await readsOf([5999, 6000]), 0, 'read from the tail in memory')
   t.equal(await readsOf([1000, 5999]), 1, 'one event from the file and one from the tail')
-  t.notOk(
-    reopened.eventsAt(0, [positions[1000]!], 0, 1) instanceof Promise,
-    'the data that was scanned at startup is in the page cache'
-  )
-  const many = positions.slice(1000, 2500).filter((_, i) => i % 40 === 0)
-  t.ok(
-    reopened.eventsAt(0, many, 0, many.length) instanceof Promise,
-    'too many events for a synchronous read'
-  )
 })
 
 t.test('a flood of reads in one context does not delay the reads of another', async t => {
@@ -324,7 +314,7 @@ t.test('a flood of reads in one context does not delay the reads of another', as
   t.equal(limits.cache.stats.waitingReads, 0)
 })
 
-t.test('a point read does not visit cached events beyond its size limit', async t => {
+t.test('a point read reads nothing beyond its size limit', async t => {
   const disk = newDisk()
   const model = new Model()
   const segments = await openEmpty(disk)
@@ -336,7 +326,7 @@ t.test('a point read does not visit cached events beyond its size limit', async 
   t.teardown(() => reopened.close())
   await reopened.cursor(0).next(1, 1)
   const positions = Array.from({ length: 40 }, (_, i) => framePositions(model, i)[0]!)
-  const hitsBefore = cache.stats.hits
+  const reads = countOperations(disk, 'read')
   t.equal((await reopened.eventsAt(0, positions, 0, positions.length, 1500)).length, 1)
-  t.equal(cache.stats.hits - hitsBefore, 4, 'the index and the block, for two events')
+  t.equal(reads.count, 1)
 })

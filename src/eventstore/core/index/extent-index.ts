@@ -10,15 +10,6 @@ export interface AggregateRun {
   readonly extent: number
   readonly firstSequence: number
   readonly positions: readonly number[]
-  /** The most recent read of this run. Readers set this field, and it is lost when the run is evicted from the cache. */
-  lastRead?: RunReadRange
-}
-
-/** The range `[from, to)` of a run's `positions` that was read, and the monotonic time of the read. */
-export interface RunReadRange {
-  readonly from: number
-  readonly to: number
-  readonly atMs: number
 }
 
 interface MutableRun {

@@ -1,8 +1,19 @@
 import type { Clock, Timer } from '../../../kernel/index.js'
 import type { EventCursor, EventRun } from '../../../storage/index.js'
-import { ServerError, scanEventPayloadType } from '../../../wire/index.js'
+import type { MessageBatch } from '../../../wire/grpc/index.js'
+import { ServerError } from '../../../wire/index.js'
 import { asClassicEvent } from '../append/event-views.js'
+import {
+  type BatchFormat,
+  batchEncoding,
+  type EventBatch,
+  encodeRun,
+  isSkipped,
+  payloadKey
+} from './event-batch.js'
 import type { TailNotifier } from './tail-notifier.js'
+
+type Cursor = Pick<EventCursor, 'nextEncoded' | 'close'>
 
 /** The transport that an `EventTracker` writes to. */
 export interface EventTrackerSink {
@@ -10,8 +21,8 @@ export interface EventTrackerSink {
   readonly clientId?: string | undefined
   /** The event processor and application that are reading, if the client reports them. Shown to operators. */
   readonly purpose?: string | undefined
-  /** Sends one encoded EventWithToken. Returns false if the tracker must wait for `resume` before sending more. */
-  send(message: Buffer): boolean
+  /** Sends EventWithToken messages. Returns false if the tracker must wait for `resume` before sending more. */
+  send(batch: MessageBatch): boolean
   /** Returns whether the tracker may hold this many bytes of events until `batchSent`. If not, the tracker waits for `resume`. */
   hasCapacityFor?(bytes: number): boolean
   /** Called when the tracker no longer holds any events. */
@@ -31,14 +42,19 @@ export interface EventTrackerOptions {
 export interface EventTrackerSource {
   /** Returns the token that the next appended event will get. */
   nextToken(): number
-  cursor(fromToken: number): Pick<EventCursor, 'next' | 'close'>
+  cursor(fromToken: number): Cursor
   readonly tail: TailNotifier
   readonly clock: Clock
 }
 
 const READER_LENGTH_MAX = 200
 const EVENTS_PER_BATCH = 500
-const BYTES_PER_BATCH = 512 * 1024
+const BYTES_PER_BATCH = 256 * 1024
+/** The memory of a batch: the bytes that are read, and the messages that are made from them. */
+const BATCH_MEMORY_BYTES = 2 * BYTES_PER_BATCH
+/** A blacklist is cloned for each job. Above this size, that would cost the main thread more than the job saves. */
+const CLONED_BLACKLIST_CHARACTERS_MAX = 16 * 1024
+const LARGE_EVENT_BYTES = 256 * 1024
 /**
  * Maximum number of payload types that a client can exclude from a stream. Beyond this limit, events are sent despite the request. That is
  * safe because clients ignore events that they do not handle.
@@ -58,9 +74,9 @@ export class EventTracker {
   #held = false
   #skipped = 0
   #nextToken: number
-  #cursor: Pick<EventCursor, 'next' | 'close'> | undefined
+  #cursor: Cursor | undefined
   /** Events that have been read from disk and are waiting for the scheduler. */
-  #unsent: EventRun | undefined
+  #unsent: EventRun | EventBatch | undefined
   #outOfPermitsTimer: Timer | undefined
   readonly #blacklist = new Set<string>()
   #blacklistCharacters = 0
@@ -156,12 +172,13 @@ export class EventTracker {
   #schedule(): void {
     if (this.#running || this.#closed || this.#held || this.#blocked || this.#permits <= 0) return
     this.#running = true
-    this.source.tail.scheduler.add(() => void this.#sendBatch())
+    const isReplaying = this.source.nextToken() - this.#nextToken > EVENTS_PER_BATCH
+    this.source.tail.scheduler.add(() => void this.#sendBatch(), isReplaying)
   }
 
   async #sendBatch(): Promise<void> {
     if (this.#closed) return
-    let cursor: Pick<EventCursor, 'next' | 'close'> | undefined
+    let cursor: Cursor | undefined
     try {
       if (this.#held) this.#running = false
       else if (this.#unsent !== undefined) {
@@ -171,17 +188,18 @@ export class EventTracker {
         this.#running = false
         this.sink.batchSent?.()
         this.source.tail.wait(this.#wake)
-      } else if (this.sink.hasCapacityFor?.(BYTES_PER_BATCH) === false) {
+      } else if (this.sink.hasCapacityFor?.(BATCH_MEMORY_BYTES) === false) {
         this.#running = false
         this.#blocked = true
       } else {
         cursor = this.#cursor ??= this.source.cursor(this.#nextToken)
-        const next = cursor.next(Math.min(EVENTS_PER_BATCH, this.#permits), BYTES_PER_BATCH)
+        const next = this.#read(cursor)
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
         // A batch exceeds `BYTES_PER_BATCH` only if it is a single large event, which then needs a larger loan.
-        if (this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false) this.#waitAt(run.firstToken)
+        if ('events' in run && this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false)
+          this.#waitAt(run.firstToken)
         else if (next instanceof Promise) {
           // Many streams may have been waiting for the same block. Go through the scheduler, so that they do not all send in one tick.
           this.#unsent = run
@@ -197,23 +215,43 @@ export class EventTracker {
     }
   }
 
-  #deliver(run: EventRun): void {
-    this.#unsent = undefined
-    for (let i = 0; i < run.events.length; i++) {
-      if (this.#blocked) {
-        this.#waitAt(run.firstToken + i)
-        break
+  #read(cursor: Cursor): EventRun | Promise<EventRun | EventBatch> {
+    const staysInProcess = this.#blacklistCharacters > CLONED_BLACKLIST_CHARACTERS_MAX
+    return cursor.nextEncoded(
+      { ...batchEncoding(this.#format), staysInProcess },
+      {
+        jobCountMax: this.#permits,
+        countMax: Math.min(EVENTS_PER_BATCH, this.#permits),
+        bytesMax: BYTES_PER_BATCH
       }
-      const event = asClassicEvent(run.events[i]!, run.firstToken + i)
-      this.#nextToken = run.firstToken + i + 1
-      if (this.#blacklist.size > 0 && this.#skip(event)) continue
-      this.#skipped = 0
-      this.#permits--
-      this.source.tail.scheduler.sent(event.length)
-      if (!this.sink.send(this.source.tail.scheduler.encodeMessage(run.firstToken + i, event)))
-        this.#blocked = true
-      if (this.#closed) return
-    }
+    )
+  }
+
+  get #format(): BatchFormat {
+    const keys = this.#blacklist
+    const sendAfter = this.options.blacklistedSendAfter
+    const blacklist = keys.size === 0 ? undefined : { keys, sendAfter, skipped: this.#skipped }
+    return { view: 'classic', withToken: true, blacklist }
+  }
+
+  #encode(run: EventRun): EventBatch {
+    const format = this.#format
+    const isLarge = run.events.length === 1 && run.events[0]!.length >= LARGE_EVENT_BYTES
+    if (!isLarge || !isSent(format, run)) return encodeRun(format, run)
+    return this.source.tail.scheduler.share(run.firstToken, () =>
+      encodeRun({ ...format, blacklist: undefined }, run)
+    )
+  }
+
+  #deliver(run: EventRun | EventBatch): void {
+    this.#unsent = undefined
+    const batch = 'events' in run ? this.#encode(run) : run
+    this.#nextToken = Math.max(this.#nextToken, batch.nextToken)
+    this.#skipped = batch.skipped
+    this.#permits -= batch.count
+    this.source.tail.scheduler.sent(batch.bytes.length)
+    if (batch.count > 0 && !this.sink.send(batch)) this.#blocked = true
+    if (this.#closed) return
     this.sink.batchSent?.()
     if (this.#permits <= 0) this.#awaitPermits()
     else this.#schedule()
@@ -225,18 +263,6 @@ export class EventTracker {
     this.#nextToken = token
     this.#cursor?.close()
     this.#cursor = undefined
-  }
-
-  /** Returns whether to skip an event. After `blacklistedSendAfter` skips, an event is sent anyway so that the client's token advances. */
-  #skip(event: Buffer): boolean {
-    const { type, revision } = scanEventPayloadType(event)
-    if (
-      !this.#blacklist.has(payloadKey(type, revision)) ||
-      this.#skipped >= this.options.blacklistedSendAfter
-    )
-      return false
-    this.#skipped++
-    return true
   }
 
   #awaitPermits(): void {
@@ -251,6 +277,7 @@ export class EventTracker {
   }
 }
 
-function payloadKey(type: string, revision: string): string {
-  return `${type}\n${revision}`
+/** Returns whether the first event of a run passes the blacklist. */
+function isSent({ blacklist }: BatchFormat, { firstToken, events }: EventRun): boolean {
+  return blacklist === undefined || !isSkipped(blacklist, asClassicEvent(events[0]!, firstToken))
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../kernel/index.js'
-import { eventWithToken } from '../../../wire/index.js'
+import type { EventBatch } from './event-batch.js'
 
 /** Wakes the event streams that are waiting for a context's next event. */
 export class TailNotifier {
@@ -33,23 +33,26 @@ export class TailNotifier {
 }
 
 const BYTES_PER_TICK = 2 * 1024 * 1024
-const SHARED_BYTES_MIN = 256 * 1024
 
 /**
- * Runs the send tasks of event streams in FIFO order, up to about 2 MiB per event loop tick. Without that limit, many streams of large
- * events would delay heartbeats. Each stream has at most one queued task.
+ * Runs the send tasks of event streams, up to about 2 MiB per event loop tick. Without that limit, many streams of large events would delay
+ * heartbeats. Live streams go before replays, and each kind is served in FIFO order. Each stream has at most one queued task.
  */
 export class SendScheduler {
-  #tasks: (() => void)[] = []
+  readonly #live: (() => void)[] = []
+  readonly #replays: (() => void)[] = []
+  #isScheduled = false
   #sentBytes = 0
-  /** The last large message, cached only while tasks are queued. */
-  #shared: { readonly token: number; readonly message: Buffer } | undefined
+  /** The last large batch, cached only while tasks are queued. */
+  #shared: { readonly token: number; readonly batch: EventBatch } | undefined
 
   constructor(private readonly clock: Clock) {}
 
   /** Queues `task` to run at the end of this event loop tick or in a later one. It must not throw. */
-  add(task: () => void): void {
-    if (this.#tasks.push(task) === 1) this.clock.defer(() => this.#run())
+  add(task: () => void, isReplay = false): void {
+    const tasks = isReplay ? this.#replays : this.#live
+    tasks.push(task)
+    this.#schedule()
   }
 
   /** Records the bytes that the current task has sent. */
@@ -57,20 +60,32 @@ export class SendScheduler {
     this.#sentBytes += bytes
   }
 
-  /** Encodes an EventWithToken. Streams that send the same large event in succession share one buffer, so callers must not modify it. */
-  encodeMessage(token: number, event: Buffer): Buffer {
-    if (event.length < SHARED_BYTES_MIN) return eventWithToken(token, event)
-    if (this.#shared?.token !== token) this.#shared = { token, message: eventWithToken(token, event) }
-    return this.#shared.message
+  /** Encodes the large event with this token. Streams that send it in succession share one batch, so callers must not modify it. */
+  share(token: number, encode: () => EventBatch): EventBatch {
+    if (this.#shared?.token !== token) this.#shared = { token, batch: encode() }
+    return this.#shared.batch
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.clock.defer(() => this.#run())
   }
 
   #run(): void {
-    const due = this.#tasks.length
-    let done = 0
+    const dueReplays = this.#replays.length
     this.#sentBytes = 0
-    while (done < due && this.#sentBytes < BYTES_PER_TICK) this.#tasks[done++]!()
-    this.#tasks = this.#tasks.slice(done)
-    if (this.#tasks.length > 0) this.clock.defer(() => this.#run())
+    this.#runFirst(this.#live, this.#live.length)
+    this.#runFirst(this.#replays, dueReplays)
+    this.#isScheduled = false
+    if (this.#live.length + this.#replays.length > 0) this.#schedule()
     else this.#shared = undefined
+  }
+
+  /** Runs up to `count` tasks. The first runs even if the limit has been reached, so that replays never starve. */
+  #runFirst(tasks: (() => void)[], count: number): void {
+    let done = 0
+    while (done < count && (done === 0 || this.#sentBytes < BYTES_PER_TICK)) tasks[done++]!()
+    tasks.splice(0, done)
   }
 }

@@ -40,6 +40,15 @@ export class TimeSlicer {
     return this.#hasPermit
   }
 
+  /** Whether the task runs for a client. Other tasks block the log or the index, and must not queue behind the work for clients. */
+  get isForClient(): boolean {
+    return this.scheduler !== undefined
+  }
+
+  get isCancelled(): boolean {
+    return this.caller.cancelled
+  }
+
   /** Whether the current slice is used up. */
   get isSpent(): boolean {
     return this.#budget <= 0

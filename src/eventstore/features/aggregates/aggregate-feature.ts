@@ -1,4 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
+import type { MessageBatch } from '../../../wire/grpc/index.js'
 import { withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregates,
@@ -11,6 +12,7 @@ import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import { validateClassicEvent } from '../../core/append/event-validation.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
+import { takeMessages } from '../../core/read/event-batch.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
@@ -97,7 +99,10 @@ export class AggregateApi {
    * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
    * snapshot comes first and replaces the events that it covers. An empty batch announces a snapshot or a large event.
    */
-  async *events(request: AggregateEventsRequest, caller = NEVER_CANCELLED): AsyncGenerator<Buffer[]> {
+  async *batches(
+    request: AggregateEventsRequest,
+    caller = NEVER_CANCELLED
+  ): AsyncGenerator<Buffer[] | MessageBatch> {
     if (!isValidAggregateId(request.aggregateId)) return
     const { store } = this
     await store.caughtUp()
@@ -113,20 +118,25 @@ export class AggregateApi {
     const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
-      for await (const events of this.state.readChunks(state =>
+      for await (const batch of this.state.readChunks(state =>
         readAggregateEvents(state.context, { aggregateId, from, to })
       )) {
-        from += events.length
-        yield events
+        from += batch.count
+        yield batch
       }
     }
     if (classicEnd === undefined) return
-    for await (const found of this.state.readChunks(state =>
-      new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(caller)).events(from, end)
+    for await (const batch of this.state.readChunks(state =>
+      new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(caller)).batches(from, end)
     )) {
-      if (found.length > 0) from = found.at(-1)!.token + 1
-      yield found.splice(0).map(({ event }) => event)
+      if (batch.count > 0) from = batch.nextToken
+      yield batch
     }
+  }
+
+  /** Like `batches`, with each event in a buffer of its own. */
+  async *events(request: AggregateEventsRequest): AsyncGenerator<Buffer[]> {
+    for await (const batch of this.batches(request)) yield Array.isArray(batch) ? batch : takeMessages(batch)
   }
 
   /**

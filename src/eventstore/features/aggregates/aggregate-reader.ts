@@ -1,6 +1,13 @@
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
-import type { AggregateRun, RunReadRange } from '../../core/index/extent-index.js'
+import type { AggregateRun } from '../../core/index/extent-index.js'
+import {
+  type BatchFormat,
+  batchEncoding,
+  type EventBatch,
+  emptyBatch,
+  encodeRun
+} from '../../core/read/event-batch.js'
 
 /** The request of EventStore.ListAggregateEvents. */
 export interface AggregateEventsRequest {
@@ -19,12 +26,19 @@ export interface AggregateRange {
 }
 
 /** The subset of a context's state that is needed to read aggregates. */
-export type AggregateReadDeps = Pick<StateServices, 'index' | 'segments' | 'options'>
+export type AggregateReadDeps = Pick<StateServices, 'index' | 'segments'>
 
-const EVENTS_PER_READ = 128
-/** How long events are assumed to remain in the operating system's page cache after they have been read. */
-const PAGE_CACHE_MS = 60_000
+/** The events of one run that a read needs: `run.positions[from]` to `run.positions[to - 1]`. */
+interface RunSlice {
+  readonly run: AggregateRun
+  from: number
+  readonly to: number
+}
+
+const EVENTS_PER_READ = 512
 const BYTES_PER_READ = 512 * 1024
+/** Classic events are sent as they are stored. In a batch, their sequence numbers take the place of tokens. */
+const FORMAT: BatchFormat = { view: 'stored' }
 
 /**
  * Yields an aggregate's classic events in sequence order, in batches of at most 512 KiB. A larger event gets a batch of its own. An empty
@@ -33,43 +47,90 @@ const BYTES_PER_READ = 512 * 1024
 export async function* readAggregateEvents(
   state: AggregateReadDeps,
   request: AggregateRange
-): AsyncGenerator<Buffer[]> {
+): AsyncGenerator<EventBatch> {
   const { aggregateId, from, to } = request
   const highest = state.index.highestSequence(aggregateId)
   // Ignore events that are committed after the call starts, even if the caller is still reading by then.
   const last = Math.min(to, highest ?? Number.POSITIVE_INFINITY)
   if (last < from) return
-  let expected = from
-  let count = EVENTS_PER_READ
-  const runs = await state.index.runs(aggregateId, from)
-  for (const run of runs) {
-    const end = Math.min(last - run.firstSequence + 1, run.positions.length)
-    let i = Math.max(0, from - run.firstSequence)
-    if (i >= end) continue
-    if (run.extent < state.segments.firstToken) {
+  const slices = (await state.index.runs(aggregateId, from)).flatMap(run => sliceOf(run, from, last))
+  let countMax = EVENTS_PER_READ
+  for (let next = 0, expected = from; next < slices.length; ) {
+    const first = slices[next]!
+    const sequence = first.run.firstSequence + first.from
+    if (first.run.extent < state.segments.firstToken) {
       const remaining = await firstRemainingSequence(state, aggregateId)
-      if (run.firstSequence + i < remaining) throw eventsDeletedError(aggregateId, remaining)
+      if (sequence < remaining) throw eventsDeletedError(aggregateId, remaining)
     }
-    expected = assertContiguous(aggregateId, expected, run, i)
-    const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
-    while (i < end) {
-      const next = Math.min(i + count, end)
-      const found = repeatsLastRead(run, read)
-        ? state.segments.rereadEventsAt(run.extent, run.positions.slice(i, next), BYTES_PER_READ)
-        : state.segments.eventsAt(run.extent, run.positions, i, next, BYTES_PER_READ)
-      let events = found instanceof Promise ? await found : found
-      if (events.length === 0) {
-        yield events
-        events = await state.segments.eventsAt(run.extent, run.positions, i, i + 1)
-      }
-      // Adapt the batch size. If the events are large, only a few fit in one read, so a long list of positions would be wasted.
-      if (i + events.length < end) count = Math.min(events.length * 2, EVENTS_PER_READ)
-      expected += events.length
-      i += events.length
-      yield events
+    if (sequence !== expected) throw indexGapError(aggregateId, expected, sequence)
+    const reading = state.segments.jobs.points(
+      batchEncoding(FORMAT),
+      locate(slices, next, countMax),
+      BYTES_PER_READ
+    )
+    let batch = (await reading) ?? (await readSlice(state, first, countMax, BYTES_PER_READ))
+    if (batch.count === 0) {
+      yield emptyBatch()
+      batch = await readSlice(state, first, 1)
     }
-    run.lastRead = read
+    // Adapt the batch size. If the events are large, only a few fit in one read, so a long list of positions would be wasted.
+    if (first.from + batch.count < first.to) countMax = Math.min(batch.count * 2, EVENTS_PER_READ)
+    expected += batch.count
+    next = advance(slices, next, batch.count)
+    yield batch
   }
+}
+
+function sliceOf(run: AggregateRun, firstSequence: number, lastSequence: number): RunSlice[] {
+  const from = Math.max(0, firstSequence - run.firstSequence)
+  const to = Math.min(lastSequence - run.firstSequence + 1, run.positions.length)
+  return from < to ? [{ run, from, to }] : []
+}
+
+/** Locates up to `countMax` events, starting with the slice at `first`. Stops at a gap in the sequence numbers. */
+function locate(slices: readonly RunSlice[], first: number, countMax: number) {
+  const segmentTokens: number[] = []
+  const positions: number[] = []
+  const tokens: number[] = []
+  for (let next = first; next < slices.length && tokens.length < countMax; next++) {
+    const { run, from, to } = slices[next]!
+    if (next > first && run.firstSequence + from !== tokens.at(-1)! + 1) break
+    for (let i = from; i < to && tokens.length < countMax; i++) {
+      segmentTokens.push(run.extent)
+      positions.push(run.positions[i]!)
+      tokens.push(run.firstSequence + i)
+    }
+  }
+  return { segmentTokens, positions, tokens }
+}
+
+/** Removes `count` events from the slices, starting with the slice at `first`. Returns the index of the first slice that is not empty. */
+function advance(slices: readonly RunSlice[], first: number, count: number): number {
+  let next = first
+  for (let left = count; left > 0; ) {
+    const slice = slices[next]!
+    const taken = Math.min(left, slice.to - slice.from)
+    slice.from += taken
+    left -= taken
+    if (slice.from === slice.to) next++
+  }
+  return next
+}
+
+async function readSlice(
+  { segments }: AggregateReadDeps,
+  { run, from, to }: RunSlice,
+  countMax: number,
+  bytesMax?: number
+): Promise<EventBatch> {
+  const events = await segments.eventsAt(
+    run.extent,
+    run.positions,
+    from,
+    Math.min(to, from + countMax),
+    bytesMax
+  )
+  return encodeRun(FORMAT, { firstToken: run.firstSequence + from, events })
 }
 
 /** Returns the first sequence number after an aggregate's deleted classic events, or 0 if none were deleted. */
@@ -104,18 +165,9 @@ function eventsDeletedError(aggregateId: string, remaining: number): ServerError
   )
 }
 
-function repeatsLastRead({ lastRead }: AggregateRun, { from, to, atMs }: RunReadRange): boolean {
-  if (lastRead === undefined) return false
-  return lastRead.from <= from && to <= lastRead.to && atMs - lastRead.atMs <= PAGE_CACHE_MS
-}
-
-function assertContiguous(aggregateId: string, expected: number, run: AggregateRun, offset: number): number {
-  const actual = run.firstSequence + offset
-  if (actual !== expected) {
-    throw new ServerError(
-      'AXONIQ-9001',
-      `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}. If retention has deleted the events in between, start reading after the gap or from a snapshot. Otherwise, restore this context's state from a backup`
-    )
-  }
-  return expected
+function indexGapError(aggregateId: string, expected: number, actual: number): ServerError {
+  return new ServerError(
+    'AXONIQ-9001',
+    `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}. If retention has deleted the events in between, start reading after the gap or from a snapshot. Otherwise, restore this context's state from a backup`
+  )
 }

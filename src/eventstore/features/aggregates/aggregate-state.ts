@@ -10,6 +10,7 @@ import {
 } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
+import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type {
   ConditionCheckProgress,
@@ -35,7 +36,13 @@ export interface EventSearch {
   first(from: number, to: number): Promise<number | undefined>
   last(from: number, to: number): Promise<number | undefined>
   firstEvent(from: number, to: number): Promise<Buffer | undefined>
-  events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<MatchedEvent[]>
+  events(from: number, to: number): AsyncIterable<MatchedEvent[]>
+  batches(
+    format: BatchFormat,
+    from: number,
+    to: number,
+    onDeleted?: (from: number) => Promise<void>
+  ): AsyncIterable<EventBatch>
 }
 
 /** Looks up deleted aggregate events in the tombstones that retention has left. */

@@ -1,6 +1,7 @@
 import { isValidAggregateType, readAggregateKey } from '../../../wire/index.js'
 import { asAggregateEvent } from '../../core/append/event-views.js'
 import { withoutFormatByte } from '../../core/append/stored-event.js'
+import { aggregateFormat, type EventBatch, takeMessages } from '../../core/read/event-batch.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { Criteria } from '../../core/tags/criteria.js'
 import { AGGREGATE_TAG_KEY, encodeTerm } from '../../core/tags/terms.js'
@@ -37,35 +38,33 @@ export class TaggedAggregate {
   }
 
   /**
-   * Looks up the events with `from` ≤ token < `to` by tag, and yields them in batches like `TagSearch.events`. If retention has deleted any
-   * of these events, throws AXONIQ-9000 unless `deleted` is `skip`.
+   * Looks up the events with `from` ≤ token < `to` by tag, and yields them as `Event` messages of event.proto, like `TagSearch.batches`.
+   * Throws AXONIQ-9000 if retention has deleted any of them.
    */
-  async *events(
-    from: number,
-    to: number,
-    deleted: 'fail' | 'skip' = 'fail'
-  ): AsyncGenerator<AggregateEvent[]> {
+  async *batches(from: number, to: number): AsyncGenerator<EventBatch> {
     const types = await this.types()
     const onDeleted = async (at: number) => {
-      const token = deleted === 'fail' ? await this.#lastDeleted(types, at) : undefined
+      const token = await this.#lastDeleted(types, at)
       if (token !== undefined) throw this.#tombstones.readError(`aggregate ${this.aggregateId}`, token)
     }
     if (types[0] === undefined) return await onDeleted(Math.max(from, this.start))
-    const name = { type: types[0], id: this.id }
-    const batches = this.#search(types).events(Math.max(from, this.start), Math.min(to, this.head), onDeleted)
-    for await (const found of batches)
-      yield found.splice(0).map(({ token, event: stored }) => ({
-        token,
-        stored,
-        event: asAggregateEvent(name, stored, token)
-      }))
+    const format = aggregateFormat({ type: types[0], id: this.id })
+    yield* this.#search(types).batches(format, Math.max(from, this.start), Math.min(to, this.head), onDeleted)
   }
 
   /** Yields the remaining events, starting at `from`. Even classic events are looked up by tag, as the aggregate index has no tokens. */
   async *withTokens(from: number): AsyncGenerator<AggregateEvent[]> {
     for await (const found of this.#search([]).events(from, this.start))
       yield found.map(({ token, event }) => ({ token, stored: event, event }))
-    yield* this.events(from, this.head, 'skip')
+    const types = await this.types()
+    if (types[0] === undefined) return
+    const key = { type: types[0], id: this.id }
+    for await (const found of this.#search(types).events(Math.max(from, this.start), this.head))
+      yield found.splice(0).map(({ token, event: stored }) => ({
+        token,
+        stored,
+        event: asAggregateEvent(key, stored, token)
+      }))
   }
 
   /** Returns the highest sequence number, including deleted events, or −1 if the aggregate is unknown. */
@@ -148,8 +147,8 @@ export class TaggedAggregate {
     if (last < 0 || last < (await firstRemainingSequence(this.state.context, this.aggregateId)))
       return undefined
     const request = { aggregateId: this.aggregateId, from: last, to: last }
-    for await (const [event] of readAggregateEvents(this.state.context, request))
-      if (event !== undefined) return event
+    for await (const batch of readAggregateEvents(this.state.context, request))
+      if (batch.count > 0) return takeMessages(batch)[0]
     return undefined
   }
 }

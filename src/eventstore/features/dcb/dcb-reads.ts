@@ -1,9 +1,10 @@
 import { messageSchema, ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
+import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type EventQuery, type MatchedEvent, readClientQuery } from '../../core/tags/criteria.js'
+import { type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -73,8 +74,13 @@ export class DcbReads {
    * Yields the matching events below `head` in batches (Source). An empty batch signals that a large event follows. Throws AXONIQ-9000 if
    * retention has deleted a matching event.
    */
-  source(selection: EventQuery, head: number, caller: Cancellable): AsyncGenerator<MatchedEvent[]> {
-    return this.#select(selection, head, caller, 'fail')
+  source(
+    selection: EventQuery,
+    format: BatchFormat,
+    head: number,
+    caller: Cancellable
+  ): AsyncGenerator<EventBatch> {
+    return this.#select(selection, format, { head, caller, deleted: 'fail' })
   }
 
   /**
@@ -84,9 +90,10 @@ export class DcbReads {
    */
   async *stream(
     { from, criteria }: EventQuery,
+    format: BatchFormat,
     controller: AbortController,
     reader = 'an application'
-  ): AsyncGenerator<MatchedEvent[] | Idle> {
+  ): AsyncGenerator<EventBatch | Idle> {
     const { store } = this
     if (store.streamsEnded.aborted) throw this.#closedError()
     const caller = { cancelled: controller.signal.aborted }
@@ -103,7 +110,7 @@ export class DcbReads {
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1
         if (next < head) {
-          yield* this.#select({ from: next, criteria }, head, caller, 'skip')
+          yield* this.#select({ from: next, criteria }, format, { head, caller, deleted: 'skip' })
           next = head
           continue
         }
@@ -123,21 +130,20 @@ export class DcbReads {
 
   async *#select(
     { from, criteria }: EventQuery,
-    head: number,
-    caller: Cancellable,
-    deleted: 'fail' | 'skip'
-  ): AsyncGenerator<MatchedEvent[]> {
+    format: BatchFormat,
+    { head, caller, deleted }: { head: number; caller: Cancellable; deleted: 'fail' | 'skip' }
+  ): AsyncGenerator<EventBatch> {
     const slicer = this.store.createTimeSlicer(caller)
     let next = from
-    for await (const events of this.state.readChunks(state =>
-      state.search(criteria, slicer).events(next, head, async at => {
+    for await (const batch of this.state.readChunks(state =>
+      state.search(criteria, slicer).batches(format, next, head, async at => {
         const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, slicer) : undefined
         if (token !== undefined)
           throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)
       })
     )) {
-      if (events.length > 0) next = events.at(-1)!.token + 1
-      yield events
+      if (batch.count > 0) next = batch.nextToken
+      yield batch
     }
   }
 

@@ -1,4 +1,10 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
+import {
+  type BatchFormat,
+  batchEncoding,
+  type EventBatch,
+  encodeMatches
+} from '../../core/read/event-batch.js'
 import type { MatchedEvent } from '../../core/tags/criteria.js'
 import { decodeFileOffset, decodeSizeUpperBound, type IndexMatch } from './index/posting-list.js'
 
@@ -39,4 +45,27 @@ export async function readMatches(
   }
   const events = await segments.eventsAt(first.token, positions, 0, positions.length)
   return events.map((event, i) => ({ token: next[i]!.token, event }))
+}
+
+/** Like `readMatches`, but returns the events as a batch. A read worker does the work if it can, and then also reads more events at once. */
+export async function readMatchBatch(
+  segments: EventSegments,
+  format: BatchFormat,
+  matches: readonly IndexMatch[]
+): Promise<EventBatch> {
+  const tokens: number[] = []
+  const positions: number[] = []
+  let eventBytesMax = 0
+  for (const { token, location } of matches) {
+    if (location === undefined || decodeSizeUpperBound(location) > BYTES_PER_READ) break
+    tokens.push(token)
+    positions.push(decodeFileOffset(location))
+    eventBytesMax = Math.max(eventBytesMax, decodeSizeUpperBound(location))
+  }
+  const locations = { tokens, segmentTokens: tokens, positions, eventBytesMax }
+  const batch =
+    tokens.length === 0
+      ? undefined
+      : await segments.jobs.points(batchEncoding(format), locations, BYTES_PER_READ)
+  return batch?.count ? batch : encodeMatches(format, await readMatches(segments, matches, 0))
 }

@@ -1,4 +1,12 @@
 import type { EventSegments } from '../../../storage/index.js'
+import {
+  type BatchFormat,
+  batchEncoding,
+  type EventBatch,
+  emptyBatch,
+  STORED_FORMAT,
+  takeStoredEvents
+} from '../../core/read/event-batch.js'
 import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import {
   type Criteria,
@@ -8,17 +16,19 @@ import {
   termCount
 } from '../../core/tags/criteria.js'
 import { eventTerms, type Term } from '../../core/tags/terms.js'
+import { Memtable } from './index/memtable.js'
 import {
   encodeLocation,
   type IndexMatch,
   mergeMatches,
+  type Page,
   type SearchRange,
   searchedRangeEnd
 } from './index/posting-list.js'
 import { PostingListSearch, pruneCriteria } from './index/posting-list-search.js'
 import { UnusableTableError } from './index/sstable.js'
 import type { TagIndex } from './index/tag-index.js'
-import { BYTES_PER_READ, EVENTS_PER_READ, isLargeEvent, readMatches } from './match-reader.js'
+import { BYTES_PER_READ, EVENTS_PER_READ, isLargeEvent, readMatchBatch, readMatches } from './match-reader.js'
 import type { TagChanges } from './tag-changes.js'
 
 /** The events, index and tag changes that a search runs over. */
@@ -31,12 +41,6 @@ export interface SearchScope {
   readonly changes?: TagChanges
   /** Whether to omit events that match only through an added tag. This saves one state store read per tag in the criteria. */
   readonly ignoresAddedTags?: boolean
-}
-
-/** All matches from the start of a range up to `next` (exclusive). May be empty. */
-interface Page {
-  readonly found: IndexMatch[]
-  readonly next: number
 }
 
 const MATCHES_PER_PAGE = 1024
@@ -84,23 +88,31 @@ export class TagSearch {
    * Yields all matches in batches. An empty batch signals that a large event follows, so that the caller can wait for memory. If the search
    * reaches deleted events, it awaits `onDeleted` before yielding any later match. This also applies to events deleted during the search.
    */
-  async *events(
+  async *batches(
+    format: BatchFormat,
     from: number,
     to: number,
     onDeleted?: (from: number) => Promise<void>
-  ): AsyncGenerator<MatchedEvent[]> {
+  ): AsyncGenerator<EventBatch> {
     const { segments } = this.scope
     let delivered = 0
     for (let at = from; at < to; ) {
+      const all =
+        this.criteria.length === 0 ? await segments.jobs.range(batchEncoding(format), at, to) : undefined
+      if (all !== undefined) {
+        at = all.nextToken
+        yield all
+        continue
+      }
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       if (at < segments.firstToken) await onDeleted?.(at)
       while (found.length > 0) {
-        if (isLargeEvent(found[0]!)) yield []
-        const events = await readMatches(segments, found, 0)
+        if (isLargeEvent(found[0]!)) yield emptyBatch()
+        const batch = await readMatchBatch(segments, format, found)
         // The matches of a scan hold their events, which the suspended generator must not retain.
-        found.splice(0, events.length)
-        delivered += events.length
-        yield events
+        found.splice(0, batch.count)
+        delivered += batch.count
+        yield batch
         if (delivered < EVENTS_PER_TICK) continue
         // Yield to the event loop, but do not queue for a permit. If readers with many matches had to wait behind other searches,
         // projections would fall behind the appends when many of them are running.
@@ -109,6 +121,11 @@ export class TagSearch {
       }
       at = next
     }
+  }
+
+  /** Like `batches`, with the events in stored form. */
+  async *events(from: number, to: number): AsyncGenerator<MatchedEvent[]> {
+    for await (const batch of this.batches(STORED_FORMAT, from, to)) yield takeStoredEvents(batch)
   }
 
   async #firstMatch(from: number, to: number): Promise<IndexMatch | undefined> {
@@ -165,32 +182,23 @@ export class TagSearch {
    * can take over its permit.
    */
   async #searchIndex(range: SearchRange): Promise<Page> {
-    const { index } = this.scope
-    let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
+    const { scope, criteria, slicer } = this
+    const { index } = scope
+    let source = criteria.length === 0 ? undefined : index.sourceOf(range.from)
     if (source === undefined) return this.#scan(range)
     const found: IndexMatch[] = []
-    const filterCost = WorkCost.term * termCount(this.criteria)
     let next = range.from
     try {
       do {
-        const within = {
-          from: next,
-          to: Math.min(range.to, source.nextToken),
-          limit: range.limit - found.length
-        }
-        const possible = pruneCriteria(source, this.criteria)
-        if (this.slicer.spend(filterCost)) await this.slicer.pause()
-        const more =
-          possible.length === 0 ? [] : await new PostingListSearch(source, this.slicer).find(possible, within)
-        found.push(...more)
-        next = searchedRangeEnd(more, within)
+        const rest = { from: next, to: range.to, limit: range.limit - found.length }
+        const page =
+          source instanceof Memtable
+            ? await searchMemtable(source, criteria, rest, slicer)
+            : await index.searchTables(criteria, rest, slicer)
+        found.push(...page.found)
+        next = page.next
         source = index.sourceOf(next)
-      } while (
-        source !== undefined &&
-        next < range.to &&
-        found.length < range.limit &&
-        !this.slicer.hasPermit
-      )
+      } while (source !== undefined && next < range.to && found.length < range.limit && !slicer.hasPermit)
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       index.discard(error)
@@ -257,4 +265,18 @@ export class TagSearch {
     }
     return { found, next: searchedRangeEnd(candidates, range) }
   }
+}
+
+async function searchMemtable(
+  memtable: Memtable,
+  criteria: Criteria,
+  range: SearchRange,
+  slicer: TimeSlicer
+): Promise<Page> {
+  const within = { ...range, to: Math.min(range.to, memtable.nextToken) }
+  const possible = pruneCriteria(memtable, criteria)
+  if (slicer.spend(WorkCost.term * termCount(criteria))) await slicer.pause()
+  const found =
+    possible.length === 0 ? [] : await new PostingListSearch(memtable, slicer).find(possible, within)
+  return { found: [...found], next: searchedRangeEnd(found, within) }
 }

@@ -211,6 +211,12 @@ export const MYELIN_PROPERTIES = [
     dataSize('.event.read-cache-size', '32MB', 'Size of the cache for data read from event segments.', {
       min: 0
     }),
+    int(
+      '.event.read-workers',
+      null,
+      'Maximum number of worker threads for replays, sources and aggregate reads. They start on demand, and each takes 16MB of `myelin.admission.memory-max`. By default, one fewer than the number of cores but at least one, and no more than fit in a quarter of that memory. With `0`, the main thread does their work.',
+      { min: 0, max: 64 }
+    ),
     dataSize(
       '.event.index-cache-size',
       '32MB',

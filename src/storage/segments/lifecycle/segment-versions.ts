@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { replaceEventFile } from '../../event-file-guard.js'
 import { writeStub } from '../format/segment-stub.js'
-import type { SegmentReadDeps } from '../read/event-cursor.js'
+import type { SegmentReadDeps } from '../read/read-deps.js'
 import { scanSealedSegment } from '../read/segment-scan.js'
 import { newSegment, type SegmentFilesOptions } from '../recovery/segment-recovery.js'
 import { quarantineIfForeign, type RebuildOptions, rebuildSegment } from '../repair/segment-repair.js'
@@ -83,7 +83,6 @@ export class SegmentVersions {
     if (old.closed) throw new Error(`${old.path} has been replaced or deleted`)
     next.written = next.fileLength
     next.index = undefined
-    next.cachedFromOffset = Number.POSITIVE_INFINITY
     old.replacement = this.#swapFiles(old, next, path)
     await old.replacement
     await this.options.fs.syncDirectory(this.options.directory)

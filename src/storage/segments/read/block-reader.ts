@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { type Limiter, Semaphore } from '../../../kernel/index.js'
+import type { JobFile } from '../../workers/read-task.js'
 import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
@@ -7,7 +8,7 @@ import { corruptSegmentError, isMediaError } from '../segment-errors.js'
 import { summarizeSegment } from '../segment-summary.js'
 import type { OffloadedReader } from '../types.js'
 import { cacheKey, type ReadCache } from './read-cache.js'
-import { type BlockLocation, SegmentBlock } from './segment-block.js'
+import { type BlockExtent, SegmentBlock } from './segment-block.js'
 
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
@@ -74,27 +75,18 @@ export class BlockReader {
     if (count < target.length) throw truncatedError(segment, position + count)
   }
 
-  /** Synchronous version of `readFully`. Returns false if the caller must use `readFully` instead, such as when the file is not open. */
-  readFullyNow(segment: Segment, target: Buffer, position: number): boolean {
-    if (segment.corruption !== undefined) return false
-    let count: number | undefined
-    try {
-      count = this.cache.files.readNow(segment, target, position)
-    } catch (error) {
-      if (!isMediaError(error)) throw error
-    }
-    if (count === undefined) return false
-    if (count < target.length) throw truncatedError(segment, position + count)
-    return true
+  /** Returns the segment as a file for read tasks. `descriptor` must stay open for as long as the result is used. */
+  fileOf(segment: Segment, descriptor?: number): JobFile {
+    return new SegmentFile(this, segment, descriptor)
   }
 
-  async #loadBlock(segment: Segment, location: BlockLocation, isForCache = true): Promise<SegmentBlock> {
+  async #loadBlock(segment: Segment, location: BlockExtent, isForCache = true): Promise<SegmentBlock> {
     const bytes = Buffer.allocUnsafeSlow(location.end - location.position)
     await this.readFully(segment, bytes, location.position)
     const regions = segment.corruption?.regions.filter(
       ({ firstToken, nextToken }) => firstToken < location.nextToken && nextToken > location.firstToken
     )
-    const block = SegmentBlock.verify(location, bytes, regions)
+    const block = SegmentBlock.verify({ ...location, path: segment.path }, bytes, regions)
     // The corruption was discovered after this load started. A block with corrupt regions must not be cached.
     if (regions?.length && isForCache)
       throw corruptSegmentError(segment.path, regions[0]!.position, 'an event does not match its checksum')
@@ -146,10 +138,30 @@ export class BlockReader {
   }
 }
 
-function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockLocation {
+class SegmentFile implements JobFile {
+  constructor(
+    private readonly blocks: BlockReader,
+    private readonly segment: Segment,
+    readonly descriptor: number | undefined
+  ) {}
+
+  get path(): string {
+    return this.segment.path
+  }
+
+  read(target: Buffer, position: number): Promise<void> {
+    const { blocks, segment } = this
+    return blocks.limiterFor(segment).run(() => blocks.readFully(segment, target, position))
+  }
+
+  corruptionAt(position: number, detail: string): Error {
+    return corruptSegmentError(this.path, position, detail)
+  }
+}
+
+export function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockExtent {
   const isLast = block + 1 === index.length
   return {
-    path: segment.path,
     position: index.position(block),
     end: isLast ? segment.dataLength : index.position(block + 1),
     firstToken: index.firstToken(block),

@@ -1,28 +1,29 @@
 import assert from 'node:assert'
+import type { TaskOutput } from '../../workers/read-task.js'
 import { BlockIndex } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
-import type { SegmentList } from '../segment-list.js'
-import type { Corruption, EventOverlay, EventRun } from '../types.js'
-import type { EventTail, TailPosition } from '../write/event-tail.js'
-import type { BlockReader } from './block-reader.js'
-import { truncateToBytes } from './point-reader.js'
+import type { EventOverlay, EventRun } from '../types.js'
+import type { TailPosition } from '../write/event-tail.js'
+import type { EventEncoding } from './event-task.js'
+import type { JobReader } from './job-reader.js'
+import { truncateToBytes } from './point-read.js'
+import type { SegmentReadDeps } from './read-deps.js'
 import type { SegmentBlock } from './segment-block.js'
 import { ShiftReader } from './shift-reader.js'
 
-/** The components from which a cursor reads. */
-export interface SegmentReadDeps {
-  readonly segments: SegmentList
-  readonly tail: EventTail
-  readonly blocks: BlockReader
-  /** Handles a failed read: resolves if the read should be retried, and otherwise rethrows the error. */
-  readonly recover: (segment: Segment, error: unknown, known: Corruption | undefined) => Promise<void>
-  corrections?: EventOverlay
+export interface EncodedReadLimits {
+  readonly jobCountMax: number
+  /** The arguments of `next`. */
+  readonly countMax: number
+  readonly bytesMax: number
 }
 
 type Bounds = [countMax: number, bytesMax: number, positions: number[] | undefined]
 
 const READ_AHEAD_BLOCKS = 2
+/** A job reads and verifies whole blocks. For fewer events than this, the block cache is cheaper. */
+const JOB_EVENTS_MIN = 64
 
 /**
  * Reads events in token order, from the in-memory tail if possible and otherwise from file blocks. A cursor holds no block between calls,
@@ -37,6 +38,7 @@ export class EventCursor {
 
   constructor(
     private readonly source: SegmentReadDeps,
+    private readonly jobs: JobReader,
     fromToken: number
   ) {
     this.#position = { token: Math.max(fromToken, source.segments.firstToken), record: -1, offset: 0 }
@@ -67,6 +69,27 @@ export class EventCursor {
     this.#reading = true
     return run.finally(() => {
       this.#reading = false
+    })
+  }
+
+  /**
+   * Like `next`, but lets a read worker read, verify and encode up to `jobCountMax` events if it can. A job covers about 256 KiB. Otherwise
+   * returns what `next` returns, and the caller must encode those events itself.
+   */
+  nextEncoded<Format, Output extends TaskOutput & { readonly nextToken: number }>(
+    encoding: EventEncoding<Format, Output>,
+    { jobCountMax, countMax, bytesMax }: EncodedReadLimits
+  ): EventRun | Promise<EventRun | Output> {
+    const { token } = this.#position
+    const isWorthwhile = jobCountMax >= JOB_EVENTS_MIN && !this.#closed && !this.#reading
+    const job = isWorthwhile ? this.jobs.range(encoding, token, token + jobCountMax) : undefined
+    if (job === undefined) return this.next(countMax, bytesMax)
+    this.#reading = true
+    return job.then(output => {
+      this.#reading = false
+      if (output === undefined || this.#closed) return this.next(countMax, bytesMax)
+      this.#moveTo(output.nextToken)
+      return output
     })
   }
 

@@ -3,30 +3,26 @@ import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import { EventDeletedError } from '../segment-list.js'
-import { EventCursor, type SegmentReadDeps } from './event-cursor.js'
-import { PointReader } from './point-reader.js'
+import { EventCursor } from './event-cursor.js'
+import type { JobReader } from './job-reader.js'
+import { GUESS_BYTES, noEventError, readPoints, truncateToBytes } from './point-read.js'
+import type { SegmentReadDeps } from './read-deps.js'
 import { ShiftReader } from './shift-reader.js'
 
 /** Reads events by their original positions, as stored in indexes. Works even if the segment is rewritten before or during the read. */
 export class IndexedReader {
-  readonly #points: PointReader
+  constructor(
+    private readonly source: SegmentReadDeps,
+    private readonly jobs: JobReader
+  ) {}
 
-  constructor(private readonly source: SegmentReadDeps) {
-    this.#points = new PointReader(source.blocks, source.tail)
-  }
-
-  /** Like `PointReader.eventsAt`, for the segment that contains `token`. */
-  eventsAt(
-    token: number,
-    positions: readonly number[],
-    bytesMax: number,
-    wereJustRead = false
-  ): Buffer[] | Promise<Buffer[]> {
+  /** See `EventSegments.eventsAt`. */
+  eventsAt(token: number, positions: readonly number[], bytesMax: number): Buffer[] | Promise<Buffer[]> {
     const segment = this.source.segments.segmentForToken(token)
     const { corruption } = segment
     let found: Buffer[] | Promise<Buffer[]>
     try {
-      found = this.#read(segment, positions, bytesMax, wereJustRead)
+      found = this.#read(segment, positions, bytesMax)
     } catch (error) {
       found = Promise.reject(error)
     }
@@ -37,12 +33,34 @@ export class IndexedReader {
     })
   }
 
-  #read(segment: Segment, positions: readonly number[], bytesMax: number, wereJustRead: boolean) {
+  #read(segment: Segment, positions: readonly number[], bytesMax: number) {
     if (this.source.corrections?.mayAffect(segment.firstToken, segment.nextToken))
       return this.#corrected(segment, positions, bytesMax)
-    if (segment.version === 0) return this.#points.eventsAt(segment, positions, bytesMax, wereJustRead)
-    return this.#current(segment, positions).then(current =>
-      this.#points.eventsAt(segment, current, bytesMax, wereJustRead)
+    if (segment.version === 0) return this.#stored(segment, positions, bytesMax)
+    return this.#current(segment, positions).then(current => this.#stored(segment, current, bytesMax))
+  }
+
+  #stored(segment: Segment, positions: readonly number[], bytesMax: number): Buffer[] | Promise<Buffer[]> {
+    const { tail, blocks } = this.source
+    const file = blocks.fileOf(segment)
+    // Events before `dataEnd` are in the file. Later ones may not be written yet, so they come from the tail.
+    const dataEnd = tail.firstPosition(segment) ?? segment.dataLength
+    const inFile = positions.filter(position => position < dataEnd)
+    const inTail = positions.slice(inFile.length).map(position => {
+      const event = position < segment.dataLength ? tail.eventAt(segment, position) : undefined
+      if (event === undefined) throw noEventError(file, position)
+      return event
+    })
+    if (inFile.length === 0) return truncateToBytes(inTail, bytesMax)
+    const plan = {
+      positions: inFile,
+      groupEnds: [inFile.length],
+      dataEnds: [dataEnd],
+      guessBytes: GUESS_BYTES,
+      bytesMax
+    }
+    return readPoints(plan, [file]).then(events =>
+      events.length < inFile.length ? events : truncateToBytes([...events, ...inTail], bytesMax)
     )
   }
 
@@ -69,7 +87,7 @@ export class IndexedReader {
           'the index points to this position, but no event starts here'
         )
       const found: number[] = []
-      const run = await new EventCursor(this.source, token).next(
+      const run = await new EventCursor(this.source, this.jobs, token).next(
         segment.nextToken - token,
         BLOCK_BYTES,
         found

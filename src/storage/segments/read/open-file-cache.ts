@@ -15,6 +15,8 @@ interface Entry {
 /** A process-wide LRU cache of the segment files that are open for reading. */
 export class OpenFileCache {
   readonly #entries = new Map<Segment, Entry>()
+  /** The number of entries that have users. */
+  #pinned = 0
 
   constructor(readonly openMax: number) {}
 
@@ -22,23 +24,34 @@ export class OpenFileCache {
     return this.#entries.size
   }
 
-  async read(segment: Segment, target: Buffer, position: number): Promise<number> {
-    const entry = await this.#acquire(segment)
-    try {
-      const file = entry.file ?? (await entry.opening)
-      const count = await file.read(target, position)
-      // If the open file is overwritten with an older version, the descriptor stays valid. Reads would then return erased content.
-      if (segment.version > 0) await requireOwnTrailer(segment, file)
-      return count
-    } finally {
-      if (--entry.users === 0) entry.onIdle?.()
-    }
+  /** Whether as many files are in use as may be open. Further files are opened regardless, so a read should then use only one. */
+  get isFullyPinned(): boolean {
+    return this.#pinned >= this.openMax
   }
 
-  /** Reads synchronously. Returns undefined if the file is not open yet, or needs the trailer check in `read`. */
-  readNow(segment: Segment, target: Buffer, position: number): number | undefined {
-    if (segment.version > 0) return undefined
-    return this.#entries.get(segment)?.file?.readNow(target, position)
+  read(segment: Segment, target: Buffer, position: number): Promise<number> {
+    return this.pin([segment], ([file]) => file!.read(target, position))
+  }
+
+  /** Keeps the files of these segments open while `read` runs. Nothing can offload, replace or remove them until it has finished. */
+  async pin<T>(segments: readonly Segment[], read: (files: OpenFile[]) => Promise<T>): Promise<T> {
+    const entries: Entry[] = []
+    try {
+      const files: OpenFile[] = []
+      for (const segment of segments) {
+        if (!this.#entries.has(segment)) await this.#evictIdle()
+        const entry = this.#acquire(segment)
+        entries.push(entry)
+        files.push(entry.file ?? (await entry.opening))
+      }
+      const result = await read(files)
+      // If the open file is overwritten with an older version, the descriptor stays valid. Reads would then return erased content.
+      for (const [i, segment] of segments.entries())
+        if (segment.version > 0) await requireOwnTrailer(segment, files[i]!)
+      return result
+    } finally {
+      for (const entry of entries) this.#release(entry)
+    }
   }
 
   /** Closes the file once its in-flight reads have completed. */
@@ -59,16 +72,20 @@ export class OpenFileCache {
     await entry.file?.close()
   }
 
-  async #acquire(segment: Segment): Promise<Entry> {
-    const known = this.#entries.get(segment)
-    if (known === undefined) await this.#evictIdle()
+  #acquire(segment: Segment): Entry {
     assert(!segment.closed, 'the event segments are closed')
     assert(!segment.isOffloaded, 'a stub must not be read as a segment')
     const entry = this.#entries.get(segment) ?? this.#open(segment)
-    entry.users++
+    if (entry.users++ === 0) this.#pinned++
     this.#entries.delete(segment)
     this.#entries.set(segment, entry)
     return entry
+  }
+
+  #release(entry: Entry): void {
+    if (--entry.users > 0) return
+    this.#pinned--
+    entry.onIdle?.()
   }
 
   #open(segment: Segment): Entry {

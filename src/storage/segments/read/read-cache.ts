@@ -1,6 +1,8 @@
 import { LRUCache } from 'lru-cache'
 import { defaultNumber, type Limiter, Semaphore } from '../../../kernel/index.js'
 import { CacheBudget } from '../../cache-budget.js'
+import { ReadScheduler } from '../../workers/read-scheduler.js'
+import type { Cacheable, ReadWorkers, TaskCache } from '../../workers/read-task.js'
 import { OpenFileCache } from './open-file-cache.js'
 
 export interface ReadCacheOptions {
@@ -12,10 +14,8 @@ export interface ReadCacheOptions {
   readonly openFilesMax?: number
   /** Maximum number of concurrent reads in the thread pool. Default: 8. */
   readonly readsMax?: number
-}
-
-export interface Cacheable {
-  readonly byteLength: number
+  /** The threads for read jobs. Default: none, so that all jobs run in process. */
+  readonly workers?: ReadWorkers | undefined
 }
 
 interface Entry {
@@ -28,8 +28,9 @@ interface Entry {
 const ITEMS_PER_FILE = 2 ** 20
 
 /** A process-wide LRU cache of verified blocks and block indexes. */
-export class ReadCache {
+export class ReadCache implements TaskCache {
   readonly files: OpenFileCache
+  readonly scheduler: ReadScheduler
   /**
    * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
    * readers, because each reader waits for its queued read. Each context reads through a queue of its own (see `Semaphore.newQueue`).
@@ -54,6 +55,7 @@ export class ReadCache {
     this.files = new OpenFileCache(options.openFilesMax ?? 128)
     this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
     this.limiter = new Semaphore(options.readsMax ?? 8)
+    this.scheduler = new ReadScheduler(this, options.workers)
   }
 
   get stats() {
@@ -80,6 +82,10 @@ export class ReadCache {
     this.#hits++
     this.#markUsed(entry)
     return entry.value as T
+  }
+
+  set(key: number, value: Cacheable): void {
+    this.#insert(key, value, false)
   }
 
   has(key: number): boolean {

@@ -10,8 +10,7 @@ import { corruptSegmentError } from '../segment-errors.js'
 import type { CorruptRegion, EventRun } from '../types.js'
 
 /** The file offset and token range of a block. */
-export interface BlockLocation {
-  readonly path: string
+export interface BlockExtent {
   readonly position: number
   readonly firstToken: number
   /** File offset just past the block. */
@@ -20,6 +19,10 @@ export interface BlockLocation {
   readonly remainingFrames: number
   /** Token after the last event of the block. */
   readonly nextToken: number
+}
+
+interface BlockLocation extends BlockExtent {
+  readonly path: string
 }
 
 /** Sentinel offset for an event in a corrupt region. */
@@ -49,6 +52,20 @@ export class SegmentBlock {
 
   get byteLength(): number {
     return this.bytes.length + this.offsets.byteLength
+  }
+
+  /** Passes the events with `fromToken` ≤ token < `toToken` to `visitor`. The block must have no corrupt regions. */
+  visit(
+    fromToken: number,
+    toToken: number,
+    visitor: { add(token: number, bytes: Buffer, start: number, end: number): void }
+  ): void {
+    const { bytes, offsets, location } = this
+    const end = Math.min(toToken, location.nextToken) - location.firstToken
+    for (let i = Math.max(0, fromToken - location.firstToken); i < end; i++) {
+      const start = offsets[i]! + FRAME_HEADER_BYTES
+      visitor.add(location.firstToken + i, bytes, start, start + readU32(bytes, offsets[i]!))
+    }
   }
 
   /** Returns events starting at `token`, which must be in the block. Respects both limits, but always returns at least one event. */

@@ -52,7 +52,6 @@ export function newSegment(options: SegmentFilesOptions, firstToken: number): Se
   const { fs, directory, suffix, cache } = options
   const segment = new Segment(fs, directory, suffix, firstToken, cache.newId())
   segment.index = new BlockIndex(firstToken)
-  segment.cachedFromOffset = 0
   segment.extentBytes = options.extentBytes ?? EXTENT_BYTES
   return segment
 }
@@ -144,7 +143,6 @@ export class SegmentRecovery {
   async #inspect(firstToken: number, nextSegment: number): Promise<Segment> {
     const segment = newSegment(this.options, firstToken)
     segment.index = undefined
-    segment.cachedFromOffset = Number.POSITIVE_INFINITY
     const { size, summary, isStub } = await this.#readEnd(segment.path)
     const entries = this.#manifest.get(firstToken) ?? []
     const isAccepted =
@@ -242,7 +240,6 @@ export class SegmentRecovery {
     if (countContiguousExtents(extents, segment.firstToken) < extents.length)
       throw corruptSegmentError(segment.path, 0, 'its extents are not contiguous')
     segment.resume(extents.filter(extent => extent.length <= tailAt))
-    segment.cachedFromOffset = segment.dataLength
     segment.written = length
     const { path, nextToken: firstToken, dataLength: position } = segment
     await scanRecords({ path, firstToken, position, length, read }, (record, recordAt, bytes, at) => {

@@ -1,5 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
-import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.js'
+import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
@@ -18,6 +18,7 @@ export interface CallOwner {
 
 /** The five-byte message prefix. All calls can share this buffer because a stream copies it on write. */
 const PREFIX = Buffer.alloc(5)
+const NO_PREFIX = Buffer.alloc(0)
 
 /** One gRPC call on an HTTP/2 stream. */
 export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink {
@@ -77,6 +78,11 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     this.#respond()
     PREFIX.writeUInt32BE(message.length, 1)
     return this.stream.write(PREFIX, message)
+  }
+
+  writeBatch({ bytes }: MessageBatch): boolean {
+    this.#respond()
+    return this.stream.write(NO_PREFIX, bytes)
   }
 
   finish(status: GrpcStatus, description: string, errorCode?: string): void {

@@ -1,6 +1,6 @@
 import type { Reservation } from '../../../kernel/index.js'
 import type { CallRights } from '../../access/call-rights.js'
-import type { CallMetadata, GrpcMethod, OversizeReader } from '../../grpc/index.js'
+import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from '../../grpc/index.js'
 import type { GrpcStatus } from '../../grpc-status.js'
 
 /** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
@@ -41,6 +41,8 @@ export interface TransportCall {
   resume(): void
   /** Sends one message. Returns false if the send buffer is full. The message is still sent, but wait for `onDrain` before sending more. */
   write(message: Buffer): boolean
+  /** See `StreamCall.writeBatch`. */
+  writeBatch?(batch: MessageBatch): boolean
   /** Bytes written but not yet sent, if known. */
   readonly unsentBytes?: number | undefined
   /** Discards a finished call whose client is not reading the rest of the response. The transport may close the whole connection. */

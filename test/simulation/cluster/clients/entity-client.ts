@@ -9,6 +9,7 @@ import {
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { ALL_RIGHTS, type Envelope, ServerError, WRITTEN } from '../../../../src/wire/index.js'
 import type { Commit } from '../../../../src/wire/intercept/interception.js'
+import { sourceEvents } from '../../../eventstore/batches.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
@@ -147,7 +148,7 @@ export async function readEntity({ store, history }: Replica, entity: string) {
     sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] })
   )
   const marker = await reads.head()
-  for await (const events of reads.source(selection, marker, NEVER_CANCELLED)) found.push(...events)
+  for await (const events of sourceEvents(reads, selection, marker)) found.push(...events)
   return { found, marker }
 }
 

@@ -3,6 +3,7 @@ import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { EventWithToken } from '../../../../src/wire/generated/event.js'
 import { StreamSignal } from '../../../../src/wire/generated/persistent-streams.js'
 import { decodeMessage } from '../../../../src/wire/index.js'
+import { sendEach } from '../../../eventstore/batches.js'
 import { Caller } from '../../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../../support/stream-client.js'
 import { between } from '../../world/randoms.js'
@@ -46,7 +47,7 @@ export class StreamClients {
       this.#tracked.set(history, next)
     })
     const result = await world.request(server, async () => {
-      const send = (message: Buffer) => receive(decodeMessage(EventWithToken, message).token, message)
+      const send = sendEach(message => receive(decodeMessage(EventWithToken, message).token, message))
       const tracker = store.track(next, { send, end: () => {} })
       tracker.start(PERMITS)
       return tracker

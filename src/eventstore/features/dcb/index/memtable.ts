@@ -1,6 +1,6 @@
 import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { eventTerms, type Term, termKeyField } from '../../../core/tags/terms.js'
-import { encodeLocation, type PostingList, type PostingSource } from './posting-list.js'
+import { encodeLocation, type IndexPart, type PostingList, type PostingSource } from './posting-list.js'
 
 /** Estimated memory overhead of a term (excluding its characters), and of one number in a growing array. */
 const TERM_BYTES = 120
@@ -9,7 +9,7 @@ const NUMBER_BYTES = 12
 const SORT_BATCH_TERMS = 2048
 
 /** The in-memory level of the tag index. It holds the posting lists for a range of recent events. */
-export class Memtable implements PostingSource {
+export class Memtable implements IndexPart, PostingSource {
   readonly cost = WorkCost.term
   memoryBytes = 0
   /** Total size of the indexed events. After a restart, this many bytes must be read to rebuild the memtable. */

@@ -3,6 +3,7 @@ import { type Criteria, type Criterion, matchesCriteria } from '../../../core/ta
 import type { Term } from '../../../core/tags/terms.js'
 import {
   type IndexMatch,
+  type IndexPart,
   mergeMatches,
   type PostingList,
   type PostingSource,
@@ -13,7 +14,7 @@ import {
 const END = Number.POSITIVE_INFINITY
 
 /** Removes the criteria that no event in this memtable or SSTable can match. */
-export function pruneCriteria(source: PostingSource, criteria: Criteria): Criteria {
+export function pruneCriteria(source: IndexPart, criteria: Criteria): Criteria {
   return criteria.filter(criterion => matchesCriteria([criterion], term => source.mayContain(term)))
 }
 
@@ -21,7 +22,7 @@ export function pruneCriteria(source: PostingSource, criteria: Criteria): Criter
 export class PostingListSearch {
   constructor(
     private readonly source: PostingSource,
-    private readonly slicer: TimeSlicer
+    private readonly slicer: Pick<TimeSlicer, 'spend' | 'pause'>
   ) {}
 
   /** Returns the matches in the range, in token order. `criteria` must not be empty. */

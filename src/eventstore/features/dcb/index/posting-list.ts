@@ -14,6 +14,12 @@ export interface IndexMatch {
   readonly event?: Buffer
 }
 
+/** All matches from the start of a range up to `next` (exclusive). May be empty. */
+export interface Page {
+  readonly found: IndexMatch[]
+  readonly next: number
+}
+
 /** A contiguous section of a term's posting list: the events that have the term, in ascending token order. */
 export interface PostingList {
   readonly length: number
@@ -22,17 +28,21 @@ export interface PostingList {
 }
 
 /** A memtable or SSTable. It indexes the events with `firstToken` ≤ token < `nextToken`. */
-export interface PostingSource {
+export interface IndexPart {
   readonly firstToken: number
   readonly nextToken: number
-  /** The cost of one `postings` call, in the units of `WorkCost`. */
+  /** The cost of one lookup, in the units of `WorkCost`. */
   readonly cost: number
   /** Returns false if no event has the term. False positives are possible. Never reads from disk. */
   mayContain(term: Term): boolean
-  /** Returns the section of the term's posting list that holds its first event at or after `from`, or undefined if there is none. */
-  postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined>
   /** Returns the indexed tags that have this value, under any key. */
   tagsWithValue(value: Term): Iterable<Term> | AsyncIterable<Term>
+}
+
+/** The posting lists of a memtable or SSTable. */
+export interface PostingSource extends Pick<IndexPart, 'cost'> {
+  /** Returns the section of the term's posting list that holds its first event at or after `from`, or undefined if there is none. */
+  postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined>
 }
 
 /** Size of a posting on disk: `u48 token, u40 location`. */
@@ -51,7 +61,7 @@ export function decodeFileOffset(location: number): number {
 
 /** Returns an upper bound on the event's size, in bytes. */
 export function decodeSizeUpperBound(location: number): number {
-  return 2 ** (location % SIZE_CLASSES)
+  return (1 << (location % SIZE_CLASSES)) >>> 0
 }
 
 export function encodePostings(postings: PostingList): Buffer {

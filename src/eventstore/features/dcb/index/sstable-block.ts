@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import type { TaskFile } from '../../../../storage/index.js'
 import type { Term } from '../../../core/tags/terms.js'
 import { EncodedPostingList, POSTING_BYTES } from './posting-list.js'
 
@@ -8,6 +9,8 @@ import { EncodedPostingList, POSTING_BYTES } from './posting-list.js'
  * Leaves have height 0. An entry in an inner block holds a child's last term and token, with the child's block number as the location.
  */
 export const BLOCK_BYTES = 4096
+/** Block number of the root of an SSTable. */
+export const ROOT_BLOCK = 0
 const HEIGHT_OFFSET = 4
 const COUNT_OFFSET = 6
 const ENTRIES_OFFSET = 8
@@ -22,6 +25,11 @@ export class SSTableBlock {
     const bytes = Buffer.alloc(BLOCK_BYTES)
     bytes.writeUInt16BE(height, HEIGHT_OFFSET)
     return new SSTableBlock(bytes)
+  }
+
+  /** Returns a copy that shares its memory with no other buffer, for a cache. */
+  detached(): SSTableBlock {
+    return new SSTableBlock(Buffer.allocUnsafeSlow(BLOCK_BYTES).fill(this.bytes))
   }
 
   get height(): number {
@@ -105,4 +113,11 @@ export class SSTableBlock {
     const start = this.#start(entry)
     return start + 2 + this.bytes.readUInt16BE(start)
   }
+}
+
+/** Returns the block with this number, or throws the file's error for corruption. `seed` is that of the table. */
+export function verifyBlock(file: TaskFile, seed: number, number: number, bytes: Buffer): SSTableBlock {
+  const block = new SSTableBlock(bytes)
+  if (block.isValid(seed + number)) return block
+  throw file.corruptionAt(number * BLOCK_BYTES, `checksum mismatch in block ${number}`)
 }

@@ -84,7 +84,7 @@ export class SSTableFiles {
       const name = `${stem}-${blocks}-${lastCrc}.tags`
       await fs.rename(temporaryPath, join(this.#directory, name))
       await fs.syncDirectory(this.#directory)
-      return await this.#open({ ...range, name, blocks, lastCrc }, seed, true)
+      return await this.#open({ ...range, name, blocks, lastCrc }, seed)
     } catch (error) {
       await fs.remove(temporaryPath)
       throw error
@@ -108,7 +108,7 @@ export class SSTableFiles {
             if (error instanceof StorageCorruptionError) return table.lastCrc
             throw error
           })
-      return await this.#open(table, this.#seed(table, lastCrc), false)
+      return await this.#open(table, this.#seed(table, lastCrc))
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       this.options.log.warn(
@@ -119,11 +119,11 @@ export class SSTableFiles {
     }
   }
 
-  async #open(table: TableName, seed: number, isFresh: boolean): Promise<SSTable> {
+  async #open(table: TableName, seed: number): Promise<SSTable> {
     const { fs, cache } = this.options
     const file = await fs.open(join(this.#directory, table.name), 'read')
     try {
-      return await SSTable.open({ ...table, file, seed, cache, diskReads: this.#diskReads, isFresh })
+      return await SSTable.open({ ...table, file, seed, cache, diskReads: this.#diskReads })
     } catch (error) {
       await file.close()
       throw error

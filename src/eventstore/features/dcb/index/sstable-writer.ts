@@ -3,8 +3,8 @@ import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { Memtable } from './memtable.js'
 import { encodePostings } from './posting-list.js'
-import { ROOT_BLOCK, type SSTable } from './sstable.js'
-import { BLOCK_BYTES, SSTableBlock } from './sstable-block.js'
+import type { SSTable } from './sstable.js'
+import { BLOCK_BYTES, ROOT_BLOCK, SSTableBlock } from './sstable-block.js'
 import { TermBloomFilter } from './term-bloom-filter.js'
 
 const BLOCKS_PER_WRITE = 64

@@ -1,13 +1,17 @@
 import { InFlightTracker, type Limiter, reasonOf } from '../../../../kernel/index.js'
-import { type BeforeReadHook, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
+import {
+  type BeforeReadHook,
+  cacheKey,
+  type JobFile,
+  type OpenFile,
+  type ReadCache
+} from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
-import type { PostingList, PostingSource } from './posting-list.js'
-import { BLOCK_BYTES, SSTableBlock } from './sstable-block.js'
+import type { IndexPart } from './posting-list.js'
+import { BLOCK_BYTES, ROOT_BLOCK, type SSTableBlock, verifyBlock } from './sstable-block.js'
 import { TermBloomFilter } from './term-bloom-filter.js'
 
-/** Block number of the root of an SSTable. */
-export const ROOT_BLOCK = 0
 const BLOCKS_PER_READ = 64
 const BLOCKS_PER_CHECK = 16
 
@@ -27,11 +31,6 @@ export interface SSTableOptions extends SSTableRange {
   readonly cache: ReadCache
   /** The context's queue for reads from disk. */
   readonly diskReads: Limiter
-  /**
-   * Whether this process wrote the table. If so, the table is probably in the page cache, where a blocking read costs a tenth as much as a
-   * read through the thread pool.
-   */
-  readonly isFresh: boolean
 }
 
 /** Thrown when a table is corrupt or was closed during a read. No data is lost, because tables can be rebuilt from the event files. */
@@ -45,13 +44,13 @@ export class UnusableTableError extends Error {
 }
 
 /** An immutable file that holds the posting lists for a range of events, sorted by term. Failed reads throw `UnusableTableError`. */
-export class SSTable implements PostingSource, SSTableRange {
+export class SSTable implements IndexPart, JobFile, SSTableRange {
   readonly cost = WorkCost.block
   readonly firstToken: number
   readonly nextToken: number
   readonly level: number
   filter!: TermBloomFilter
-  readonly #cacheId: number
+  readonly cacheId: number
   readonly #reads = new InFlightTracker()
   #root!: SSTableBlock
   #isClosed = false
@@ -60,7 +59,7 @@ export class SSTable implements PostingSource, SSTableRange {
     this.firstToken = options.firstToken
     this.nextToken = options.nextToken
     this.level = options.level
-    this.#cacheId = options.cache.newId()
+    this.cacheId = options.cache.newId()
   }
 
   static async open(options: SSTableOptions): Promise<SSTable> {
@@ -78,6 +77,18 @@ export class SSTable implements PostingSource, SSTableRange {
     return this.options.file.path
   }
 
+  get descriptor(): number | undefined {
+    return this.#isClosed ? undefined : this.options.file.descriptor
+  }
+
+  get seed(): number {
+    return this.options.seed
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   get bytes(): number {
     return this.options.blocks * BLOCK_BYTES
   }
@@ -86,19 +97,17 @@ export class SSTable implements PostingSource, SSTableRange {
     return this.filter.mayContain(term)
   }
 
-  postings(
-    term: Term,
-    from: number,
-    block = this.#root
-  ): PostingList | undefined | Promise<PostingList | undefined> {
-    const entry = block.find(term, from)
-    if (entry === block.count) return undefined
-    if (block.height === 0) return block.compare(entry, term) === 0 ? block.postings(entry) : undefined
-    const number = block.postings(entry).location(0)
-    const child = block.height === 1 && this.options.isFresh ? this.#readNow(number) : this.#cached(number)
-    return child instanceof Promise
-      ? child.then(loaded => this.postings(term, from, loaded))
-      : this.postings(term, from, child)
+  /** Keeps the file open until the job has finished. */
+  pinFor(job: Promise<unknown>): void {
+    this.#reads.track(job)
+  }
+
+  async read(target: Buffer, position: number): Promise<void> {
+    await this.options.diskReads.run(() => this.#fill(target, position))
+  }
+
+  corruptionAt(_position: number, detail: string): Error {
+    return new UnusableTableError(this, new Error(detail))
   }
 
   async *tagsWithValue(value: Term): AsyncGenerator<Term> {
@@ -128,7 +137,7 @@ export class SSTable implements PostingSource, SSTableRange {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#reads.idle()
-    this.options.cache.evictFile(this.#cacheId)
+    this.options.cache.evictFile(this.cacheId)
     await this.options.file.close()
   }
 
@@ -141,17 +150,8 @@ export class SSTable implements PostingSource, SSTableRange {
 
   #cached(number: number): SSTableBlock | Promise<SSTableBlock> {
     const { cache, diskReads } = this.options
-    const key = cacheKey(this.#cacheId, number)
+    const key = cacheKey(this.cacheId, number)
     return cache.get<SSTableBlock>(key) ?? cache.load(key, () => this.#readBlock(number), diskReads)
-  }
-
-  #readNow(number: number): SSTableBlock {
-    try {
-      const bytes = Buffer.allocUnsafe(BLOCK_BYTES)
-      return this.#verified(bytes, this.#file.readNow(bytes, number * BLOCK_BYTES), number)[0]!
-    } catch (error) {
-      throw new UnusableTableError(this, error)
-    }
   }
 
   async #readBlock(number: number): Promise<SSTableBlock> {
@@ -159,29 +159,20 @@ export class SSTable implements PostingSource, SSTableRange {
   }
 
   async #read(first: number, count: number): Promise<SSTableBlock[]> {
+    const bytes = Buffer.allocUnsafeSlow(count * BLOCK_BYTES)
+    await this.#fill(bytes, first * BLOCK_BYTES)
+    return Array.from({ length: count }, (_, i) =>
+      verifyBlock(this, this.seed, first + i, bytes.subarray(i * BLOCK_BYTES, (i + 1) * BLOCK_BYTES))
+    )
+  }
+
+  async #fill(target: Buffer, position: number): Promise<void> {
     try {
-      const bytes = Buffer.allocUnsafeSlow(count * BLOCK_BYTES)
-      const reading = this.#file.read(bytes, first * BLOCK_BYTES)
-      return this.#verified(bytes, await this.#reads.track(reading), first)
+      if (this.#isClosed) throw new Error('the table is closed')
+      const readBytes = await this.#reads.track(this.options.file.read(target, position))
+      if (readBytes < target.length) throw new Error('the file is truncated')
     } catch (error) {
       throw new UnusableTableError(this, error)
     }
-  }
-
-  get #file(): OpenFile {
-    if (this.#isClosed) throw new Error('the table is closed')
-    return this.options.file
-  }
-
-  #verified(bytes: Buffer, readBytes: number, first: number): SSTableBlock[] {
-    if (readBytes < bytes.length) throw new Error('the file is truncated')
-    const blocks: SSTableBlock[] = []
-    for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
-      const number = first + blocks.length
-      const block = new SSTableBlock(bytes.subarray(at, at + BLOCK_BYTES))
-      if (!block.isValid(this.options.seed + number)) throw new Error(`checksum mismatch in block ${number}`)
-      blocks.push(block)
-    }
-    return blocks
   }
 }

@@ -14,9 +14,10 @@ import type { ContextOptions } from '../../../core/event-store-options.js'
 import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, matchesCriteria } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
-import type { PostingSource } from './posting-list.js'
+import type { IndexPart, Page, SearchRange } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
 import { SSTableFiles } from './sstable-files.js'
+import { TableSearcher } from './table-searcher.js'
 
 /** Maximum number of full memtables waiting to be flushed. At this limit, indexing of new events is postponed. */
 const IMMUTABLE_MEMTABLES_MAX = 2
@@ -69,6 +70,7 @@ export class TagIndex {
   #durableToken: number
   #isOpen = false
   readonly #files: SSTableFiles
+  readonly #searcher: TableSearcher
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
   readonly #catchUpSlicer: TimeSlicer
@@ -80,6 +82,7 @@ export class TagIndex {
   ) {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
+    this.#searcher = new TableSearcher(options.cache, () => this.#tables)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]
@@ -113,10 +116,15 @@ export class TagIndex {
   }
 
   /** Returns the memtable or SSTable that covers this token, or undefined if the event is not indexed yet. */
-  sourceOf(token: number): PostingSource | undefined {
+  sourceOf(token: number): Memtable | SSTable | undefined {
     if (token >= this.#active.firstToken) return token < this.#active.nextToken ? this.#active : undefined
-    const reaches = (source: PostingSource) => token < source.nextToken
+    const reaches = (source: IndexPart) => token < source.nextToken
     return this.#tables.find(reaches) ?? this.#immutable.find(reaches)
+  }
+
+  /** See `TableSearcher.search`. */
+  searchTables(criteria: Criteria, range: SearchRange, slicer: TimeSlicer): Promise<Page> {
+    return this.#searcher.search(criteria, range, slicer)
   }
 
   /**
@@ -152,7 +160,7 @@ export class TagIndex {
   /** Drops the memtables and SSTables that cover only deleted events. */
   dropDeleted(): void {
     const { firstToken } = this.segments
-    const isLive = ({ nextToken }: PostingSource) => nextToken > firstToken
+    const isLive = ({ nextToken }: IndexPart) => nextToken > firstToken
     this.#obsolete.push(...this.#tables.filter(table => !isLive(table)))
     this.#tables = this.#tables.filter(isLive)
     this.#immutable = this.#immutable.filter(isLive)

@@ -2,6 +2,7 @@ import type { EventCursor, EventRun, EventSegments } from '../../../../storage/i
 import { encodeEventSignal } from '../../../../wire/index.js'
 import { asClassicEvent } from '../../../core/append/event-views.js'
 import type { ApiServices } from '../../../core/feature.js'
+import { readRun } from '../../../core/read/event-batch.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from '../event-partitioner.js'
 import type { StreamOptions } from '../stream-options.js'
@@ -141,7 +142,7 @@ export class EventFeed {
     const token = Math.max(fromToken, segments.firstToken)
     if (this.#reader?.segments !== segments || this.#reader.cursor.token !== token)
       this.#reader = { segments, cursor: segments.cursor(token) }
-    return this.#reader.cursor.next(EVENTS_PER_ROUND, BYTES_PER_ROUND)
+    return readRun(this.#reader.cursor, EVENTS_PER_ROUND, BYTES_PER_ROUND)
   }
 
   /** Sends a batch to the leaseholders. Even a client under backpressure gets the whole batch, so its segments stay aligned. */

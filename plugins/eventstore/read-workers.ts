@@ -1,0 +1,69 @@
+import { availableParallelism } from 'node:os'
+import { Worker } from 'node:worker_threads'
+import {
+  type AdmissionControl,
+  type Clock,
+  counter,
+  gauge,
+  type Logger,
+  type Measurement,
+  type Settings
+} from '../../src/kernel/index.js'
+import { type WorkerOptions, WorkerPool } from '../../src/storage/index.js'
+
+/** The memory of a busy worker: its isolate, its heap and its cache. The buffers of a read are charged to the client. */
+const WORKER_BYTES = 16 * 1024 * 1024
+const CACHE_BYTES = 2 * 1024 * 1024
+/** By default, workers may take this fraction of `myelin.admission.memory-max`. */
+const MEMORY_FRACTION = 1 / 4
+/** All workers together use at most about this many threads of the thread pool. */
+const POOL_READS_MAX = 8
+const OWNER = { context: '<read workers>', caller: '', client: '' }
+
+interface ReadWorkerDeps {
+  readonly settings: Settings
+  readonly admission: AdmissionControl
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/** Creates the pool of read workers. It starts no thread until a read needs one. */
+export function createReadWorkers({ settings, admission, clock, log }: ReadWorkerDeps): WorkerPool {
+  const workersMax =
+    settings.optionalNumber('myelin.event.read-workers') ??
+    defaultWorkersMax(availableParallelism(), settings.number('myelin.admission.memory-max'))
+  const workerData: WorkerOptions = {
+    cacheBytesMax: CACHE_BYTES,
+    poolReadsMax: Math.ceil(POOL_READS_MAX / Math.max(1, workersMax))
+  }
+  const spawn = () =>
+    new Worker(new URL('./read-worker-main.js', import.meta.url), {
+      name: 'read worker',
+      workerData,
+      // Options such as `--import` and `--inspect` are meant for the main thread.
+      execArgv: [],
+      resourceLimits: { maxYoungGenerationSizeMb: 4 }
+    })
+  const memory = admission.memory.reserve(OWNER)
+  return new WorkerPool({ spawn, workersMax, memory, workerBytes: WORKER_BYTES, clock, log })
+}
+
+/** Leaves one core to the main thread. Even a single core gets a worker, because that keeps long reads from delaying other calls. */
+export function defaultWorkersMax(cores: number, memoryBytesMax: number): number {
+  return Math.min(Math.max(1, cores - 1), Math.floor((MEMORY_FRACTION * memoryBytesMax) / WORKER_BYTES))
+}
+
+export function* readWorkerMeasurements({ workers, workersMax, counts }: WorkerPool): Iterable<Measurement> {
+  const prefix = 'myelin.read.workers'
+  yield gauge(`${prefix}.running`, 'Read workers that are running', workers)
+  yield gauge(`${prefix}.limit`, 'Maximum number of read workers (myelin.event.read-workers)', workersMax)
+  yield counter(`${prefix}.started`, 'Read workers that were started', counts.started)
+  yield counter(`${prefix}.died`, 'Read workers that ended unexpectedly or failed to start', counts.died)
+  for (const outcome of ['completed', 'failed'] as const)
+    yield counter(
+      `${prefix}.jobs`,
+      'Jobs that read workers have run. A failed or cancelled job is repeated in process',
+      counts[outcome],
+      { outcome }
+    )
+}

@@ -1,0 +1,65 @@
+import type { ReadTask, TaskFile, TaskOutput } from '../../workers/read-task.js'
+import { type PointPlan, readPoints } from './point-read.js'
+import { type BlockExtent, SegmentBlock } from './segment-block.js'
+
+/** Turns the verified events of one read into its result. */
+export interface EventEncoder<Output> {
+  /** Adds the event in `bytes[start, end)`. The bytes stay unchanged until `finish`. */
+  add(token: number, bytes: Buffer, start: number, end: number): void
+  finish(): Output
+}
+
+/** Consecutive events to read from one segment file: those with `fromToken` ≤ token < `toToken`, in these adjacent blocks. */
+export interface RangePlan {
+  readonly blocks: readonly BlockExtent[]
+  readonly fromToken: number
+  readonly toToken: number
+}
+
+export type EventTaskInput<Format> = { readonly format: Format } & (
+  | { readonly range: RangePlan }
+  | { readonly points: PointPlan; readonly tokens: readonly number[] }
+)
+
+export type EventTask<Format, Output extends TaskOutput> = ReadTask<EventTaskInput<Format>, Output>
+
+/** A task, and the format in which it should encode the events. */
+export interface EventEncoding<Format, Output extends TaskOutput> {
+  readonly task: EventTask<Format, Output>
+  readonly format: Format
+  /** See `ReadJob.staysInProcess`. */
+  readonly staysInProcess?: boolean
+}
+
+/** Defines a task that reads events from segment files, verifies them, and passes them to an encoder in order. */
+export function defineEventTask<Format, Output extends TaskOutput>(
+  name: string,
+  createEncoder: (format: Format) => EventEncoder<Output>
+): EventTask<Format, Output> {
+  return {
+    name,
+    async run(input, { files }) {
+      const encoder = createEncoder(input.format)
+      if ('range' in input) await readRange(input.range, files[0]!, encoder)
+      else {
+        const events = await readPoints(input.points, files)
+        for (const [i, event] of events.entries()) encoder.add(input.tokens[i]!, event, 0, event.length)
+      }
+      return encoder.finish()
+    }
+  }
+}
+
+async function readRange(
+  { blocks, fromToken, toToken }: RangePlan,
+  file: TaskFile,
+  encoder: EventEncoder<unknown>
+): Promise<void> {
+  const start = blocks[0]!.position
+  const bytes = Buffer.allocUnsafe(blocks.at(-1)!.end - start)
+  await file.read(bytes, start)
+  for (const block of blocks) {
+    const content = bytes.subarray(block.position - start, block.end - start)
+    SegmentBlock.verify({ ...block, path: file.path }, content).visit(fromToken, toToken, encoder)
+  }
+}

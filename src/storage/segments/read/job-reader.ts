@@ -1,0 +1,146 @@
+import type { RunJob } from '../../workers/read-scheduler.js'
+import type { JobKind, TaskOutput } from '../../workers/read-task.js'
+import { BLOCK_BYTES } from '../format/block-index.js'
+import { PositionKind } from '../format/shift-table.js'
+import type { Segment } from '../segment.js'
+import { locateBlock } from './block-reader.js'
+import type { EventEncoding, EventTaskInput } from './event-task.js'
+import { GUESS_BYTES } from './point-read.js'
+import type { SegmentReadDeps } from './read-deps.js'
+import type { BlockExtent } from './segment-block.js'
+import { ShiftReader } from './shift-reader.js'
+
+/** Events that an index has located, in token order. */
+export interface EventLocations {
+  /** A token in the segment of each event. */
+  readonly segmentTokens: readonly number[]
+  /** The original offset of each event's frame in that segment. */
+  readonly positions: readonly number[]
+  /** The number that the encoder gets for each event, usually its token. */
+  readonly tokens: readonly number[]
+  /** An upper bound on the size of the events, if one is known. */
+  readonly eventBytesMax?: number
+}
+
+/** The size of a range job: two blocks, each of which may overshoot its target size. */
+const RANGE_BYTES_MAX = 2.5 * BLOCK_BYTES
+/** Limits the files that one job keeps open. */
+const SEGMENTS_PER_JOB_MAX = 16
+/** A job that reads more events than this is a bulk job. */
+const SHORT_JOB_EVENTS_MAX = 64
+
+/**
+ * Turns reads of events into jobs for the read workers. It handles only the common case: events in local files that are believed to be
+ * intact, and need no correction. For any other read, and whenever a job fails, it returns undefined. The caller must then use a cursor or
+ * `eventsAt`, which can read from memory and from other nodes, wait for repairs, and report errors.
+ */
+export class JobReader {
+  readonly #owner: number
+
+  constructor(private readonly source: SegmentReadDeps) {
+    this.#owner = source.blocks.cache.newId()
+  }
+
+  /** Reads at least the first of the events with `fromToken` ≤ token < `toToken`. */
+  range<Format, Output extends TaskOutput>(
+    encoding: EventEncoding<Format, Output>,
+    fromToken: number,
+    toToken: number
+  ): Promise<Output | undefined> | undefined {
+    const { tail, segments, blocks } = this.source
+    const find = () => (fromToken < tail.firstToken ? this.#readableSegment(fromToken) : undefined)
+    if (find() === undefined) return undefined
+    return this.#schedule('bulk', async run => {
+      const segment = find()
+      if (segment === undefined || fromToken < segments.firstToken) return undefined
+      const index = await blocks.index(segment)
+      const extents: BlockExtent[] = []
+      // A block that starts before the tail is complete, and has been written.
+      const endToken = Math.min(toToken, tail.firstToken)
+      for (let block = index.blockOfToken(fromToken); block < index.length; block++) {
+        const extent = locateBlock(segment, index, block)
+        if (extent.firstToken >= endToken || extent.end - (extents[0] ?? extent).position > RANGE_BYTES_MAX)
+          break
+        extents.push(extent)
+      }
+      if (extents.length === 0) return undefined
+      const range = { blocks: extents, fromToken, toToken }
+      return this.#run(run, encoding, [segment], { format: encoding.format, range })
+    })
+  }
+
+  /** Reads leading events of `locations`, of at most `bytesMax` in total. If the first event is larger than that, the output has none. */
+  points<Format, Output extends TaskOutput>(
+    encoding: EventEncoding<Format, Output>,
+    locations: EventLocations,
+    bytesMax: number
+  ): Promise<Output | undefined> | undefined {
+    if (this.#group(locations, 1).segments.length === 0) return undefined
+    return this.#schedule(locations.tokens.length > SHORT_JOB_EVENTS_MAX ? 'bulk' : 'short', async run => {
+      const { segments, groupEnds, dataEnds } = this.#group(locations, locations.tokens.length)
+      if (segments.length === 0) return undefined
+      const positions = locations.positions.slice(0, groupEnds.at(-1))
+      for (const [i, segment] of segments.entries()) {
+        if (segment.version === 0) continue
+        const from = groupEnds[i - 1] ?? 0
+        const shifts = new ShiftReader(this.source.blocks, segment)
+        const current = await shifts.translate(positions.slice(from, groupEnds[i]), PositionKind.original)
+        positions.splice(from, current.length, ...current)
+      }
+      const guessBytes = Math.min(locations.eventBytesMax ?? GUESS_BYTES, GUESS_BYTES)
+      const points = { positions, groupEnds, dataEnds, guessBytes, bytesMax }
+      return this.#run(run, encoding, segments, { format: encoding.format, points, tokens: locations.tokens })
+    })
+  }
+
+  /** Groups up to `countMax` leading locations by segment, as far as one job can read them. */
+  #group({ segmentTokens, positions }: EventLocations, countMax: number) {
+    const { tail, blocks } = this.source
+    const segments: Segment[] = []
+    const groupEnds: number[] = []
+    const dataEnds: number[] = []
+    const segmentsMax = blocks.cache.files.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
+    for (let i = 0; i < countMax && segments.length < segmentsMax; ) {
+      const segment = this.#readableSegment(segmentTokens[i]!)
+      if (segment === undefined || segment === segments.at(-1)) break
+      // Later events may not have been written yet. A rewritten segment is never in the tail, but its positions have to be translated.
+      const dataEnd = tail.firstPosition(segment) ?? segment.dataLength
+      const isInFile = (at: number) => segment.version > 0 || positions[at]! < dataEnd
+      const first = i
+      while (i < countMax && segmentTokens[i]! < segment.nextToken && isInFile(i)) i++
+      if (i === first) break
+      segments.push(segment)
+      groupEnds.push(i)
+      dataEnds.push(dataEnd)
+    }
+    return { segments, groupEnds, dataEnds }
+  }
+
+  #readableSegment(token: number): Segment | undefined {
+    const { segments, corrections } = this.source
+    if (token < segments.all[0]!.firstToken) return undefined
+    const segment = segments.segmentForToken(token)
+    const isPlain = !segment.isOffloaded && !segment.closed && segment.corruption === undefined
+    return isPlain && !corrections?.mayAffect(segment.firstToken, segment.nextToken) ? segment : undefined
+  }
+
+  #schedule<Output>(
+    kind: JobKind,
+    prepare: (run: RunJob) => Promise<Output | undefined>
+  ): Promise<Output | undefined> {
+    return this.source.blocks.cache.scheduler.schedule(kind, this.#owner, prepare).catch(() => undefined)
+  }
+
+  #run<Format, Output extends TaskOutput>(
+    run: RunJob,
+    { task, staysInProcess = false }: EventEncoding<Format, Output>,
+    segments: readonly Segment[],
+    input: EventTaskInput<Format>
+  ): Promise<Output> {
+    const { blocks } = this.source
+    return blocks.cache.files.pin(segments, open => {
+      const files = segments.map((segment, i) => blocks.fileOf(segment, open[i]!.descriptor))
+      return run({ task, input, files, staysInProcess })
+    })
+  }
+}
