@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import type { BackupStatus } from '../plugins/backup/backup-status.js'
+import { BytesClient } from '../test/support/bytes-client.js'
 import { ServerProcess } from '../test/support/server-process.js'
-import { BytesClient } from './client.js'
 import { median } from './raft/stats.js'
 import { Appender, fill } from './scenarios/append.js'
 

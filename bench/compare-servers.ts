@@ -1,5 +1,5 @@
+import { BytesClient, type Credentials } from '../test/support/bytes-client.js'
 import { ServerProcess, type ServerProcessOptions } from '../test/support/server-process.js'
-import { BytesClient, type Credentials } from './client.js'
 import type { Row } from './measure.js'
 import { median } from './raft/stats.js'
 import { aggregateReads } from './scenarios/aggregate.js'

@@ -1,8 +1,8 @@
 // Compares the p99 append latency with and without searches that read all events. Exits with 1 if searching more than doubles it.
 import assert from 'node:assert'
 import { parseArgs } from 'node:util'
+import { BytesClient } from '../test/support/bytes-client.js'
 import { ServerProcess } from '../test/support/server-process.js'
-import { BytesClient } from './client.js'
 import { measure, type Row, table } from './measure.js'
 import { Appender, fill } from './scenarios/append.js'
 

@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import { GetEventsRequest } from '../src/wire/generated/event.js'
 import type { InitializationProperties } from '../src/wire/generated/persistent-streams.js'
 import { encodeMessage, FieldReader } from '../src/wire/index.js'
+import { BytesClient } from '../test/support/bytes-client.js'
 import { ServerProcess } from '../test/support/server-process.js'
 import {
   listedSegments,
@@ -10,7 +11,6 @@ import {
   StreamClient,
   streamProperties
 } from '../test/support/stream-client.js'
-import { BytesClient } from './client.js'
 import { cpuMicros } from './measure.js'
 import { median } from './raft/stats.js'
 import { fill } from './scenarios/append.js'

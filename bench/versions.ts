@@ -1,30 +1,66 @@
-import { resolve } from 'node:path'
+// Compares built checkouts of Myelin with each other.
+import { mkdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { compareServers, comparisonText, SCENARIOS } from './compare-servers.js'
+import { LAST_RELEASE, lastReleaseServer } from '../test/upgrade/last-release.js'
+import { closedLoop } from './measuring/load.js'
+import { PROFILER_ENVIRONMENT, profile } from './measuring/profiler.js'
+import { comparisonText } from './measuring/report.js'
+import { COMMON_OPTIONS, exitWithUsage, numberOption, scheduleOverrides, select } from './options.js'
+import { Myelin } from './systems/myelin.js'
+import { withSystems } from './systems/system.js'
+import { compare, openLoad, WORKLOADS, type Workload, type WorkloadName } from './workloads.js'
+
+const PROFILE_SECONDS_MIN = 3
+const names = Object.keys(WORKLOADS) as WorkloadName[]
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: {
-    rounds: { type: 'string', default: '15' },
-    seconds: { type: 'string', default: '0.5' },
-    only: { type: 'string' }
-  }
+  options: { ...COMMON_OPTIONS, nodes: { type: 'string', default: '1' }, profile: { type: 'string' } }
 })
-const scenarios = SCENARIOS.filter(name => (values.only ?? name) === name)
-if (positionals.length < 2 || scenarios.length === 0) {
-  console.error(
-    'usage: npm run bench:versions -- [--rounds N] [--seconds N] [--only append|stream|aggregate|command] NAME=CHECKOUT NAME=CHECKOUT ...'
+if (positionals.length === 0)
+  exitWithUsage(
+    'usage: npm run bench:versions -- [--only ROW,...] [--rounds N] [--seconds S] [--warm-up S] [--nodes N] [--profile DIRECTORY] ' +
+      `NAME=CHECKOUT ...\nThe name "release" or "${LAST_RELEASE}" needs no checkout. Rows: ${names.join(', ')}`
   )
-  process.exit(2)
+const schedule = { rounds: 9, seconds: 0.5, warmUpSeconds: 3, ...scheduleOverrides(values) }
+const selected = select(names, values.only)
+const common = {
+  nodes: numberOption('nodes', values.nodes, 1),
+  env: values.profile === undefined ? {} : PROFILER_ENVIRONMENT
 }
-const candidates = positionals.map(argument => {
-  const [name = '', checkout = '.'] = argument.split('=')
-  return { name, options: { checkout: resolve(checkout) } }
+const versions = positionals.map(argument => {
+  const [name = '', path] = argument.split('=')
+  if (path !== undefined) return { name, checkout: resolve(path) }
+  if (name === 'release' || name === LAST_RELEASE) return { name, checkout: lastReleaseServer() }
+  return exitWithUsage(`"${argument}" must be NAME=CHECKOUT, "release" or "${LAST_RELEASE}"`)
 })
-const options = {
-  rounds: Number(values.rounds),
-  seconds: Number(values.seconds),
-  warmUpSeconds: 4,
-  scenarios
+if (new Set(versions.map(({ name }) => name)).size < versions.length)
+  exitWithUsage('each name must be different')
+
+for (const tls of [false, true]) {
+  const rows = selected.filter(name => ((WORKLOADS[name] as Workload).tls ?? false) === tls)
+  if (rows.length === 0) continue
+  const starts = versions.map(version => () => Myelin.start({ ...common, ...version, tls }))
+  await withSystems(starts, async systems => {
+    for (const row of rows) {
+      const workload = WORKLOADS[row]
+      console.log(comparisonText(`${row}: ${workload.title}`, await compare(systems, workload, schedule)))
+      if (values.profile !== undefined)
+        for (const system of systems) await writeProfile(system, row, values.profile)
+    }
+  })
 }
-for (const comparison of await compareServers(candidates, options)) console.log(comparisonText(comparison))
+
+/** Profiles the leader in a window of its own, so that the profiler does not distort the rounds. */
+async function writeProfile(system: Myelin, row: WorkloadName, directory: string): Promise<void> {
+  const file = join(directory, `${row}.${system.name}.cpuprofile`)
+  const load = (await openLoad(system, WORKLOADS[row]))!
+  mkdirSync(directory, { recursive: true })
+  await closedLoop(load, schedule.seconds)
+  await profile(system.server().directory, file, () =>
+    closedLoop(load, Math.max(PROFILE_SECONDS_MIN, schedule.seconds))
+  )
+  await load.close()
+  console.log(`  wrote ${file}`)
+}

@@ -1,8 +1,8 @@
 // Compares appends with no dashboard open and with ten open. Exits with 1 if the dashboards add more than 10% CPU time.
 import assert from 'node:assert'
 import { setTimeout as delay } from 'node:timers/promises'
+import { BytesClient } from '../../test/support/bytes-client.js'
 import { ServerProcess } from '../../test/support/server-process.js'
-import { BytesClient } from '../client.js'
 import { cpuMicros, measure, type Row, table } from '../measure.js'
 import { median } from '../raft/stats.js'
 import { Appender } from '../scenarios/append.js'

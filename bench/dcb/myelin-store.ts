@@ -1,6 +1,7 @@
 import { AppendEventsResponse } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import {
   appendRequest,
   type PlainCriterion,
@@ -8,7 +9,6 @@ import {
   type PlainSelection,
   sourceRequest
 } from '../../test/support/dcb-messages.js'
-import type { BytesClient } from '../client.js'
 import { fillBatch, type TaggedStore } from './tagged-client.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'

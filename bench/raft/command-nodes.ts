@@ -1,6 +1,6 @@
 import type { RaftProcess } from '../../test/cluster/processes/raft-process.js'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
-import { BytesClient } from '../client.js'
+import { BytesClient } from '../../test/support/bytes-client.js'
 import { command } from '../messages.js'
 import { COMMAND_NAME, DISPATCH, handleCommands } from '../scenarios/command.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { RaftProcess } from '../../test/cluster/processes/raft-process.js'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
-import { BytesClient } from '../client.js'
+import { BytesClient } from '../../test/support/bytes-client.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
 import { Appender, type AppendLoad } from './replicated-appends.js'
 import { loopText, median, medianOf, targetText } from './stats.js'

@@ -1,4 +1,4 @@
-import type { BytesClient } from '../client.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import { Appender } from '../scenarios/append.js'
 
 const PER_SECOND = 200

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { GetAggregateEventsRequest } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
-import type { BytesClient } from '../client.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import { type Load, measure, type Row } from '../measure.js'
 import { event } from '../messages.js'
 

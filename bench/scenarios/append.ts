@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import type { BytesClient } from '../client.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import { type Load, measure, type Row } from '../measure.js'
 import { event } from '../messages.js'
 

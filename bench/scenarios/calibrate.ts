@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { BytesClient } from '../client.js'
+import { BytesClient } from '../../test/support/bytes-client.js'
 import { type Load, measure, measureStream, type Row } from '../measure.js'
 
 /** Measures a minimal grpc-js server and the disk, as a baseline for comparing results across machines and days. */

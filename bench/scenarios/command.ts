@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { CommandProviderInbound, CommandResponse } from '../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage, scanCommand, scanEnvelope, wrapMessage } from '../../src/wire/index.js'
-import type { BytesClient } from '../client.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import { type Load, measure, type Row } from '../measure.js'
 import { command, commandPermits, commandSubscription } from '../messages.js'
 

@@ -1,6 +1,6 @@
 import { GetEventsRequest, TrackingToken } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
-import type { BytesClient } from '../client.js'
+import type { BytesClient } from '../../test/support/bytes-client.js'
 import { type Load, measureStream, type Row } from '../measure.js'
 
 const LIST_EVENTS = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'

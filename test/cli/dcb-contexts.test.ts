@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { BytesClient } from '../../bench/client.js'
+import { BytesClient } from '../support/bytes-client.js'
 import { listContexts, runMyelin } from '../support/cluster-processes.js'
 import { appendRequest, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { ServerProcess } from '../support/server-process.js'

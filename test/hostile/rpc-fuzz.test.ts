@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { BytesClient } from '../../bench/client.js'
+import { BytesClient } from '../support/bytes-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { Random } from './support/random.js'
 import { garbage, sendAndDisconnect } from './support/raw-frames.js'

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { BytesClient } from '../../bench/client.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../src/wire/generated/command.js'
 import { PlatformInboundInstruction } from '../../src/wire/generated/control.js'
 import { QueryProviderInbound, QueryProviderOutbound } from '../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage, wrapMessage } from '../../src/wire/index.js'
 import { command, commandResponse } from '../messaging/fixtures.js'
 import { queryRequest } from '../messaging/query/fixtures.js'
+import { BytesClient } from '../support/bytes-client.js'
 import { EventClient } from '../support/event-client.js'
 import { StreamClient, streamProperties } from '../support/stream-client.js'
 

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import type { BytesClient } from '../../bench/client.js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import type { BytesClient } from '../support/bytes-client.js'
 import { until } from '../support/cluster-processes.js'
 
 const DEFAULTS: QueryEventsRequest = {

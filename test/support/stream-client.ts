@@ -1,4 +1,3 @@
-import type { BytesClient } from '../../bench/client.js'
 import {
   type InitializationProperties,
   StreamRequest,
@@ -6,6 +5,7 @@ import {
   type StreamStatus
 } from '../../src/wire/generated/persistent-streams.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import type { BytesClient } from './bytes-client.js'
 
 export const STREAM_SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 export const WORK_DONE = -45

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
-import { BytesClient } from '../../bench/client.js'
+import { BytesClient } from '../support/bytes-client.js'
 import type { EventClient } from '../support/event-client.js'
 import { becomes } from '../support/retry.js'
 import type { ServerProcess } from '../support/server-process.js'

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { credentials } from '@grpc/grpc-js'
-import { BytesClient } from '../../../bench/client.js'
 import { ClientIdentification, PlatformInfo } from '../../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { WellBehavedClient } from '../../hostile/support/well-behaved-client.js'
+import { BytesClient } from '../../support/bytes-client.js'
 
 /**
  * Usage: `quicktest.js [--tag=NAME=VALUE] [--token=TOKEN] [--ca=FILE] [--cert=FILE --key=FILE] HOST[:PORT]...`

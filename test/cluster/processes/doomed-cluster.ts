@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
-import { BytesClient } from '../../../bench/client.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'

@@ -1,8 +1,8 @@
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
-import type { Credentials } from '../../../bench/client.js'
 import { Event, EventWithToken, GetEventsRequest, TrackingToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import type { LoggedValue } from '../../simulation/history/operation.js'
+import type { Credentials } from '../../support/bytes-client.js'
 import type { Outcome } from './history.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'

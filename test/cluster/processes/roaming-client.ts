@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
-import { BytesClient } from '../../../bench/client.js'
 import {
   Command,
   CommandProviderInbound,
@@ -20,6 +19,7 @@ import {
   QueryResponse
 } from '../../../src/wire/generated/query.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { testEvent } from '../../support/event-client.js'
 
 const services = '/io.axoniq.axonserver.grpc'

@@ -1,11 +1,11 @@
 import { connect } from 'node:http2'
 import t from 'tap'
-import { BytesClient } from '../../../bench/client.js'
 import type { HealthReport } from '../../../src/cluster/index.js'
 import { wrapMessage } from '../../../src/wire/index.js'
 import { listRpcs } from '../../hostile/support/reflection.js'
 import { startTenantLoad } from '../../monitoring/tenant-load.js'
 import { exchange } from '../../plugins/grpc/fixture.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { until } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
 

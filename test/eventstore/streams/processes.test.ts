@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { BytesClient } from '../../../bench/client.js'
 import { Tab, withBrowser } from '../../support/browser.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
-import type { BytesClient } from '../../../bench/client.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../../src/wire/generated/command.js'
 import { PlatformOutboundInstruction } from '../../../src/wire/generated/control.js'
 import { QueryProviderInbound, QueryProviderOutbound } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import type { BytesClient } from '../../support/bytes-client.js'
 import { MIB } from './attack.js'
 
 type Stream = ReturnType<BytesClient['duplex']>

@@ -10,12 +10,12 @@ import {
   type FileDescriptorSet,
   FileDescriptorSetSchema
 } from '@bufbuild/protobuf/wkt'
-import type { BytesClient } from '../../../bench/client.js'
 import {
   ServerReflectionRequest,
   ServerReflectionResponse
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import type { BytesClient } from '../../support/bytes-client.js'
 
 const reflection = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo'
 

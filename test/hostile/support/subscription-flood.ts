@@ -1,4 +1,3 @@
-import { BytesClient } from '../../../bench/client.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -6,6 +5,7 @@ import {
   SubscriptionQueryRequest
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './raw-connection.js'
 

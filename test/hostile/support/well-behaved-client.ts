@@ -1,4 +1,3 @@
-import { BytesClient, type Credentials } from '../../../bench/client.js'
 import {
   Command,
   CommandProviderInbound,
@@ -6,6 +5,7 @@ import {
   CommandResponse
 } from '../../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { BytesClient, type Credentials } from '../../support/bytes-client.js'
 import { EventClient } from '../../support/event-client.js'
 
 const service = '/io.axoniq.axonserver.grpc.command.CommandService'

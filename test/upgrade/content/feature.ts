@@ -1,4 +1,4 @@
-import { BytesClient } from '../../../bench/client.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { allSettled, listContexts, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'

@@ -1,6 +1,6 @@
-import { BytesClient } from '../../../bench/client.js'
 import { StreamStatus } from '../../../src/wire/generated/persistent-streams.js'
 import { decodeMessage } from '../../../src/wire/index.js'
+import { BytesClient } from '../../support/bytes-client.js'
 import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../../support/stream-client.js'

@@ -1,0 +1,153 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { TestAuthority } from '../../test/support/certificates.js'
+import { ClusterProcesses, until } from '../../test/support/cluster-processes.js'
+import type { ServerProcess } from '../../test/support/server-process.js'
+import { Connection } from '../grpc/connection.js'
+import { ClassicClient, DcbClient } from './myelin-client.js'
+import type { ConnectOptions, System } from './system.js'
+
+export interface MyelinOptions {
+  readonly name?: string
+  /** The path of a built checkout, by default this one. */
+  readonly checkout?: string | undefined
+  /** The number of PRIMARY nodes, by default one. */
+  readonly nodes?: number
+  /** The number of MESSAGING_ONLY nodes, which come after the PRIMARY nodes. */
+  readonly messagingNodes?: number
+  /** Whether clients and nodes connect with TLS. */
+  readonly tls?: boolean | undefined
+  /** An access token. Enables access control. */
+  readonly token?: string
+  /** The contexts to create, by default `default` and `classic`. All but `classic` are DCB contexts. */
+  readonly contexts?: readonly string[]
+  readonly properties?: Readonly<Record<string, string>>
+  readonly env?: Readonly<Record<string, string>>
+}
+
+const PREFIX = 'axoniq.axonserver'
+
+/** Myelin processes with default settings, in temporary directories. The first node leads every context. */
+export class Myelin implements System {
+  readonly name: string
+  readonly cluster = new ClusterProcesses()
+  readonly nodes: readonly string[]
+  readonly #contexts: readonly string[]
+  readonly #primaries: number
+  readonly #authority: TestAuthority | undefined
+  readonly #tlsProperties: Record<string, string> = {}
+
+  static async start(options: MyelinOptions = {}): Promise<Myelin> {
+    const myelin = new Myelin(options)
+    try {
+      await myelin.#form()
+      return myelin
+    } catch (error) {
+      await myelin.stop()
+      throw error
+    }
+  }
+
+  private constructor(private readonly options: MyelinOptions) {
+    this.name = options.name ?? 'Myelin'
+    this.#contexts = options.contexts ?? ['default', 'classic']
+    this.#primaries = options.nodes ?? 1
+    const count = this.#primaries + (options.messagingNodes ?? 0)
+    this.nodes = Array.from({ length: count }, (_, i) => `node-${i + 1}`)
+    if (!options.tls) return
+    this.#authority = new TestAuthority(mkdtempSync(join(tmpdir(), 'myelin-bench-')))
+    const { certificate, key } = this.#authority.write('node')
+    this.#tlsProperties = {
+      [`${PREFIX}.ssl.enabled`]: 'true',
+      [`${PREFIX}.ssl.cert-chain-file`]: certificate,
+      [`${PREFIX}.ssl.private-key-file`]: key,
+      [`${PREFIX}.ssl.internal-trust-manager-file`]: this.#authority.file
+    }
+  }
+
+  get pids(): number[] {
+    return this.nodes.map((_, node) => this.server(node).pid)
+  }
+
+  server(node = 0): ServerProcess {
+    return this.cluster.server(this.nodes[node]!)
+  }
+
+  async connect(options: ConnectOptions & { context?: string } = {}): Promise<DcbClient | ClassicClient> {
+    const { classic, node, context = classic ? 'classic' : 'default' } = options
+    const { token } = this.options
+    const connection = await Connection.open(this.server(node).grpcPort, {
+      authority: this.#authority?.issued.certificate,
+      metadata: { 'axoniq-context': context, ...(token !== undefined && { 'axoniq-access-token': token }) }
+    })
+    return classic ? new ClassicClient(connection) : new DcbClient(connection)
+  }
+
+  /** Starts a node, or restarts one that has exited. */
+  async startNode(node: number): Promise<void> {
+    const { checkout, token, properties, env = {} } = this.options
+    const { internal } = await this.cluster.ports(this.nodes[0]!)
+    await this.cluster.start(this.nodes[node]!, {
+      ...(checkout !== undefined && { checkout }),
+      env,
+      properties: {
+        [`${PREFIX}.autocluster.first`]: `localhost:${internal}`,
+        ...(node < this.#primaries && {
+          [`${PREFIX}.autocluster.contexts`]: `_admin,${this.#contexts}`,
+          [`${PREFIX}.autocluster.dcb`]: this.#contexts.filter(context => context !== 'classic').join()
+        }),
+        ...(token !== undefined && {
+          [`${PREFIX}.accesscontrol.enabled`]: 'true',
+          [`${PREFIX}.accesscontrol.token`]: token
+        }),
+        ...this.#tlsProperties,
+        ...properties
+      }
+    })
+  }
+
+  /** Waits until every context has a leader and this many members, and then makes the first node the leader of those under load. */
+  async settle(members = this.nodes.length): Promise<void> {
+    await until(`every context has a leader and ${members} members`, async () => {
+      const listed = await this.cluster.contexts(this.nodes[0]!)
+      const own = listed.filter(({ context }) => this.#contexts.includes(context))
+      return (
+        listed.every(({ leader, changePending }) => leader !== null && !changePending) &&
+        own.filter(({ roles }) => roles.length === members).length === this.#contexts.length
+      )
+    })
+    if (this.#primaries === 1) return
+    for (const context of this.#contexts)
+      await this.#run('transfer-leadership', '-g', context, '-n', this.nodes[0]!)
+  }
+
+  async stop(): Promise<void> {
+    await this.cluster.remove()
+    if (this.#authority !== undefined) rmSync(this.#authority.directory, { recursive: true })
+  }
+
+  async #form(): Promise<void> {
+    for (const node of this.nodes.keys()) await this.startNode(node)
+    if (this.nodes.length > 1) await this.settle(this.#primaries)
+    for (const [node, name] of this.nodes.entries()) {
+      if (node < this.#primaries) continue
+      for (const context of this.#contexts)
+        await this.#run('add-node-to-context', '-c', context, '-n', name, '-r', 'MESSAGING_ONLY')
+      await this.settle(node + 1)
+    }
+    for (const node of this.nodes.keys())
+      for (const context of this.#contexts) await this.waitUntilServing(node, context)
+  }
+
+  async waitUntilServing(node: number, context = 'default'): Promise<void> {
+    const client = await this.connect({ node, context, classic: context === 'classic' })
+    const succeeds = () => client.source(-1, 0).then(Number.isFinite, () => false)
+    await until(`${this.nodes[node]} serves ${context}`, succeeds).finally(() => client.close())
+  }
+
+  /** Runs a `myelin` command until it succeeds, because a node that has just joined may not be ready for it. */
+  async #run(...args: string[]): Promise<void> {
+    await until(args.join(' '), async () => (await this.cluster.run(this.nodes[0]!, ...args)).exitCode === 0)
+  }
+}
