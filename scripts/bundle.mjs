@@ -105,7 +105,10 @@ async function bundle() {
   await build({
     absWorkingDir: root,
     entryPoints: {
-      'plugins/eventstore/read-worker-main': join(root, 'plugins/eventstore/read-worker-main.ts')
+      'plugins/eventstore/read-workers/worker-main': join(
+        root,
+        'plugins/eventstore/read-workers/worker-main.ts'
+      )
     },
     outdir: target,
     bundle: true,

@@ -23,18 +23,22 @@ import {
   type Resolved,
   Settings
 } from '../../src/kernel/index.js'
-import { FileSystem, KeyValueStore, resolveJournalDirectory, WorkerPool } from '../../src/storage/index.js'
+import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
-import { createReadWorkers, readWorkerMeasurements } from './read-workers.js'
+import { createReadWorkers, readWorkerMeasurements } from './read-workers/index.js'
+import { WorkerPool } from './read-workers/worker-pool.js'
 import { schedulerService } from './scheduler-service.js'
 import { contributeService, readAppendLimits } from './service-options.js'
 import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
 import { TRANSFORMATION_BINDINGS } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
+const FLUSH_DELAY_MS = 20
+/** Resolved here, because this is the only module of the plugin whose path is the same in the bundle. */
+const READ_WORKER = new URL('./read-workers/worker-main.js', import.meta.url)
 const EVENT_STORE = {
   sequencer: Sequencer,
   store: KeyValueStore,
@@ -54,10 +58,8 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   services: [
-    provide(
-      WorkerPool,
-      { settings: Settings, admission: Admission, clock: Clock, log: Logger },
-      createReadWorkers
+    provide(WorkerPool, { settings: Settings, admission: Admission, clock: Clock, log: Logger }, deps =>
+      createReadWorkers(READ_WORKER, deps)
     ),
     contribute(MetricsSource, WorkerPool, pool => ({ measurements: () => readWorkerMeasurements(pool) })),
     provide(EventStoreToken, EVENT_STORE, createEventStore),
@@ -113,6 +115,7 @@ function optionsOf(settings: Settings): EventStoreOptions {
       filterBytesMax: settings.number('myelin.event.aggregate-filter-size')
     },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
+    flushDelayMs: FLUSH_DELAY_MS,
     limits: readAppendLimits(settings),
     tags: readDcbOptions(settings),
     tracker: {

@@ -33,6 +33,19 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
+export type { RunJob } from './read-scheduler.js'
+export type {
+  Cacheable,
+  JobFile,
+  JobKind,
+  ReadJob,
+  ReadTask,
+  ReadWorkers,
+  TaskCache,
+  TaskContext,
+  TaskFile,
+  TaskOutput
+} from './read-task.js'
 export {
   EventSegments,
   type EventSegmentsOptions
@@ -40,7 +53,8 @@ export {
 export {
   encodeEventFrames,
   FRAME_HEADER_BYTES,
-  iterateEvents
+  iterateEvents,
+  readU32
 } from './segments/format/event-frames.js'
 export { RECORD_HEADER_BYTES } from './segments/format/record-header.js'
 export {
@@ -116,7 +130,3 @@ export {
   StorageFullError,
   StorageIoError
 } from './storage-errors.js'
-export type { RunJob } from './workers/read-scheduler.js'
-export type { JobFile, ReadTask, ReadWorkers, TaskContext, TaskFile } from './workers/read-task.js'
-export { WorkerPool } from './workers/worker-pool.js'
-export { type WorkerOptions, WorkerServer } from './workers/worker-server.js'

@@ -81,6 +81,7 @@ export {
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader, peekEnvelopeField, peekField, readEmbeddedMessage } from './scan/field-reader.js'
+export { copyRange } from './scan/field-writer.js'
 export { LastFields } from './scan/last-fields.js'
 export { MessageOutline } from './scan/message-outline.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'

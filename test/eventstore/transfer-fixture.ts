@@ -14,7 +14,7 @@ import {
   streamFeature
 } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
-import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
+import type { FileSystem, KeyValueStore, ReadWorkers } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
@@ -124,6 +124,7 @@ export interface MemberOptions {
   /** Features to add after the built-in ones. */
   readonly features?: readonly ConfiguredFeature[]
   readonly onFatal?: (error: unknown) => void
+  readonly readWorkers?: ReadWorkers
 }
 
 /** The event store of one member, with one context. The test provides the log of its group. */
@@ -159,6 +160,7 @@ export class Member {
         clock: this.clock,
         log: silentLogger,
         randomId: () => `id-${this.#ids++}`,
+        readWorkers: options.readWorkers,
         onFatal: error => options.onFatal?.(error)
       },
       [...builtInFeatures({ ...FEATURE_OPTIONS, ...options.event }), ...(options.features ?? [])]

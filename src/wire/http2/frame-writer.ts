@@ -1,20 +1,30 @@
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameType } from './protocol.js'
 
-/** Size of a pooled buffer: enough for four maximum-size frames. */
+/** Size of a large buffer: enough for four maximum-size frames. */
 const BUFFER_BYTES = 64 * 1024 + 1024
+/** Size of the buffer that a write starts with. Most writes are a few small responses, and hundreds of connections may have one at once. */
+const FIRST_BUFFER_BYTES = 2 * 1024
+/** The pool keeps at most this much memory in free buffers of each size. */
+const FREE_BYTES_MAX = 4 * 1024 * 1024
 
 /** A pool of buffers for outgoing frames. A connection holds a buffer only while it has data to send. */
 export class BufferPool {
-  readonly #free: Buffer[] = []
+  readonly #small: Buffer[] = []
+  readonly #large: Buffer[] = []
 
-  constructor(private readonly freeMax = 64) {}
-
-  acquire(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
+  /** Returns a buffer of the smaller size if that holds `bytes`, and otherwise one of the larger size. */
+  acquire(bytes: number): Buffer {
+    if (bytes <= FIRST_BUFFER_BYTES) return this.#small.pop() ?? Buffer.allocUnsafeSlow(FIRST_BUFFER_BYTES)
+    return this.#large.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
   }
 
+  /** Takes back a buffer. Ignores one that has neither of the two sizes. */
   release(buffer: Buffer): void {
-    if (this.#free.length < this.freeMax) this.#free.push(buffer)
+    const { length } = buffer
+    if (length !== buffer.buffer.byteLength || (length !== FIRST_BUFFER_BYTES && length !== BUFFER_BYTES))
+      return
+    const free = length === BUFFER_BYTES ? this.#large : this.#small
+    if ((free.length + 1) * length <= FREE_BYTES_MAX) free.push(buffer)
   }
 }
 
@@ -28,8 +38,6 @@ export interface ByteSink {
   end(): void
 }
 
-/** If earlier writes are still pending, output below this size is copied. The large pooled buffer can then be released immediately. */
-const SMALL_BYTES = BUFFER_BYTES / 2
 /** Estimated memory of a pending write, excluding its buffer. */
 const WRITE_BYTES = 256
 
@@ -62,7 +70,8 @@ export class FrameWriter {
 
   /** Writes a frame header (RFC 9113 §4.1) and returns the offset in `bytes` at which to write the payload. */
   begin(length: number, type: number, flags: number, streamId: number): number {
-    if (this.#length + FRAME_HEADER_BYTES + length > this.bytes.length) this.#nextBuffer()
+    if (this.#length + FRAME_HEADER_BYTES + length > this.bytes.length)
+      this.#makeRoom(FRAME_HEADER_BYTES + length)
     if (!this.#isScheduled) {
       this.#isScheduled = true
       this.sink.schedule()
@@ -120,20 +129,28 @@ export class FrameWriter {
   sent(): void {
     const buffer = this.#written.shift()
     this.#writtenBytes -= this.#writtenLengths.shift() ?? 0
-    if (buffer !== undefined) this.heldBytes -= buffer.length + WRITE_BYTES
-    if (buffer?.length === BUFFER_BYTES) this.pool.release(buffer)
+    if (buffer === undefined) return
+    this.heldBytes -= buffer.length + WRITE_BYTES
+    this.pool.release(buffer)
   }
 
-  #nextBuffer(): void {
-    this.#write()
-    this.bytes = this.pool.acquire()
+  /** Writes a full large buffer, or moves the content of a small one to a large one. */
+  #makeRoom(bytes: number): void {
+    const wasLarge = this.bytes.length === BUFFER_BYTES
+    if (wasLarge) this.#write()
+    const old = this.bytes
+    this.bytes = this.pool.acquire(wasLarge ? BUFFER_BYTES : this.#length + bytes)
+    if (this.#length === 0) return
+    old.copy(this.bytes, 0, 0, this.#length)
+    this.pool.release(old)
   }
 
   #write(): void {
     const length = this.#length
     if (length === 0) return
     let buffer = this.bytes
-    if (length < SMALL_BYTES && this.#writtenBytes > 0) {
+    if (2 * length < buffer.length && this.#writtenBytes > 0) {
+      // While earlier writes are pending, this one may have to wait for long. A copy lets the larger buffer go back to the pool.
       buffer = Buffer.from(buffer.subarray(0, length))
       this.pool.release(this.bytes)
     }

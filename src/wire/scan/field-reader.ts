@@ -17,6 +17,9 @@ const GROUP_DEPTH_MAX = 100
 const PEEKED_FIELDS_MAX = 600_000
 const PEEKED_REPETITIONS_MAX = 1000
 const TWO_POW_32 = 4294967296
+/** A direct-mapped cache for `recurringString`. */
+const RECENT_STRINGS = new Array<string>(509).fill('')
+const RECENT_STRING_LENGTH_MAX = 200
 
 /**
  * Iterates over the fields of a protobuf message without decoding it. Throws `MalformedMessageError` on invalid input: field number 0, an
@@ -101,6 +104,26 @@ export class FieldReader {
     const text = this.buffer.toString('utf8', start, this.position)
     // Invalid UTF-8 decodes to U+FFFD. Valid text can contain that character too, so the bytes themselves must be checked.
     if (text.includes('\ufffd')) this.#checkUtf8(start)
+    return text
+  }
+
+  /** Like `string`, for a value that many messages repeat, such as a command name. Comparing it is cheaper than decoding it again. */
+  recurringString(): string {
+    const { buffer, position } = this
+    const start = this.bytes()
+    const length = this.position - start
+    if (length === 0) return ''
+    const slot =
+      (31 * length + 7 * buffer[start + (length >> 1)]! + buffer[start + length - 1]!) % RECENT_STRINGS.length
+    const recent = RECENT_STRINGS[slot]!
+    let same = 0
+    if (recent.length === length)
+      while (same < length && recent.charCodeAt(same) === buffer[start + same]) same++
+    if (same === length) return recent
+    this.position = position
+    const text = this.string()
+    // Only an ASCII string has one character for each byte.
+    if (text.length === length && length <= RECENT_STRING_LENGTH_MAX) RECENT_STRINGS[slot] = text
     return text
   }
 

@@ -81,10 +81,10 @@ class RequestFields {
     const reader = new FieldReader(request)
     for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
       if (tag === TAGS.messageIdentifier) this.messageIdentifier = reader.string()
-      else if (tag === TAGS.name) this.name = reader.string()
+      else if (tag === TAGS.name) this.name = reader.recurringString()
       else if (tag === tags.processingInstruction) this.readInstruction(reader.message())
-      else if (tag === tags.clientId) this.clientId = reader.string()
-      else if (tag === tags.componentName) this.componentName = reader.string()
+      else if (tag === tags.clientId) this.clientId = reader.recurringString()
+      else if (tag === tags.componentName) this.componentName = reader.recurringString()
       else reader.skip(tag)
     }
   }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { termBytesOf } from '../../../src/eventstore/core/tags/terms.js'
 import { TermBloomFilter } from '../../../src/eventstore/features/dcb/index/term-bloom-filter.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 
@@ -8,7 +9,7 @@ const termsFrom = (first: number, count: number) =>
 
 function encoded(termsMax: number, terms: readonly string[]): Buffer {
   const filter = TermBloomFilter.forTerms(termsMax)
-  for (const term of terms) filter.add(term)
+  for (const term of terms) filter.add(termBytesOf(term))
   return Buffer.concat(filter.encode(SEED))
 }
 

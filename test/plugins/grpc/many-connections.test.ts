@@ -92,7 +92,7 @@ for (const isUnauthenticated of [false, true])
 
 t.test('output that a socket does not accept is charged, and can be evicted', async t => {
   const { clock, memory, open } = start(t, { memoryBytesMax: MIB })
-  const stuck = await open('noisy', 50, false)
+  const stuck = await open('noisy', 900, false)
   const [reader] = await open('noisy', 1)
   clock.advance(100)
   await setImmediate()

@@ -1,6 +1,9 @@
 /** With 16 bits and 8 probes per id, a full layer has a false positive rate of 0.06%. */
 const BYTES_PER_ID = 2
 const PROBES = 8
+const FNV_OFFSET = 0x811c9dc5 | 0
+const FIRST_MULTIPLIER = 0x01000193
+const STEP_MULTIPLIER = 0x5bd1e995
 const LAYER_BYTES_MIN = 1024
 /** A bit index must fit in 31 bits. */
 const LAYER_BYTES_MAX = 128 * 1024 * 1024
@@ -77,12 +80,23 @@ function probeBit(layer: Uint8Array, { first, step }: Hashes, probe: number): nu
  * requires a new table `FORMAT`.
  */
 export function bloomHashes(id: string): Hashes {
-  let first = 0x811c9dc5 | 0
+  let first = FNV_OFFSET
   let step = first
   for (let i = 0; i < id.length; i++) {
     const code = id.charCodeAt(i)
-    first = Math.imul(first ^ code, 0x01000193)
-    step = Math.imul(step ^ code, 0x5bd1e995)
+    first = Math.imul(first ^ code, FIRST_MULTIPLIER)
+    step = Math.imul(step ^ code, STEP_MULTIPLIER)
+  }
+  return { first: mix(first), step: mix(step) }
+}
+
+/** Like `bloomHashes`, for the latin1 string in `bytes[start, end)`. */
+export function bloomHashesOfBytes(bytes: Uint8Array, start: number, end: number): Hashes {
+  let first = FNV_OFFSET
+  let step = first
+  for (let i = start; i < end; i++) {
+    first = Math.imul(first ^ bytes[i]!, FIRST_MULTIPLIER)
+    step = Math.imul(step ^ bytes[i]!, STEP_MULTIPLIER)
   }
   return { first: mix(first), step: mix(step) }
 }

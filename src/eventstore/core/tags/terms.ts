@@ -9,6 +9,18 @@ import { isTagged, withoutFormatByte } from '../append/stored-event.js'
  */
 export type Term = string
 
+/** A term as the bytes `bytes[start, end)`, for code that handles too many terms to create a string for each. */
+export interface TermBytes {
+  readonly bytes: Buffer
+  readonly start: number
+  readonly end: number
+}
+
+export interface TermVisitor {
+  /** `term` is valid only during the call. */
+  visitTerm(term: TermBytes): void
+}
+
 /** Protobuf tags of the fields of `TaggedEvent` (dcb.proto). */
 export const TaggedEventField = { event: 10, tag: 18 } as const
 const NAME = 26
@@ -25,18 +37,67 @@ const HASHED = 0xff
 const HASH_BYTES = 32
 const NO_NAME: Term = '\0'
 const SCRATCH = Buffer.allocUnsafeSlow(2 * (1 + FIELD_BYTES_MAX))
+const SCRATCH_TERM = { bytes: SCRATCH, start: 0, end: 0 }
 
 /** Returns the terms of a stored event: its name, followed by the tags that it was stored with. Tags may be repeated. */
 export function eventTerms(stored: Buffer): Term[] {
-  if (!isTagged(stored)) return aggregateTerms(withoutFormatByte(stored))
   const terms = [NO_NAME]
-  const reader = new FieldReader(stored, 1)
-  for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === TaggedEventField.tag) terms.push(readTagTerm(reader.message()))
-    else if (field === TaggedEventField.event) terms[0] = readEventName(reader.message()) ?? terms[0]!
-    else reader.skip(field)
-  }
+  visitEventTerms(stored, 0, stored.length, { visitTerm: term => terms.push(termOf(term)) })
+  terms[0] = terms.pop()!
   return terms
+}
+
+/** Visits the tags and then the name of the stored event in `bytes[start, end)`. Returns the number of terms. */
+export function visitEventTerms(bytes: Buffer, start: number, end: number, visitor: TermVisitor): number {
+  if (!isTagged(bytes, start, end)) {
+    const terms = aggregateTerms(withoutFormatByte(bytes.subarray(start, end)))
+    for (const term of terms) visitor.visitTerm(termBytesOf(term))
+    return terms.length
+  }
+  const reader = new FieldReader(bytes, start + 1, end)
+  let count = 1
+  let nameStart = 0
+  let nameEnd = 0
+  for (let field = reader.next(); field !== 0; field = reader.next()) {
+    if (field !== TaggedEventField.tag && field !== TaggedEventField.event) {
+      reader.skip(field)
+      continue
+    }
+    reader.moveTo(reader.bytes(), reader.position)
+    if (field === TaggedEventField.tag) {
+      visitor.visitTerm(inScratch(writeTag(reader)))
+      count++
+    } else
+      while (reader.find(NAME)) {
+        nameStart = reader.bytes()
+        nameEnd = reader.position
+      }
+    reader.moveTo(reader.end, end)
+  }
+  visitor.visitTerm(inScratch(writeField(bytes, nameStart, nameEnd, 0)))
+  return count
+}
+
+export function termOf({ bytes, start, end }: TermBytes): Term {
+  return bytes.toString('latin1', start, end)
+}
+
+/** The result is valid until the next call of any function in this module. */
+export function termBytesOf(term: Term): TermBytes {
+  for (let i = 0; i < term.length; i++) SCRATCH[i] = term.charCodeAt(i)
+  return inScratch(term.length)
+}
+
+/** Returns a negative number if `a` sorts first, and 0 if the terms are equal. The order is that of the terms as strings. */
+export function compareTerms(a: TermBytes, b: TermBytes): number {
+  const { bytes: left, start: leftStart } = a
+  const { bytes: right, start: rightStart } = b
+  const length = Math.min(a.end - leftStart, b.end - rightStart)
+  for (let i = 0; i < length; i++) {
+    const difference = left[leftStart + i]! - right[rightStart + i]!
+    if (difference !== 0) return difference
+  }
+  return a.end - leftStart - (b.end - rightStart)
 }
 
 /** Returns the first of `eventTerms`, without reading the tags. */
@@ -56,13 +117,13 @@ function readEventName(event: FieldReader): Term | undefined {
     start = event.bytes()
     end = event.position
   }
-  return start < 0 ? undefined : SCRATCH.toString('latin1', 0, writeField(event.buffer, [start, end], 0))
+  return start < 0 ? undefined : SCRATCH.toString('latin1', 0, writeField(event.buffer, start, end, 0))
 }
 
 /** Encodes the term of a tag, or of a name if `key` is absent. A name term is also a prefix of every tag term with the same value. */
 export function encodeTerm(value: Buffer, key?: Buffer): Term {
-  const end = writeField(value, [0, value.length], 0)
-  return SCRATCH.toString('latin1', 0, key === undefined ? end : writeField(key, [0, key.length], end))
+  const end = writeField(value, 0, value.length, 0)
+  return SCRATCH.toString('latin1', 0, key === undefined ? end : writeField(key, 0, key.length, end))
 }
 
 /** Returns the encoded key field of a tag's term, or an empty string for a name. */
@@ -84,47 +145,55 @@ export function decodeKeyField(field: string): Buffer | undefined {
 /** Reads the string at the reader's position, and returns it as the term of a name. */
 export function readNameTerm(reader: FieldReader): Term {
   const start = reader.bytes()
-  return SCRATCH.toString('latin1', 0, writeField(reader.buffer, [start, reader.position], 0))
+  return SCRATCH.toString('latin1', 0, writeField(reader.buffer, start, reader.position, 0))
 }
 
 /** Reads a whole `Tag` message, and returns its term. */
 export function readTagTerm(tag: FieldReader): Term {
-  const { key, value } = scanTag(tag)
-  return SCRATCH.toString('latin1', 0, writeField(tag.buffer, key, writeField(tag.buffer, value, 0)))
+  return SCRATCH.toString('latin1', 0, writeTag(tag))
 }
 
 /** Reads a whole `Tag` message, and returns the combined length of its key and value, in bytes. */
 export function tagBytes(tag: FieldReader): number {
-  const { key, value } = scanTag(tag)
-  return key[1] - key[0] + value[1] - value[0]
+  const { keyStart, keyEnd, valueStart, valueEnd } = scanTag(tag)
+  return keyEnd - keyStart + valueEnd - valueStart
 }
 
-/** Returns the terms of an `Event` of event.proto. */
+/** Returns the tags and then the name of an `Event` of event.proto. */
 function aggregateTerms(event: Buffer): Term[] {
   const name = encodeTerm(readPayloadType(event))
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return [name]
-  return [name, encodeTerm(aggregate.id, aggregate.type), encodeTerm(aggregate.id, AGGREGATE_TAG_KEY)]
+  return [encodeTerm(aggregate.id, aggregate.type), encodeTerm(aggregate.id, AGGREGATE_TAG_KEY), name]
 }
 
-type Span = readonly [start: number, end: number]
-const EMPTY: Span = [0, 0]
-
-function scanTag(tag: FieldReader): { key: Span; value: Span } {
-  let key = EMPTY
-  let value = EMPTY
+function scanTag(tag: FieldReader) {
+  const ranges = { keyStart: 0, keyEnd: 0, valueStart: 0, valueEnd: 0 }
   for (let field = tag.next(); field !== 0; field = tag.next()) {
-    if (field === TagField.key) key = [tag.bytes(), tag.position]
-    else if (field === TagField.value) value = [tag.bytes(), tag.position]
-    else tag.skip(field)
+    if (field === TagField.key) {
+      ranges.keyStart = tag.bytes()
+      ranges.keyEnd = tag.position
+    } else if (field === TagField.value) {
+      ranges.valueStart = tag.bytes()
+      ranges.valueEnd = tag.position
+    } else tag.skip(field)
   }
-  return { key, value }
+  return ranges
 }
 
-/** Writes one field to `SCRATCH` at `offset`, and returns the offset just past it. */
-function writeField(source: Buffer, span: Span, offset: number): number {
-  const start = span[0]
-  const end = span[1]
+/** Reads a whole `Tag` message, writes its term to `SCRATCH`, and returns the length. */
+function writeTag(tag: FieldReader): number {
+  const { keyStart, keyEnd, valueStart, valueEnd } = scanTag(tag)
+  return writeField(tag.buffer, keyStart, keyEnd, writeField(tag.buffer, valueStart, valueEnd, 0))
+}
+
+function inScratch(length: number): TermBytes {
+  SCRATCH_TERM.end = length
+  return SCRATCH_TERM
+}
+
+/** Writes `source[start, end)` as one field to `SCRATCH` at `offset`, and returns the offset just past it. */
+function writeField(source: Buffer, start: number, end: number, offset: number): number {
   let at = offset + 1
   if (end - start > FIELD_BYTES_MAX) {
     SCRATCH[offset] = HASHED

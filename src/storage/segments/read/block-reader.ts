@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { type Limiter, Semaphore } from '../../../kernel/index.js'
-import type { JobFile } from '../../workers/read-task.js'
+import type { JobFile } from '../../read-task.js'
 import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'

@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import type { TaskOutput } from '../../workers/read-task.js'
+import type { TaskOutput } from '../../read-task.js'
 import { BlockIndex } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'

@@ -1,4 +1,4 @@
-import type { ReadTask, TaskFile, TaskOutput } from '../../workers/read-task.js'
+import type { ReadTask, TaskFile, TaskOutput } from '../../read-task.js'
 import { type PointPlan, readPoints } from './point-read.js'
 import { type BlockExtent, SegmentBlock } from './segment-block.js'
 

@@ -1,5 +1,5 @@
-import type { RunJob } from '../../workers/read-scheduler.js'
-import type { JobKind, TaskOutput } from '../../workers/read-task.js'
+import type { RunJob } from '../../read-scheduler.js'
+import type { JobKind, TaskOutput } from '../../read-task.js'
 import { BLOCK_BYTES } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'

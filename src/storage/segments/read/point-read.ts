@@ -1,4 +1,4 @@
-import type { TaskFile } from '../../workers/read-task.js'
+import type { TaskFile } from '../../read-task.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 
 /** Events that are at most this far apart are fetched in a single read. */
@@ -57,7 +57,11 @@ class PointRead {
     const buffer = Buffer.allocUnsafe(spans.reduce((sum, { start, end }) => sum + end - start, 0))
     let at = 0
     return Promise.all(
-      spans.map(span => this.#read(span, buffer.subarray(at, (at += span.end - span.start))))
+      spans.map(span => {
+        const start = at
+        at += span.end - span.start
+        return this.#read(span, buffer.subarray(start, at))
+      })
     )
   }
 

@@ -1,8 +1,8 @@
 import { LRUCache } from 'lru-cache'
 import { defaultNumber, type Limiter, Semaphore } from '../../../kernel/index.js'
 import { CacheBudget } from '../../cache-budget.js'
-import { ReadScheduler } from '../../workers/read-scheduler.js'
-import type { Cacheable, ReadWorkers, TaskCache } from '../../workers/read-task.js'
+import { ReadScheduler } from '../../read-scheduler.js'
+import type { Cacheable, ReadWorkers, TaskCache } from '../../read-task.js'
 import { OpenFileCache } from './open-file-cache.js'
 
 export interface ReadCacheOptions {

@@ -3,7 +3,7 @@ import { type Criteria, type Criterion, matchesCriteria } from '../../../core/ta
 import type { Term } from '../../../core/tags/terms.js'
 import {
   type IndexMatch,
-  type IndexPart,
+  type IndexTable,
   mergeMatches,
   type PostingList,
   type PostingSource,
@@ -14,7 +14,7 @@ import {
 const END = Number.POSITIVE_INFINITY
 
 /** Removes the criteria that no event in this memtable or SSTable can match. */
-export function pruneCriteria(source: IndexPart, criteria: Criteria): Criteria {
+export function pruneCriteria(source: IndexTable, criteria: Criteria): Criteria {
   return criteria.filter(criterion => matchesCriteria([criterion], term => source.mayContain(term)))
 }
 

@@ -1,3 +1,4 @@
+import { readU32 } from '../../../../storage/index.js'
 import type { Term } from '../../../core/tags/terms.js'
 
 /** Selects the first `limit` matches with `from` ≤ token < `to`. */
@@ -28,7 +29,7 @@ export interface PostingList {
 }
 
 /** A memtable or SSTable. It indexes the events with `firstToken` ≤ token < `nextToken`. */
-export interface IndexPart {
+export interface IndexTable {
   readonly firstToken: number
   readonly nextToken: number
   /** The cost of one lookup, in the units of `WorkCost`. */
@@ -40,7 +41,7 @@ export interface IndexPart {
 }
 
 /** The posting lists of a memtable or SSTable. */
-export interface PostingSource extends Pick<IndexPart, 'cost'> {
+export interface PostingSource extends Pick<IndexTable, 'cost'> {
   /** Returns the section of the term's posting list that holds its first event at or after `from`, or undefined if there is none. */
   postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined>
 }
@@ -48,6 +49,7 @@ export interface PostingSource extends Pick<IndexPart, 'cost'> {
 /** Size of a posting on disk: `u48 token, u40 location`. */
 export const POSTING_BYTES = 11
 const SIZE_CLASSES = 32
+const TWO_32 = 2 ** 32
 
 /** Packs two values into one number: an event's offset in its segment file, and its size class, which readers use to bound memory. */
 export function encodeLocation(position: number, eventBytes: number): number {
@@ -64,13 +66,24 @@ export function decodeSizeUpperBound(location: number): number {
   return (1 << (location % SIZE_CLASSES)) >>> 0
 }
 
-export function encodePostings(postings: PostingList): Buffer {
-  const bytes = Buffer.allocUnsafe(postings.length * POSTING_BYTES)
-  for (let i = 0; i < postings.length; i++) {
-    bytes.writeUIntBE(postings.token(i), i * POSTING_BYTES, 6)
-    bytes.writeUIntBE(postings.location(i), i * POSTING_BYTES + 6, 5)
-  }
-  return bytes
+/** Writes one posting, and returns the offset after it. */
+export function writePosting(target: Buffer, at: number, token: number, location: number): number {
+  const tokenHigh = Math.floor(token / TWO_32)
+  target[at] = tokenHigh >>> 8
+  target[at + 1] = tokenHigh
+  writeU32(target, at + 2, token)
+  target[at + 6] = location / TWO_32
+  writeU32(target, at + 7, location)
+  return at + POSTING_BYTES
+}
+
+/** Writes the low 32 bits of a safe integer. `Buffer.writeUIntBE` takes five times as long, because it validates its arguments. */
+function writeU32(target: Buffer, at: number, value: number): void {
+  const bits = value >>> 0
+  target[at] = bits >>> 24
+  target[at + 1] = bits >>> 16
+  target[at + 2] = bits >>> 8
+  target[at + 3] = bits
 }
 
 /** A posting list that is read in place from a buffer. */
@@ -80,21 +93,19 @@ export class EncodedPostingList implements PostingList {
   constructor(
     private readonly buffer: Buffer,
     private readonly start: number,
-    private readonly end: number
+    end: number
   ) {
     this.length = (end - start) / POSTING_BYTES
   }
 
-  get bytes(): Buffer {
-    return this.buffer.subarray(this.start, this.end)
-  }
-
   token(index: number): number {
-    return this.buffer.readUIntBE(this.start + index * POSTING_BYTES, 6)
+    const at = this.start + index * POSTING_BYTES
+    return ((this.buffer[at]! << 8) | this.buffer[at + 1]!) * TWO_32 + readU32(this.buffer, at + 2)
   }
 
   location(index: number): number {
-    return this.buffer.readUIntBE(this.start + index * POSTING_BYTES + 6, 5)
+    const at = this.start + index * POSTING_BYTES + 6
+    return this.buffer[at]! * TWO_32 + readU32(this.buffer, at + 1)
   }
 }
 

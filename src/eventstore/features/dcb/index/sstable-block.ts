@@ -1,7 +1,8 @@
 import { crc32 } from 'node:zlib'
 import type { TaskFile } from '../../../../storage/index.js'
-import type { Term } from '../../../core/tags/terms.js'
-import { EncodedPostingList, POSTING_BYTES } from './posting-list.js'
+import { copyRange } from '../../../../wire/index.js'
+import { compareTerms, type Term, type TermBytes, termOf } from '../../../core/tags/terms.js'
+import { EncodedPostingList, POSTING_BYTES, type PostingList, writePosting } from './posting-list.js'
 
 /**
  * Size of an SSTable block. An SSTable is a tree of blocks. Each block holds `u32 checksum, u16 height, u16 count`, followed by entries of
@@ -33,15 +34,19 @@ export class SSTableBlock {
   }
 
   get height(): number {
-    return this.bytes.readUInt16BE(HEIGHT_OFFSET)
+    return this.#u16(HEIGHT_OFFSET)
   }
 
   get count(): number {
-    return this.bytes.readUInt16BE(COUNT_OFFSET)
+    return this.#u16(COUNT_OFFSET)
   }
 
   term(entry: number): Term {
-    return this.bytes.toString('latin1', this.#start(entry) + 2, this.#postingsAt(entry))
+    return termOf(this.termBytes(entry))
+  }
+
+  termBytes(entry: number): TermBytes {
+    return { bytes: this.bytes, start: this.#start(entry) + 2, end: this.#postingsAt(entry) }
   }
 
   postings(entry: number): EncodedPostingList {
@@ -75,21 +80,27 @@ export class SSTableBlock {
     return length - term.length
   }
 
-  /** Adds as many encoded postings as fit, extending the last entry if it has the same term. Returns the number of bytes added. */
-  add(term: Term, postings: Buffer): number {
+  /**
+   * Adds as many postings as fit, starting at index `from`. Extends the last entry if it has the same term. Returns the number of postings
+   * added.
+   */
+  add(term: TermBytes, postings: PostingList, from: number): number {
     const { bytes, count } = this
-    const isSame = count > 0 && this.height === 0 && this.compare(count - 1, term) === 0
+    const isSame = count > 0 && this.height === 0 && compareTerms(this.termBytes(count - 1), term) === 0
     const entries = isSame ? count : count + 1
-    const start = this.#start(count)
-    const postingsAt = isSame ? start : start + 2 + term.length
-    const freeBytes = BLOCK_BYTES - 2 * entries - postingsAt
+    const termLength = term.end - term.start
+    let at = this.#start(count)
+    const freeBytes = BLOCK_BYTES - 2 * entries - (isSame ? at : at + 2 + termLength)
     if (freeBytes < POSTING_BYTES) return 0
-    if (!isSame) bytes.write(term, bytes.writeUInt16BE(term.length, start), 'latin1')
-    const fittingBytes = Math.min(postings.length, freeBytes - (freeBytes % POSTING_BYTES))
-    const copied = postings.copy(bytes, postingsAt, 0, fittingBytes)
-    bytes.writeUInt16BE(postingsAt + copied, BLOCK_BYTES - 2 * entries)
-    bytes.writeUInt16BE(entries, COUNT_OFFSET)
-    return copied
+    if (!isSame) {
+      this.#setU16(at, termLength)
+      at += 2 + copyRange(term.bytes, term.start, term.end, bytes, at + 2)
+    }
+    const to = Math.min(postings.length, from + Math.floor(freeBytes / POSTING_BYTES))
+    for (let i = from; i < to; i++) at = writePosting(bytes, at, postings.token(i), postings.location(i))
+    this.#setU16(BLOCK_BYTES - 2 * entries, at)
+    this.#setU16(COUNT_OFFSET, entries)
+    return to - from
   }
 
   /** Writes the checksum. The seed includes the block number, so that an intact block at the wrong position is detected too. */
@@ -106,12 +117,21 @@ export class SSTableBlock {
   }
 
   #start(entry: number): number {
-    return entry === 0 ? ENTRIES_OFFSET : this.bytes.readUInt16BE(BLOCK_BYTES - 2 * entry)
+    return entry === 0 ? ENTRIES_OFFSET : this.#u16(BLOCK_BYTES - 2 * entry)
   }
 
   #postingsAt(entry: number): number {
     const start = this.#start(entry)
-    return start + 2 + this.bytes.readUInt16BE(start)
+    return start + 2 + this.#u16(start)
+  }
+
+  #u16(at: number): number {
+    return (this.bytes[at]! << 8) | this.bytes[at + 1]!
+  }
+
+  #setU16(at: number, value: number): void {
+    this.bytes[at] = value >>> 8
+    this.bytes[at + 1] = value
   }
 }
 

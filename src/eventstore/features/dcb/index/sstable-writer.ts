@@ -1,8 +1,8 @@
 import type { OpenFile } from '../../../../storage/index.js'
 import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
-import type { Term } from '../../../core/tags/terms.js'
+import { compareTerms, type TermBytes } from '../../../core/tags/terms.js'
 import type { Memtable } from './memtable.js'
-import { encodePostings } from './posting-list.js'
+import { POSTING_BYTES, type PostingList } from './posting-list.js'
 import type { SSTable } from './sstable.js'
 import { BLOCK_BYTES, ROOT_BLOCK, SSTableBlock } from './sstable-block.js'
 import { TermBloomFilter } from './term-bloom-filter.js'
@@ -23,10 +23,12 @@ export class SSTableWriter {
   ) {}
 
   async addMemtable(memtable: Memtable): Promise<void> {
-    const terms = await memtable.sortedTerms(this.slicer)
-    this.#filter = TermBloomFilter.forTerms(terms.length)
-    for (const term of terms) {
-      if (this.#addLeaf(term, encodePostings(memtable.postings(term, 0)!))) await this.#pause()
+    const ids = await memtable.sortedIds(this.slicer)
+    this.#filter = TermBloomFilter.forTerms(ids.length)
+    for (let i = 0; i < ids.length; i++) {
+      const term = memtable.termOf(ids[i]!)
+      this.#filter.add(term)
+      if (this.#addLeaf(term, memtable.postingsOf(ids[i]!))) await this.#pause()
     }
   }
 
@@ -35,14 +37,19 @@ export class SSTableWriter {
     this.#filter = TermBloomFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
     const iterators = tables.map(table => new EntryIterator(table.leaves()))
     for (const iterator of iterators) await iterator.nextBlock()
-    for (;;) {
+    for (let previous: TermBytes | undefined; ; ) {
       let first: EntryIterator | undefined
       for (const iterator of iterators) {
-        if (iterator.block !== undefined && (first === undefined || iterator.term < first.term))
+        if (
+          iterator.block !== undefined &&
+          (first === undefined || compareTerms(iterator.term, first.term) < 0)
+        )
           first = iterator
       }
       if (first === undefined) return
-      if (this.#addLeaf(first.term, first.block!.postings(first.entry).bytes)) await this.#pause()
+      if (previous === undefined || compareTerms(previous, first.term) !== 0) this.#filter.add(first.term)
+      previous = first.term
+      if (this.#addLeaf(first.term, first.block!.postings(first.entry))) await this.#pause()
       if (!first.nextEntry()) await first.nextBlock()
     }
   }
@@ -60,18 +67,18 @@ export class SSTableWriter {
   }
 
   /** Adds a leaf entry. Returns true if the time slice is used up. */
-  #addLeaf(term: Term, postings: Buffer): boolean {
-    this.#filter.add(term)
+  #addLeaf(term: TermBytes, postings: PostingList): boolean {
     this.#add(0, term, postings)
-    return this.slicer.spend(WorkCost.event + (WorkCost.block * postings.length) / BLOCK_BYTES)
+    return this.slicer.spend(
+      WorkCost.event + (WorkCost.block * POSTING_BYTES * postings.length) / BLOCK_BYTES
+    )
   }
 
-  #add(height: number, term: Term, postings: Buffer): void {
+  #add(height: number, term: TermBytes, postings: PostingList): void {
     this.#open[height] ??= SSTableBlock.empty(height)
-    for (let rest = postings; ; this.#closeBlock(height)) {
-      const taken = this.#open[height].add(term, rest)
-      if (taken === rest.length) return
-      rest = rest.subarray(taken)
+    for (let added = 0; ; this.#closeBlock(height)) {
+      added += this.#open[height].add(term, postings, added)
+      if (added === postings.length) return
     }
   }
 
@@ -82,8 +89,8 @@ export class SSTableWriter {
     this.#unwritten.push(block.bytes)
     this.#open[height] = SSTableBlock.empty(height)
     const last = block.count - 1
-    const child = encodePostings({ length: 1, token: () => block.lastToken(last), location: () => number })
-    this.#add(height + 1, block.term(last), child)
+    const child = { length: 1, token: () => block.lastToken(last), location: () => number }
+    this.#add(height + 1, block.termBytes(last), child)
   }
 
   async #pause(): Promise<void> {
@@ -103,14 +110,14 @@ class EntryIterator {
   /** The current block, or undefined at the end of the table. */
   block: SSTableBlock | undefined
   entry = 0
-  term: Term = ''
+  term!: TermBytes
 
   constructor(private readonly leaves: AsyncGenerator<SSTableBlock, undefined>) {}
 
   /** Advances to the next entry. Returns false at the end of the block. */
   nextEntry(): boolean {
     if (this.block === undefined || ++this.entry === this.block.count) return false
-    this.term = this.block.term(this.entry)
+    this.term = this.block.termBytes(this.entry)
     return true
   }
 

@@ -8,7 +8,7 @@ import {
 } from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
-import type { IndexPart } from './posting-list.js'
+import type { IndexTable } from './posting-list.js'
 import { BLOCK_BYTES, ROOT_BLOCK, type SSTableBlock, verifyBlock } from './sstable-block.js'
 import { TermBloomFilter } from './term-bloom-filter.js'
 
@@ -44,7 +44,7 @@ export class UnusableTableError extends Error {
 }
 
 /** An immutable file that holds the posting lists for a range of events, sorted by term. Failed reads throw `UnusableTableError`. */
-export class SSTable implements IndexPart, JobFile, SSTableRange {
+export class SSTable implements IndexTable, JobFile, SSTableRange {
   readonly cost = WorkCost.block
   readonly firstToken: number
   readonly nextToken: number

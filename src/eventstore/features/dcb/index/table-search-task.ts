@@ -32,7 +32,10 @@ export const tableSearchTask: ReadTask<TableSearchInput, TableSearchOutput> = {
   async run({ criteria, tables, from, to, limit, costMax }, context) {
     let budget = costMax ?? SLICE_COST
     const slicer = {
-      spend: (cost: number) => (budget -= cost) <= 0,
+      spend(cost: number) {
+        budget -= cost
+        return budget <= 0
+      },
       pause() {
         budget = SLICE_COST
         return costMax === undefined ? context.pause() : Promise.reject(GAVE_UP)

@@ -4,7 +4,6 @@ import {
   type EventSegments,
   EXTENT_BYTES,
   FRAME_HEADER_BYTES,
-  iterateEvents,
   RECORD_HEADER_BYTES,
   type RecordLocation,
   type TransactionRecord
@@ -14,7 +13,7 @@ import type { ContextOptions } from '../../../core/event-store-options.js'
 import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, matchesCriteria } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
-import type { IndexPart, Page, SearchRange } from './posting-list.js'
+import type { IndexTable, Page, SearchRange } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
 import { SSTableFiles } from './sstable-files.js'
 import { TableSearcher } from './table-searcher.js'
@@ -32,11 +31,13 @@ interface IndexVersion {
   readonly onCaughtUp: () => void
 }
 
-/** The events of a transaction that remain to be indexed, with the token and the file position of the first. */
+/** The events of a transaction that remain to be indexed: the token of the first, and the offset of its frame in `frames`. */
 interface UnindexedEvents {
-  readonly events: Iterator<Buffer>
+  readonly frames: Buffer
+  /** The file position of `frames`. */
+  readonly position: number
   token: number
-  position: number
+  offset: number
 }
 
 export interface TagIndexStats {
@@ -118,7 +119,7 @@ export class TagIndex {
   /** Returns the memtable or SSTable that covers this token, or undefined if the event is not indexed yet. */
   sourceOf(token: number): Memtable | SSTable | undefined {
     if (token >= this.#active.firstToken) return token < this.#active.nextToken ? this.#active : undefined
-    const reaches = (source: IndexPart) => token < source.nextToken
+    const reaches = (source: IndexTable) => token < source.nextToken
     return this.#tables.find(reaches) ?? this.#immutable.find(reaches)
   }
 
@@ -144,8 +145,9 @@ export class TagIndex {
     if (!this.#isOpen || record.firstToken !== this.#active.nextToken) return
     const slicer = appendSlicer(this.options.clock)
     const rest = {
-      events: iterateEvents(record.events),
+      frames: record.events,
       token: record.firstToken,
+      offset: 0,
       position: at.position + RECORD_HEADER_BYTES
     }
     if (this.#addSlice(rest, slicer)) this.indexing = this.#addRest(rest, slicer)
@@ -160,7 +162,7 @@ export class TagIndex {
   /** Drops the memtables and SSTables that cover only deleted events. */
   dropDeleted(): void {
     const { firstToken } = this.segments
-    const isLive = ({ nextToken }: IndexPart) => nextToken > firstToken
+    const isLive = ({ nextToken }: IndexTable) => nextToken > firstToken
     this.#obsolete.push(...this.#tables.filter(table => !isLive(table)))
     this.#tables = this.#tables.filter(isLive)
     this.#immutable = this.#immutable.filter(isLive)
@@ -225,10 +227,13 @@ export class TagIndex {
   #addSlice(rest: UnindexedEvents, slicer: TimeSlicer): boolean {
     while (rest.token === this.#active.nextToken && rest.token < this.segments.nextToken) {
       if (slicer.isSpent) return true
-      const { done, value: event } = rest.events.next()
-      if (done || !this.#add(event, rest.position, slicer)) break
+      const { frames, offset } = rest
+      if (offset === frames.length) break
+      const start = offset + FRAME_HEADER_BYTES
+      const end = start + frames.readUInt32BE(offset)
+      if (!this.#add(frames, start, end, rest.position + offset, slicer)) break
       rest.token++
-      rest.position += FRAME_HEADER_BYTES + event.length
+      rest.offset = end
     }
     return false
   }
@@ -246,11 +251,11 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Indexes one event, and charges `slicer` for it. Returns false if too many memtables are waiting to be flushed. */
-  #add(event: Buffer, position: number, slicer: TimeSlicer): boolean {
+  /** Indexes the event in `bytes[start, end)`, and charges `slicer` for it. Returns false if too many memtables are waiting to be flushed. */
+  #add(bytes: Buffer, start: number, end: number, position: number, slicer: TimeSlicer): boolean {
     if (this.#immutable.length >= IMMUTABLE_MEMTABLES_MAX) return false
     const active = this.#active
-    slicer.spend(passCost(active.add(event, position), event.length))
+    slicer.spend(passCost(active.add(bytes, start, end, position), end - start))
     if (Math.max(active.memoryBytes, active.eventBytes) >= (this.options.extentBytes ?? EXTENT_BYTES)) {
       this.#immutable.push(active)
       this.#active = new Memtable(active.nextToken)
@@ -277,7 +282,7 @@ export class TagIndex {
       const positions: number[] = []
       const { firstToken, events } = await cursor.next(EVENTS_PER_STEP, BYTES_PER_STEP, positions)
       if (firstToken !== this.#active.nextToken) break
-      if (!events.every((event, i) => this.#add(event, positions[i]!, slicer))) break
+      if (!events.every((event, i) => this.#add(event, 0, event.length, positions[i]!, slicer))) break
       if (slicer.isSpent) await slicer.yield()
     } while (this.#unindexed > goal)
     if (this.#unindexed === 0) this.indexVersion.onCaughtUp()

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { OpenFile } from '../../../../storage/index.js'
-import { bloomHashes, hasAllBits, setBits } from '../../../core/index/bloom-filter.js'
-import type { Term } from '../../../core/tags/terms.js'
+import { bloomHashes, bloomHashesOfBytes, hasAllBits, setBits } from '../../../core/index/bloom-filter.js'
+import type { Term, TermBytes } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
 /** Maximum size of a filter, since every open table keeps its filter in memory. A table with more terms than this gets no filter. */
@@ -13,7 +13,6 @@ const LENGTH_OFFSET = 4
 /** A Bloom filter over one SSTable's terms. Most tables have no events for a given entity, so searches skip them without a disk read. */
 export class TermBloomFilter {
   #terms = 0
-  #lastTerm: Term | undefined
 
   /** A filter without bits reports every term as possibly present. */
   private constructor(private bits: Buffer) {}
@@ -43,13 +42,12 @@ export class TermBloomFilter {
     return this.bits.length / BYTES_PER_TERM
   }
 
-  /** Adds a term. Duplicates must be added consecutively. */
-  add(term: Term): void {
-    if (term === this.#lastTerm || this.bits.length === 0) return
-    this.#lastTerm = term
+  /** Adds a term that has not been added before. */
+  add({ bytes, start, end }: TermBytes): void {
+    if (this.bits.length === 0) return
     // With fewer than eight bits per term, the false positive rate is too high to justify the memory.
     if (++this.#terms > this.bits.length) this.bits = Buffer.alloc(0)
-    else setBits(this.bits, bloomHashes(term))
+    else setBits(this.bits, bloomHashesOfBytes(bytes, start, end))
   }
 
   mayContain(term: Term): boolean {

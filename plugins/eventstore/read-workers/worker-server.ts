@@ -1,10 +1,10 @@
 import { read, readSync } from 'node:fs'
 import type { MessagePort } from 'node:worker_threads'
 import { LRUCache } from 'lru-cache'
-import { type Limiter, Semaphore } from '../../kernel/index.js'
+import { type Limiter, Semaphore, systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
+import type { Cacheable, ReadTask, TaskCache, TaskFile, TaskOutput } from '../../../src/storage/index.js'
 import { type DescriptorReads, DiskReader } from './disk-reader.js'
 import type { JobMessage, ResultMessage, WorkerReply, WorkerRequest } from './protocol.js'
-import type { Cacheable, ReadTask, TaskCache, TaskFile, TaskOutput } from './read-task.js'
 
 export interface WorkerOptions {
   readonly cacheBytesMax: number
@@ -23,7 +23,7 @@ const NODE_READS: DescriptorReads = {
         error ? reject(error) : resolve(bytes)
       )
     ),
-  nowMs: () => performance.now()
+  nowMs: systemClock.monotonicMs
 }
 
 /** The worker's end of a `WorkerPool`. It reads through descriptors that the main thread has opened, and never opens or closes a file. */
@@ -61,7 +61,7 @@ export class WorkerServer {
     const limiter: Limiter = { run: task => this.#poolReads.run(task, owner) }
     const files = descriptors.map(descriptor => this.#file(descriptor, limiter))
     const pause = async () => {
-      await new Promise(setImmediate)
+      await yieldToEventLoop(systemClock)
       if (!this.#running.has(id)) throw new Error('cancelled')
     }
     let output: TaskOutput | undefined

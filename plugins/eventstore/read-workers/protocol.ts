@@ -1,4 +1,4 @@
-import type { TaskOutput } from './read-task.js'
+import type { TaskOutput } from '../../../src/storage/index.js'
 
 /** A job on its way to a worker. It is a tuple because cloning property names would cost more than cloning the values. */
 export type JobMessage = readonly [

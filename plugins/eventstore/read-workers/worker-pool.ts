@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads'
-import { type Clock, type Logger, type Reservation, reasonOf, type Timer } from '../../kernel/index.js'
+import { type Clock, type Logger, type Reservation, reasonOf, type Timer } from '../../../src/kernel/index.js'
+import type { JobKind, ReadJob, ReadWorkers, TaskOutput } from '../../../src/storage/index.js'
 import type { JobMessage, WorkerReply, WorkerRequest } from './protocol.js'
-import type { JobKind, ReadJob, ReadWorkers, TaskOutput } from './read-task.js'
 
 export interface WorkerPoolOptions {
   /** Starts a thread that runs a `WorkerServer`. */

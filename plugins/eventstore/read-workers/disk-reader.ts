@@ -1,4 +1,4 @@
-import type { Limiter } from '../../kernel/index.js'
+import type { Limiter } from '../../../src/kernel/index.js'
 
 /** The two ways to read a file. Both return the number of bytes read. */
 export interface DescriptorReads {

@@ -1,7 +1,7 @@
-// The entry point of a read worker. `read-workers.ts` starts it, and `scripts/bundle.mjs` bundles it separately.
+// The entry point of a read worker. `index.ts` starts it, and `scripts/bundle.mjs` bundles it separately.
 import { parentPort, workerData } from 'node:worker_threads'
-import { READ_TASKS } from '../../src/eventstore/index.js'
-import { type WorkerOptions, WorkerServer } from '../../src/storage/index.js'
+import { READ_TASKS } from '../../../src/eventstore/index.js'
+import { type WorkerOptions, WorkerServer } from './worker-server.js'
 
 // Most reads take a few kilobytes. Slicing them from a larger pool is much cheaper than allocating each.
 Buffer.poolSize = 256 * 1024

@@ -1,4 +1,4 @@
-import { Semaphore } from '../../kernel/index.js'
+import { Semaphore } from '../kernel/index.js'
 import type { JobKind, ReadJob, ReadWorkers, TaskCache, TaskOutput } from './read-task.js'
 
 /**

@@ -8,8 +8,9 @@ import {
   type Logger,
   type Measurement,
   type Settings
-} from '../../src/kernel/index.js'
-import { type WorkerOptions, WorkerPool } from '../../src/storage/index.js'
+} from '../../../src/kernel/index.js'
+import { WorkerPool } from './worker-pool.js'
+import type { WorkerOptions } from './worker-server.js'
 
 /** The memory of a busy worker: its isolate, its heap and its cache. The buffers of a read are charged to the client. */
 const WORKER_BYTES = 16 * 1024 * 1024
@@ -27,8 +28,11 @@ interface ReadWorkerDeps {
   readonly log: Logger
 }
 
-/** Creates the pool of read workers. It starts no thread until a read needs one. */
-export function createReadWorkers({ settings, admission, clock, log }: ReadWorkerDeps): WorkerPool {
+/** Creates the pool of read workers. `entry` is the URL of `worker-main.js`. No thread starts until a read needs one. */
+export function createReadWorkers(
+  entry: URL,
+  { settings, admission, clock, log }: ReadWorkerDeps
+): WorkerPool {
   const workersMax =
     settings.optionalNumber('myelin.event.read-workers') ??
     defaultWorkersMax(availableParallelism(), settings.number('myelin.admission.memory-max'))
@@ -37,7 +41,7 @@ export function createReadWorkers({ settings, admission, clock, log }: ReadWorke
     poolReadsMax: Math.ceil(POOL_READS_MAX / Math.max(1, workersMax))
   }
   const spawn = () =>
-    new Worker(new URL('./read-worker-main.js', import.meta.url), {
+    new Worker(entry, {
       name: 'read worker',
       workerData,
       // Options such as `--import` and `--inspect` are meant for the main thread.

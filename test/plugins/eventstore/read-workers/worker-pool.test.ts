@@ -1,0 +1,171 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { IDLE_CHECK_MS, RESTART_DELAY_MS } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
+import type { JobKind } from '../../../../src/storage/index.js'
+import { type JobFile, NodeFileSystem, ReadCache, type ReadWorkers } from '../../../../src/storage/index.js'
+import { until } from '../../../support/cluster-processes.js'
+import { testDirectory } from '../../../support/test-directory.js'
+import { testPool, WORKER_BYTES } from './test-pool.js'
+import { type Step, sharedNumber, stepTask } from './test-tasks.js'
+
+const MAIN_THREAD = 0
+const CONTENT = randomBytes(100_000)
+
+async function openFile(t: Test): Promise<JobFile> {
+  const path = join(testDirectory(t, { file: CONTENT }), 'file')
+  const file = await new NodeFileSystem().open(path, 'read')
+  t.teardown(() => file.close())
+  return {
+    path,
+    descriptor: file.descriptor,
+    async read(target, position) {
+      if ((await file.read(target, position)) < target.length) throw new Error(`${path} is truncated`)
+    },
+    corruptionAt: (_position, detail) => new Error(detail)
+  }
+}
+
+/** Returns a function that runs one step as a job. */
+function stepper(workers: ReadWorkers, files: JobFile[] = []) {
+  const { scheduler } = new ReadCache({ workers })
+  return (input: Step = {}, kind: JobKind = 'short', isCancelled = () => false) => {
+    const pause = () => (isCancelled() ? Promise.reject(new Error('cancelled in process')) : setImmediate())
+    const job = { task: stepTask, input, files, control: { pause, isCancelled } }
+    return scheduler.schedule(kind, 1, run => run(job))
+  }
+}
+
+t.test(
+  'the first job starts a worker, which reads through the descriptor and stops when it is idle',
+  async t => {
+    const { pool, clock, memory, threads } = testPool(t)
+    const step = stepper(pool, [await openFile(t)])
+    t.equal(pool.workers, 0)
+    const sizes = [0, 1, 5000, 100_000, 7]
+    const outputs = await Promise.all(sizes.map(readBytes => step({ readBytes })))
+    t.same(
+      outputs,
+      sizes.map(size => ({ bytes: CONTENT.subarray(0, size), thread: threads[0]!.threadId }))
+    )
+    t.ok(outputs.every(({ bytes }) => Buffer.isBuffer(bytes)))
+    t.equal(memory.amount, WORKER_BYTES)
+    clock.advance(IDLE_CHECK_MS)
+    t.equal(pool.workers, 1, 'it was used during the last interval')
+    clock.advance(IDLE_CHECK_MS)
+    await once(threads[0]!, 'exit')
+    t.same([pool.workers, memory.amount, pool.counts.died], [0, 0, 0])
+    t.equal((await step()).thread, threads[1]!.threadId)
+  }
+)
+
+t.test('more workers start only while the others are busy, up to the limit', async t => {
+  const { pool, clock, memory } = testPool(t, 3)
+  const step = stepper(pool)
+  for (let i = 0; i < 20; i++) await step()
+  t.equal(pool.workers, 1)
+  const gate = sharedNumber()
+  const held = [step({ gate }, 'search')]
+  const threads = new Set<number>()
+  for (const workers of [2, 3]) {
+    // A worker gets jobs once it is ready.
+    await until(
+      `worker ${workers} runs a job`,
+      async () => threads.add((await step()).thread).size === workers
+    )
+    held.push(step({ gate }, 'search'))
+  }
+  await step()
+  clock.advance(2 * IDLE_CHECK_MS)
+  t.same([pool.workers, memory.amount], [3, 3 * WORKER_BYTES], 'a worker with a long job is not idle')
+  Atomics.store(gate, 0, 1)
+  t.equal(new Set((await Promise.all(held)).map(({ thread }) => thread)).size, 3)
+})
+
+t.test('a worker that dies is replaced, and all its jobs are repeated', async t => {
+  const { pool, memory, threads, warnings } = testPool(t)
+  const step = stepper(pool, [await openFile(t)])
+  const gate = sharedNumber()
+  const bystander = step({ gate, readBytes: 10 })
+  const fatal = await step({ deaths: sharedNumber(1), readBytes: 20 })
+  Atomics.store(gate, 0, 1)
+  const thread = threads[1]!.threadId
+  t.same(fatal, { bytes: CONTENT.subarray(0, 20), thread })
+  t.same(await bystander, { bytes: CONTENT.subarray(0, 10), thread })
+  t.match([pool.counts, memory.amount], [{ started: 2, died: 1 }, WORKER_BYTES])
+  t.match(warnings, [/a read worker has died/])
+})
+
+t.test('a job that ends every worker runs in process after the second', async t => {
+  const { pool } = testPool(t)
+  t.equal((await stepper(pool)({ deaths: sharedNumber(100) })).thread, MAIN_THREAD)
+  t.equal(pool.counts.died, 2)
+})
+
+t.test('jobs run in process while no worker can start, and the pool tries again later', async t => {
+  let name = './missing.js'
+  const { pool, clock, warnings } = testPool(t, 1, () => new URL(name, import.meta.url))
+  const step = stepper(pool)
+  t.equal((await step()).thread, MAIN_THREAD)
+  name = './test-worker.js'
+  t.equal((await step()).thread, MAIN_THREAD)
+  t.equal(pool.counts.started, 1)
+  t.match(warnings, [/cannot start a read worker/])
+  clock.advance(RESTART_DELAY_MS)
+  t.not((await step()).thread, MAIN_THREAD)
+})
+
+t.test('a job that fails in a worker is repeated in process, where its error names the file', async t => {
+  const { pool } = testPool(t)
+  await t.rejects(stepper(pool, [await openFile(t)])({ readBytes: 100_001 }), /file is truncated/)
+  t.match(pool.counts, { failed: 1, died: 0 })
+})
+
+t.test('a long job lets short ones pass, and ends when it is cancelled', async t => {
+  const { pool, clock } = testPool(t)
+  const step = stepper(pool)
+  let isCancelled = false
+  const long = step({ gate: sharedNumber() }, 'search', () => isCancelled)
+  t.not((await step()).thread, MAIN_THREAD)
+  isCancelled = true
+  clock.advance(100)
+  await t.rejects(long, /cancelled in process/)
+})
+
+t.test('after close, running jobs and later ones finish in process', async t => {
+  const { pool, warnings } = testPool(t)
+  const step = stepper(pool)
+  const gate = sharedNumber()
+  const running = step({ gate })
+  await step()
+  await pool.close()
+  Atomics.store(gate, 0, 1)
+  t.same([(await running).thread, (await step()).thread, pool.workers, warnings], [0, 0, 0, []])
+})
+
+t.test('a file without a descriptor is read in process', async t => {
+  const { pool } = testPool(t)
+  const output = await stepper(pool, [{ ...(await openFile(t)), descriptor: undefined }])({ readBytes: 3 })
+  t.same([output, pool.workers], [{ bytes: CONTENT.subarray(0, 3), thread: MAIN_THREAD }, 0])
+})
+
+t.test('each kind of job has its own limit, and the owners of waiting jobs take turns', async t => {
+  const { scheduler } = new ReadCache()
+  const started: string[] = []
+  const finish: (() => void)[] = []
+  const submit = (kind: JobKind, owner: number) =>
+    void scheduler.schedule(kind, owner, () => {
+      started.push(`${kind} ${owner}`)
+      return new Promise<void>(resolve => finish.push(resolve))
+    })
+  for (let i = 0; i < 100; i++) submit('bulk', 1)
+  submit('bulk', 2)
+  submit('short', 1)
+  t.same(started.splice(0), ['bulk 1', 'bulk 1', 'short 1'])
+  t.same(scheduler.stats.waiting, { short: 0, bulk: 99, search: 0 })
+  for (const resolve of finish.splice(0)) resolve()
+  await setImmediate()
+  t.same(started, ['bulk 1', 'bulk 2'])
+})
