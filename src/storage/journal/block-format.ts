@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import { reseedCrc32 } from './reseed-crc32.js'
 
 /**
  * A journal file is a sequence of 32 KiB blocks, as in RocksDB's write-ahead log. Records are split into fragments at block boundaries, so
@@ -11,9 +12,15 @@ export const FRAGMENT_HEADER_BYTES = 7
 export const FragmentType = { none: 0, full: 1, first: 2, middle: 3, last: 4, endOfFile: 5 } as const
 
 const NO_BYTES = Buffer.alloc(0)
+/** From this size, deriving a fragment's checksum from that of its record is cheaper than a second pass over the bytes. */
+const RESEEDED_BYTES_MIN = 2048
 
 export function fragmentChecksum(serial: number, block: number, type: number, bytes: Buffer): number {
-  return crc32(bytes, (Math.imul(serial, 0x9e3779b1) ^ Math.imul(block + 1, 0x85ebca6b) ^ type) >>> 0)
+  return crc32(bytes, fragmentSeed(serial, block, type))
+}
+
+function fragmentSeed(serial: number, block: number, type: number): number {
+  return (Math.imul(serial, 0x9e3779b1) ^ Math.imul(block + 1, 0x85ebca6b) ^ type) >>> 0
 }
 
 /** Returns the bytes left in the block at `position`. Returns 0 if no data would fit after a fragment header: such a gap is padding. */
@@ -33,6 +40,8 @@ export interface WrittenRecord {
   readonly position: number
   /** File offset just past the last fragment. */
   readonly end: number
+  /** The same as `recordChecksum`. */
+  readonly checksum: number
 }
 
 /** Encodes the records of one write into `target`, which must be large enough. `start` is the file offset of the write. */
@@ -61,28 +70,38 @@ export class BlockWriter {
     this.#padBlock()
     const position = this.position
     let done = 0
+    let checksum = 0
     do {
       this.#padBlock()
       const end = Math.min(record.length, done + bytesLeftInBlock(this.position) - FRAGMENT_HEADER_BYTES)
-      this.#fragment(typeOf(done === 0, end === record.length), record.subarray(done, end))
+      checksum = this.#fragment(
+        typeOf(done === 0, end === record.length),
+        record.subarray(done, end),
+        checksum
+      )
       done = end
     } while (done < record.length)
-    return { position, end: this.position }
+    return { position, end: this.position, checksum }
   }
 
   endOfFile(): void {
     this.#padBlock()
-    this.#fragment(FragmentType.endOfFile, NO_BYTES)
+    this.#fragment(FragmentType.endOfFile, NO_BYTES, 0)
   }
 
-  #fragment(type: number, bytes: Buffer): void {
+  /** Writes a fragment. `before` is the checksum of the record's earlier bytes, and the result includes these bytes too. */
+  #fragment(type: number, bytes: Buffer, before: number): number {
     const at = this.#length
-    const block = Math.floor(this.position / BLOCK_BYTES)
-    this.#target.writeUInt32BE(fragmentChecksum(this.serial, block, type, bytes), at)
+    const seed = fragmentSeed(this.serial, Math.floor(this.position / BLOCK_BYTES), type)
+    const after = crc32(bytes, before)
+    const own =
+      bytes.length < RESEEDED_BYTES_MIN ? crc32(bytes, seed) : reseedCrc32(after, bytes.length, before, seed)
+    this.#target.writeUInt32BE(own, at)
     this.#target.writeUInt16BE(bytes.length, at + 4)
     this.#target[at + 6] = type
     this.#target.set(bytes, at + FRAGMENT_HEADER_BYTES)
     this.#length = at + FRAGMENT_HEADER_BYTES + bytes.length
+    return after
   }
 
   #padBlock(): void {

@@ -6,7 +6,6 @@ import {
   hasEntries,
   JournalRecord,
   RecordKind,
-  recordChecksum,
   termRuns,
   type WriteAddress
 } from './record-format.js'
@@ -60,10 +59,9 @@ export class WriteEncoder {
     const index = this.groups.get(group)
     const lastIndex = entries.at(-1)?.index ?? this.#lastIndexes.get(group) ?? index?.lastIndex ?? 0
     const bytes = this.#encode(record, this.#lastChecksums.get(group) ?? index?.lastChecksum ?? 0, lastIndex)
-    const checksum = recordChecksum(bytes)
+    const { position, end, checksum } = this.#writer.record(bytes)
     this.#lastChecksums.set(group, checksum)
     this.#lastIndexes.set(group, lastIndex)
-    const { position, end } = this.#writer.record(bytes)
     this.#encoded.push({ record, checksum, lastIndex, position, length: end - position })
   }
 
