@@ -3,9 +3,14 @@ import type { JobKind, ReadJob, ReadWorkers, TaskCache, TaskOutput } from './rea
 
 /**
  * The number of jobs of each kind that may be in progress, per worker. A bulk job takes about half a millisecond, and a short job may have to
- * wait for those ahead of it. Two are enough to keep a worker busy while the main thread sends the previous result.
+ * wait for those ahead of it. Two are enough to keep a worker busy while the main thread sends the previous result. Searches
+ * have no limit here, because they may run for minutes: their callers limit them per context, and a worker interleaves their time slices.
  */
-const JOBS_PER_WORKER: Readonly<Record<JobKind, number>> = { short: 32, bulk: 2, search: 4 }
+const JOBS_PER_WORKER: Readonly<Record<JobKind, number>> = {
+  short: 32,
+  bulk: 2,
+  search: Number.POSITIVE_INFINITY
+}
 
 const NO_PAUSE = () => Promise.resolve()
 
@@ -30,9 +35,9 @@ export class ReadScheduler {
   }
 
   get stats() {
-    const { short, bulk, search } = this.#permits
+    const { short, bulk } = this.#permits
     return {
-      waiting: { short: short.waiting, bulk: bulk.waiting, search: search.waiting },
+      waiting: { short: short.waiting, bulk: bulk.waiting },
       inProcess: this.#inProcess
     }
   }
@@ -53,7 +58,12 @@ export class ReadScheduler {
     control
   }: ReadJob<Input, Output>): Promise<Output> {
     this.#inProcess++
-    return task.run(input, { files, cache: this.cache, pause: control?.pause ?? NO_PAUSE })
+    return task.run(input, {
+      files,
+      cache: this.cache,
+      allocate: Buffer.allocUnsafe,
+      pause: control?.pause ?? NO_PAUSE
+    })
   }
 
   async #run<Input, Output extends TaskOutput>(

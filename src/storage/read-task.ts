@@ -22,6 +22,8 @@ export interface TaskCache {
 export interface TaskContext {
   readonly files: readonly TaskFile[]
   readonly cache: TaskCache
+  /** Returns uninitialized memory to read into. It may be reused once the task has finished, so neither output nor cache may refer to it. */
+  allocate(bytes: number): Buffer
   /** Lets other work run. Rejects if the result is no longer needed. */
   pause(): Promise<void>
 }
@@ -58,7 +60,7 @@ export interface ReadJob<Input, Output extends TaskOutput> {
   readonly control?: { pause(): Promise<void>; isCancelled(): boolean }
 }
 
-/** The kinds of job. Each has its own concurrency limit, so that a short job never queues behind long ones. */
+/** The kinds of job. They queue separately, so that a short job does not wait for a backlog of long ones. */
 export type JobKind = 'short' | 'bulk' | 'search'
 
 /** The threads that run jobs. */
@@ -66,7 +68,7 @@ export interface ReadWorkers {
   readonly workersMax: number
   /**
    * Runs a job whose files all have descriptors. Jobs with different `owner` ids take turns on the disk. Resolves with undefined if the job
-   * has failed or no worker is available, and never rejects.
+   * has failed or no worker is ready, and never rejects.
    */
   run<Input, Output extends TaskOutput>(
     job: ReadJob<Input, Output>,

@@ -21,6 +21,7 @@ const withTags = (...tags: string[]) => ({ from: 0, criteria: [{ tags }] })
 /** Opens a context on the real disk, with a real worker. */
 async function open(t: Test, dcb: boolean) {
   const workers = testPool(t)
+  await workers.warmUp()
   const directory = testDirectory(t)
   const event = { segmentBytesMax: 400_000, extentBytes: 300_000, tailBytesMax: 0 }
   const options = { fs: new NodeFileSystem(), directory, dcb, event, readWorkers: workers.pool }
@@ -49,7 +50,7 @@ async function openTagged(t: Test) {
 }
 
 t.test('workers search the tag index and read the matches, even while they are being killed', async t => {
-  const { store, member, pool, threads } = await openTagged(t)
+  const { store, member, pool, threads, warmUp } = await openTagged(t)
   t.ok(store.feature(dcbFeature).indexStats.tables > 2)
   const queries = [
     [withTags('rare=5'), numbers(n => n % 997 === 5)],
@@ -67,6 +68,7 @@ t.test('workers search the tag index and read the matches, even while they are b
   const { completed } = pool.counts
   threads[0]!.on('message', () => pool.counts.completed > completed + 5 && void threads[0]!.terminate())
   t.same(await readAll(), expected)
+  await warmUp()
   t.match(pool.counts, { started: 2, died: 1 })
   t.equal(await append(store, [{ id: 'x', name: 'A', tags: [] }], withTags('odd=1', 'even=1')), 'conflict')
 })

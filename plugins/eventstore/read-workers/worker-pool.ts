@@ -18,19 +18,14 @@ export interface WorkerPoolOptions {
 export const IDLE_CHECK_MS = 30_000
 /** After a worker has failed to start, jobs run in process for this long. */
 export const RESTART_DELAY_MS = 30_000
-/** A job that has been on this many workers when they died runs in process. */
-const ATTEMPTS_MAX = 2
 const CANCEL_CHECK_MS = 50
 /** A worker gets more jobs until it has this much load. It is also the size of a batch, so that both threads work at the same time. */
 const FULL_LOAD = 8
 const LOAD: Readonly<Record<JobKind, number>> = { short: 1, bulk: FULL_LOAD, search: FULL_LOAD }
 
 interface PendingJob {
-  readonly message: JobMessage
   readonly load: number
   readonly settle: (output: TaskOutput | undefined) => void
-  attempts: number
-  slot?: WorkerSlot
 }
 
 interface WorkerSlot {
@@ -44,8 +39,8 @@ interface WorkerSlot {
 }
 
 /**
- * Runs read jobs in worker threads. It starts a worker when all running ones are busy, and stops those that are idle. If a worker dies, its
- * jobs are repeated on another one. `ReadScheduler` bounds the number of jobs.
+ * Runs read jobs in worker threads. It starts a worker when all running ones are busy, and stops those that are idle. No job waits for a
+ * worker to start, and the jobs of a worker that dies are repeated: both run in process. `ReadScheduler` bounds the number of jobs.
  */
 export class WorkerPool implements ReadWorkers {
   readonly workersMax: number
@@ -59,8 +54,9 @@ export class WorkerPool implements ReadWorkers {
     this.workersMax = options.workersMax
   }
 
+  /** The number of workers that are ready for jobs. */
   get workers(): number {
-    return this.#slots.length
+    return this.#slots.filter(slot => slot.isReady).length
   }
 
   run<Input, Output extends TaskOutput>(
@@ -68,23 +64,29 @@ export class WorkerPool implements ReadWorkers {
     kind: JobKind,
     owner: number
   ): Promise<Output | undefined> {
+    const slot = this.#choose()
+    if (slot === undefined) return Promise.resolve(undefined)
+    const id = ++this.#lastId
+    const load = LOAD[kind]
+    const { clock } = this.options
+    const cancelCheck =
+      control &&
+      clock.every(CANCEL_CHECK_MS, () => {
+        if (control.isCancelled()) slot.thread.postMessage(id satisfies WorkerRequest)
+      })
+    if (slot.jobs.size === 0) slot.thread.ref()
+    slot.load += load
+    slot.wasUsed = true
+    slot.unsent.push([id, task.name, owner, files.map(file => file.descriptor!), input])
+    slot.unsentLoad += load
+    if (slot.unsentLoad >= FULL_LOAD) send(slot)
+    else if (slot.unsent.length === 1) clock.defer(() => send(slot))
     return new Promise(resolve => {
-      const id = ++this.#lastId
-      const cancelCheck =
-        control &&
-        this.options.clock.every(CANCEL_CHECK_MS, () => {
-          if (control.isCancelled()) job.slot?.thread.postMessage(id satisfies WorkerRequest)
-        })
-      const job: PendingJob = {
-        message: [id, task.name, owner, files.map(file => file.descriptor!), input],
-        load: LOAD[kind],
-        settle(output) {
-          cancelCheck?.cancel()
-          resolve(output as Output | undefined)
-        },
-        attempts: 0
+      const settle = (output: TaskOutput | undefined) => {
+        cancelCheck?.cancel()
+        resolve(output as Output | undefined)
       }
-      this.#assign(job)
+      slot.jobs.set(id, { load, settle })
     })
   }
 
@@ -94,45 +96,27 @@ export class WorkerPool implements ReadWorkers {
     await Promise.all([...this.#slots].map(slot => this.#stop(slot)))
   }
 
-  #assign(job: PendingJob): void {
-    const slot = job.attempts++ < ATTEMPTS_MAX ? this.#choose() : undefined
-    if (slot === undefined) {
-      job.settle(undefined)
-      return
-    }
-    job.slot = slot
-    if (slot.jobs.size === 0) slot.thread.ref()
-    slot.jobs.set(job.message[0], job)
-    slot.load += job.load
-    slot.wasUsed = true
-    slot.unsent.push(job.message)
-    slot.unsentLoad += job.load
-    if (slot.unsentLoad >= FULL_LOAD) send(slot)
-    else if (slot.unsent.length === 1) this.options.clock.defer(() => send(slot))
-  }
-
-  /** Prefers the oldest workers, so that the others can become idle. A worker that is starting gets jobs only if no other is running. */
+  /** Prefers the oldest workers, so that the others can become idle. Starts another one if all are busy, but only one at a time. */
   #choose(): WorkerSlot | undefined {
     let best: WorkerSlot | undefined
     for (const slot of this.#slots) {
-      if (!slot.isReady) return best ?? slot
+      if (!slot.isReady) return best
       if (slot.load < FULL_LOAD) return slot
       if (best === undefined || slot.load < best.load) best = slot
     }
-    const started = this.#start()
-    return best ?? started
+    this.#start()
+    return best
   }
 
-  #start(): WorkerSlot | undefined {
+  #start(): void {
     const { spawn, memory, workerBytes, clock } = this.options
-    if (this.#slots.length >= this.workersMax || clock.monotonicMs() < this.#startsPausedUntilMs)
-      return undefined
+    if (this.#slots.length >= this.workersMax || clock.monotonicMs() < this.#startsPausedUntilMs) return
     let thread: Worker
     try {
       thread = spawn()
     } catch (error) {
       this.#startFailed(error)
-      return undefined
+      return
     }
     const slot = {
       thread,
@@ -152,7 +136,6 @@ export class WorkerPool implements ReadWorkers {
     this.counts.started++
     memory.charge(workerBytes)
     this.#idleCheck ??= clock.every(IDLE_CHECK_MS, () => this.#stopIdle())
-    return slot
   }
 
   #receive(slot: WorkerSlot, reply: WorkerReply): void {
@@ -171,7 +154,7 @@ export class WorkerPool implements ReadWorkers {
     if (slot.jobs.size === 0 && this.#slots.includes(slot)) slot.thread.unref()
   }
 
-  /** Jobs are reassigned only after the thread has ended, because their files must stay open for as long as it can read them. */
+  /** Jobs are settled only after the thread has ended, because their files must stay open for as long as it can read them. */
   #exited(slot: WorkerSlot, failure: unknown): void {
     if (this.#remove(slot)) {
       this.counts.died++
@@ -182,7 +165,7 @@ export class WorkerPool implements ReadWorkers {
           'a read worker has died; its reads will be repeated. Please report this bug'
         )
     }
-    for (const job of slot.jobs.values()) this.#assign(job)
+    for (const job of slot.jobs.values()) job.settle(undefined)
   }
 
   #startFailed(error: unknown): void {

@@ -15,6 +15,10 @@ export interface WorkerOptions {
 /** Smaller outputs are copied into one buffer per reply, because handing over a buffer costs as much as copying this many bytes. */
 const TRANSFERRED_BYTES_MIN = 16 * 1024
 
+/** Reads of these sizes reuse a few buffers. Otherwise tens of megabytes of them would be waiting for the garbage collector. */
+const REUSED_BYTES = { min: 128 * 1024, max: 512 * 1024 }
+const FREE_BUFFERS_MAX = 4
+
 const NODE_READS: DescriptorReads = {
   readBlocking: (descriptor, target, position) => readSync(descriptor, target, 0, target.length, position),
   readInPool: (descriptor, target, position) =>
@@ -32,6 +36,9 @@ export class WorkerServer {
   readonly #cache: TaskCache
   readonly #disk = new DiskReader(NODE_READS)
   readonly #poolReads: Semaphore
+  /** Paused jobs resume one per tick, and their owners take turns. New jobs therefore wait for one time slice at most. */
+  readonly #slices = new Semaphore(1)
+  readonly #freeBuffers: Buffer[] = []
   /** The ids of the jobs that are running and have not been cancelled. */
   readonly #running = new Set<number>()
   #results: ResultMessage[] = []
@@ -61,17 +68,26 @@ export class WorkerServer {
     const limiter: Limiter = { run: task => this.#poolReads.run(task, owner) }
     const files = descriptors.map(descriptor => this.#file(descriptor, limiter))
     const pause = async () => {
-      await yieldToEventLoop(systemClock)
+      await this.#slices.run(() => yieldToEventLoop(systemClock), owner)
       if (!this.#running.has(id)) throw new Error('cancelled')
+    }
+    const borrowed: Buffer[] = []
+    const allocate = (bytes: number) => {
+      if (bytes < REUSED_BYTES.min || bytes > REUSED_BYTES.max) return Buffer.allocUnsafe(bytes)
+      borrowed.push(this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(REUSED_BYTES.max))
+      return borrowed.at(-1)!.subarray(0, bytes)
     }
     let output: TaskOutput | undefined
     this.#running.add(id)
     try {
-      output = await this.#tasks.get(name)!.run(input as never, { files, cache: this.#cache, pause })
+      output = await this.#tasks
+        .get(name)!
+        .run(input as never, { files, cache: this.#cache, allocate, pause })
     } catch {
       // The main thread repeats the job, and gets the error with its class and file name.
     }
     this.#running.delete(id)
+    this.#freeBuffers.push(...borrowed.slice(0, FREE_BUFFERS_MAX - this.#freeBuffers.length))
     // The next tick follows all microtasks, so the jobs of a batch that did not have to wait share one reply.
     if (this.#results.push([id, output]) === 1) process.nextTick(() => this.#reply())
   }

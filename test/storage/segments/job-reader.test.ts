@@ -21,7 +21,8 @@ const LIMITS = { jobCountMax: 10_000, countMax: 100, bytesMax: 1 << 20 }
 
 /** Stores events in real files, and reads them with a real worker. While `hold` is in effect, jobs wait with their files open. */
 async function stored(t: Test, segmentBytesMax = 600_000, openFilesMax = 128) {
-  const { pool } = testPool(t)
+  const { pool, warmUp } = testPool(t)
+  await warmUp()
   let gate = Promise.resolve()
   let held = 0
   const workers: ReadWorkers = {
@@ -168,4 +169,17 @@ t.test('a worker never returns a corrupt event, and the cursor then reports wher
     /0\.events is corrupt .* token 7 /
   )
   t.match(pool.counts, { completed: 0, died: 0 })
+})
+
+t.test('a read of a hundred events does not wait for the queue of replays in its context', async t => {
+  const { segments, points, hold } = await stored(t)
+  let replayed = 0
+  const replay = async () => {
+    await segments.jobs.range(ENCODING, 0, 1000)
+    replayed++
+  }
+  const finish = await hold(() => Promise.all(Array.from({ length: 100 }, replay)))
+  const reading = points(range(0, 100))!.then(() => replayed)
+  await finish()
+  t.ok((await reading) < 10, `${await reading} replays came first`)
 })

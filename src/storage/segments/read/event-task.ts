@@ -1,10 +1,10 @@
-import type { ReadTask, TaskFile, TaskOutput } from '../../read-task.js'
+import type { ReadTask, TaskContext, TaskOutput } from '../../read-task.js'
 import { type PointPlan, readPoints } from './point-read.js'
 import { type BlockExtent, SegmentBlock } from './segment-block.js'
 
 /** Turns the verified events of one read into its result. */
 export interface EventEncoder<Output> {
-  /** Adds the event in `bytes[start, end)`. The bytes stay unchanged until `finish`. */
+  /** Adds the event in `bytes[start, end)`. The bytes stay unchanged until `finish`, whose result must not refer to them. */
   add(token: number, bytes: Buffer, start: number, end: number): void
   finish(): Output
 }
@@ -38,11 +38,11 @@ export function defineEventTask<Format, Output extends TaskOutput>(
 ): EventTask<Format, Output> {
   return {
     name,
-    async run(input, { files }) {
+    async run(input, context) {
       const encoder = createEncoder(input.format)
-      if ('range' in input) await readRange(input.range, files[0]!, encoder)
+      if ('range' in input) await readRange(input.range, context, encoder)
       else {
-        const events = await readPoints(input.points, files)
+        const events = await readPoints(input.points, context)
         for (const [i, event] of events.entries()) encoder.add(input.tokens[i]!, event, 0, event.length)
       }
       return encoder.finish()
@@ -52,11 +52,12 @@ export function defineEventTask<Format, Output extends TaskOutput>(
 
 async function readRange(
   { blocks, fromToken, toToken }: RangePlan,
-  file: TaskFile,
+  { files, allocate }: TaskContext,
   encoder: EventEncoder<unknown>
 ): Promise<void> {
   const start = blocks[0]!.position
-  const bytes = Buffer.allocUnsafe(blocks.at(-1)!.end - start)
+  const file = files[0]!
+  const bytes = allocate(blocks.at(-1)!.end - start)
   await file.read(bytes, start)
   for (const block of blocks) {
     const content = bytes.subarray(block.position - start, block.end - start)

@@ -59,7 +59,7 @@ export class IndexedReader {
       guessBytes: GUESS_BYTES,
       bytesMax
     }
-    return readPoints(plan, [file]).then(events =>
+    return readPoints(plan, { files: [file], allocate: Buffer.allocUnsafe }).then(events =>
       events.length < inFile.length ? events : truncateToBytes([...events, ...inTail], bytesMax)
     )
   }

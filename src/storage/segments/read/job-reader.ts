@@ -1,5 +1,5 @@
 import type { RunJob } from '../../read-scheduler.js'
-import type { JobKind, TaskOutput } from '../../read-task.js'
+import type { TaskOutput } from '../../read-task.js'
 import { BLOCK_BYTES } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
@@ -28,6 +28,8 @@ const RANGE_BYTES_MAX = 2.5 * BLOCK_BYTES
 const SEGMENTS_PER_JOB_MAX = 16
 /** A job that reads more events than this is a bulk job. */
 const SHORT_JOB_EVENTS_MAX = 64
+/** From this many events, a read is probably a replay with criteria. A command may be waiting for a smaller one. */
+const REPLAY_EVENTS_MIN = 512
 
 /**
  * Turns reads of events into jobs for the read workers. It handles only the common case: events in local files that are believed to be
@@ -35,10 +37,12 @@ const SHORT_JOB_EVENTS_MAX = 64
  * `eventsAt`, which can read from memory and from other nodes, wait for repairs, and report errors.
  */
 export class JobReader {
-  readonly #owner: number
+  /** Replays queue as an owner of their own, so that the context's other reads take turns with them. */
+  readonly #owners: { readonly replays: number; readonly others: number }
 
   constructor(private readonly source: SegmentReadDeps) {
-    this.#owner = source.blocks.cache.newId()
+    const { cache } = source.blocks
+    this.#owners = { replays: cache.newId(), others: cache.newId() }
   }
 
   /** Reads at least the first of the events with `fromToken` ≤ token < `toToken`. */
@@ -50,7 +54,7 @@ export class JobReader {
     const { tail, segments, blocks } = this.source
     const find = () => (fromToken < tail.firstToken ? this.#readableSegment(fromToken) : undefined)
     if (find() === undefined) return undefined
-    return this.#schedule('bulk', async run => {
+    return this.#schedule(Number.POSITIVE_INFINITY, async run => {
       const segment = find()
       if (segment === undefined || fromToken < segments.firstToken) return undefined
       const index = await blocks.index(segment)
@@ -76,7 +80,7 @@ export class JobReader {
     bytesMax: number
   ): Promise<Output | undefined> | undefined {
     if (this.#group(locations, 1).segments.length === 0) return undefined
-    return this.#schedule(locations.tokens.length > SHORT_JOB_EVENTS_MAX ? 'bulk' : 'short', async run => {
+    return this.#schedule(locations.tokens.length, async run => {
       const { segments, groupEnds, dataEnds } = this.#group(locations, locations.tokens.length)
       if (segments.length === 0) return undefined
       const positions = locations.positions.slice(0, groupEnds.at(-1))
@@ -125,10 +129,12 @@ export class JobReader {
   }
 
   #schedule<Output>(
-    kind: JobKind,
+    events: number,
     prepare: (run: RunJob) => Promise<Output | undefined>
   ): Promise<Output | undefined> {
-    return this.source.blocks.cache.scheduler.schedule(kind, this.#owner, prepare).catch(() => undefined)
+    const kind = events > SHORT_JOB_EVENTS_MAX ? 'bulk' : 'short'
+    const owner = events >= REPLAY_EVENTS_MIN ? this.#owners.replays : this.#owners.others
+    return this.source.blocks.cache.scheduler.schedule(kind, owner, prepare).catch(() => undefined)
   }
 
   #run<Format, Output extends TaskOutput>(

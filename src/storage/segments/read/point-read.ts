@@ -1,4 +1,4 @@
-import type { TaskFile } from '../../read-task.js'
+import type { TaskContext, TaskFile } from '../../read-task.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 
 /** Events that are at most this far apart are fetched in a single read. */
@@ -32,9 +32,14 @@ interface Span {
 }
 
 /** Reads and verifies the events of a plan. Stops before an event that would exceed `bytesMax`, so the result may be empty. */
-export async function readPoints(plan: PointPlan, files: readonly TaskFile[]): Promise<Buffer[]> {
+export async function readPoints(
+  plan: PointPlan,
+  { files, allocate }: Pick<TaskContext, 'files' | 'allocate'>
+): Promise<Buffer[]> {
   const read = new PointRead(plan, files)
-  await read.start()
+  // Wait for all reads even if one fails, because the files may be closed afterwards.
+  for (const outcome of await Promise.allSettled(read.start(allocate)))
+    if (outcome.status === 'rejected') throw outcome.reason
   return truncateToBytes(read.events, plan.bytesMax)
 }
 
@@ -52,17 +57,15 @@ class PointRead {
   }
 
   /** Reads all spans concurrently. */
-  start(): Promise<unknown> {
+  start(allocate: TaskContext['allocate']): Promise<void>[] {
     const spans = this.#spans()
-    const buffer = Buffer.allocUnsafe(spans.reduce((sum, { start, end }) => sum + end - start, 0))
+    const buffer = allocate(spans.reduce((sum, { start, end }) => sum + end - start, 0))
     let at = 0
-    return Promise.all(
-      spans.map(span => {
-        const start = at
-        at += span.end - span.start
-        return this.#read(span, buffer.subarray(start, at))
-      })
-    )
+    return spans.map(span => {
+      const start = at
+      at += span.end - span.start
+      return this.#read(span, buffer.subarray(start, at))
+    })
   }
 
   #spans(): Span[] {

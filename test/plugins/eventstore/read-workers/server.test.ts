@@ -1,6 +1,7 @@
 import t from 'tap'
 import { defaultWorkersMax } from '../../../../plugins/eventstore/read-workers/index.js'
 import { MIB } from '../../../support/admission.js'
+import { until } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { ServerProcess } from '../../../support/server-process.js'
 
@@ -33,10 +34,19 @@ for (const workers of [2, 0])
     }
     for (let first = 0; first < 3000; first += 100) await client.append('a', first, 100, 1000)
     t.equal(await metric('myelin_read_workers_running'), 0)
-    const events = await client.read(3000)
-    t.ok(events.every(({ token, sequence }, i) => token === i && sequence === i))
+    const replay = async () => {
+      const events = await client.read(3000)
+      t.ok(events.every(({ token, sequence }, i) => token === i && sequence === i))
+    }
+    await replay()
+    await until(
+      'the worker is ready',
+      async () => (await metric('myelin_read_workers_running')) >= Math.min(1, workers)
+    )
+    const inProcess = await metric('myelin_read_jobs_in_process_total')
+    await replay()
     t.equal((await metric('myelin_read_workers_jobs_total')) > 0, workers > 0)
-    t.equal((await metric('myelin_read_jobs_in_process_total')) > 0, workers === 0)
+    t.equal((await metric('myelin_read_jobs_in_process_total')) > inProcess, workers === 0)
     t.equal((await metric('myelin_admission_memory_bytes')) >= 16 * MIB, workers > 0)
     t.equal(await server.stop(), 0)
   })

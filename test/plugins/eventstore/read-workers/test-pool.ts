@@ -2,6 +2,8 @@ import { Worker } from 'node:worker_threads'
 import type { Test } from 'tap'
 import { WorkerPool } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
 import { ManualClock, systemClock, unlimitedReservation } from '../../../../src/kernel/index.js'
+import { until } from '../../../support/cluster-processes.js'
+import { stepTask } from './test-tasks.js'
 
 export const WORKER_BYTES = 1000
 
@@ -24,5 +26,11 @@ export function testPool(
     log: { warn: (_fields: unknown, message?: string) => void warnings.push(String(message)) }
   })
   t.teardown(() => pool.close())
-  return { pool, clock, memory, threads, warnings }
+  /** Runs trivial jobs until a worker takes one, and resets the counts of jobs. */
+  async function warmUp() {
+    const job = { task: stepTask, input: {}, files: [] }
+    await until('a worker is ready', async () => (await pool.run(job, 'short', 0)) !== undefined)
+    pool.counts.completed = 0
+  }
+  return { pool, warmUp, clock, memory, threads, warnings }
 }

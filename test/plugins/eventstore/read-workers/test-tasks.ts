@@ -6,15 +6,17 @@ export interface Step {
   readonly readBytes?: number
   /** Pauses until the first element is no longer 0. */
   readonly gate?: Int32Array
-  /** Ends the worker while the first element is positive, and decrements it. */
-  readonly deaths?: Int32Array
+  readonly pauses?: number
+  /** Ends the worker. */
+  readonly isFatal?: boolean
 }
 
 /** Does what its input says, and reports the thread on which it ran. */
 export const stepTask: ReadTask<Step, { bytes: Buffer; thread: number }> = {
   name: 'step',
-  async run({ readBytes = 0, gate, deaths }, { files, pause }) {
-    if (deaths !== undefined && !isMainThread && Atomics.sub(deaths, 0, 1) > 0) process.exit(3)
+  async run({ readBytes = 0, gate, pauses = 0, isFatal }, { files, pause }) {
+    if (isFatal && !isMainThread) process.exit(3)
+    for (let i = 0; i < pauses; i++) await pause()
     while (gate !== undefined && Atomics.load(gate, 0) === 0) await pause()
     const bytes = Buffer.allocUnsafe(readBytes)
     if (readBytes > 0) await files[0]!.read(bytes, 0)
@@ -35,6 +37,6 @@ export const concatTask = defineEventTask('concat', (_format: null) => {
   }
 })
 
-export function sharedNumber(value = 0): Int32Array {
-  return new Int32Array(new SharedArrayBuffer(4)).fill(value)
+export function sharedNumber(): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(4))
 }

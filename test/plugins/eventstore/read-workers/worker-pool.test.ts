@@ -31,19 +31,21 @@ async function openFile(t: Test): Promise<JobFile> {
 /** Returns a function that runs one step as a job. */
 function stepper(workers: ReadWorkers, files: JobFile[] = []) {
   const { scheduler } = new ReadCache({ workers })
-  return (input: Step = {}, kind: JobKind = 'short', isCancelled = () => false) => {
+  return (input: Step = {}, kind: JobKind = 'short', isCancelled = () => false, owner = 1) => {
     const pause = () => (isCancelled() ? Promise.reject(new Error('cancelled in process')) : setImmediate())
     const job = { task: stepTask, input, files, control: { pause, isCancelled } }
-    return scheduler.schedule(kind, 1, run => run(job))
+    return scheduler.schedule(kind, owner, run => run(job))
   }
 }
 
 t.test(
   'the first job starts a worker, which reads through the descriptor and stops when it is idle',
   async t => {
-    const { pool, clock, memory, threads } = testPool(t)
+    const { pool, clock, memory, threads, warmUp } = testPool(t)
     const step = stepper(pool, [await openFile(t)])
-    t.equal(pool.workers, 0)
+    t.equal(threads.length, 0)
+    t.equal((await step()).thread, MAIN_THREAD, 'the job does not wait for the worker')
+    await until('the worker is ready', async () => pool.workers === 1)
     const sizes = [0, 1, 5000, 100_000, 7]
     const outputs = await Promise.all(sizes.map(readBytes => step({ readBytes })))
     t.same(
@@ -57,12 +59,14 @@ t.test(
     clock.advance(IDLE_CHECK_MS)
     await once(threads[0]!, 'exit')
     t.same([pool.workers, memory.amount, pool.counts.died], [0, 0, 0])
+    await warmUp()
     t.equal((await step()).thread, threads[1]!.threadId)
   }
 )
 
 t.test('more workers start only while the others are busy, up to the limit', async t => {
-  const { pool, clock, memory } = testPool(t, 3)
+  const { pool, clock, memory, warmUp } = testPool(t, 3)
+  await warmUp()
   const step = stepper(pool)
   for (let i = 0; i < 20; i++) await step()
   t.equal(pool.workers, 1)
@@ -85,46 +89,57 @@ t.test('more workers start only while the others are busy, up to the limit', asy
 })
 
 t.test('a worker that dies is replaced, and all its jobs are repeated', async t => {
-  const { pool, memory, threads, warnings } = testPool(t)
+  const { pool, memory, threads, warnings, warmUp } = testPool(t)
+  await warmUp()
   const step = stepper(pool, [await openFile(t)])
   const gate = sharedNumber()
   const bystander = step({ gate, readBytes: 10 })
-  const fatal = await step({ deaths: sharedNumber(1), readBytes: 20 })
+  const fatal = await step({ isFatal: true, readBytes: 20 })
   Atomics.store(gate, 0, 1)
-  const thread = threads[1]!.threadId
-  t.same(fatal, { bytes: CONTENT.subarray(0, 20), thread })
-  t.same(await bystander, { bytes: CONTENT.subarray(0, 10), thread })
+  t.same(fatal, { bytes: CONTENT.subarray(0, 20), thread: MAIN_THREAD })
+  t.same(await bystander, { bytes: CONTENT.subarray(0, 10), thread: MAIN_THREAD })
+  await warmUp()
+  t.equal((await step()).thread, threads[1]!.threadId)
   t.match([pool.counts, memory.amount], [{ started: 2, died: 1 }, WORKER_BYTES])
   t.match(warnings, [/a read worker has died/])
 })
 
-t.test('a job that ends every worker runs in process after the second', async t => {
-  const { pool } = testPool(t)
-  t.equal((await stepper(pool)({ deaths: sharedNumber(100) })).thread, MAIN_THREAD)
-  t.equal(pool.counts.died, 2)
+t.test('searches that never end do not keep the search of another owner from finishing', async t => {
+  const { pool, warmUp } = testPool(t)
+  await warmUp()
+  const step = stepper(pool)
+  const gate = sharedNumber()
+  const endless = Array.from({ length: 50 }, () => step({ gate }, 'search'))
+  t.not((await step({ pauses: 100 }, 'search', () => false, 2)).thread, MAIN_THREAD)
+  Atomics.store(gate, 0, 1)
+  await Promise.all(endless)
 })
 
 t.test('jobs run in process while no worker can start, and the pool tries again later', async t => {
   let name = './missing.js'
-  const { pool, clock, warnings } = testPool(t, 1, () => new URL(name, import.meta.url))
+  const { pool, clock, warnings, warmUp } = testPool(t, 1, () => new URL(name, import.meta.url))
   const step = stepper(pool)
   t.equal((await step()).thread, MAIN_THREAD)
+  await until('the worker has failed', async () => pool.counts.died === 1)
   name = './test-worker.js'
   t.equal((await step()).thread, MAIN_THREAD)
   t.equal(pool.counts.started, 1)
   t.match(warnings, [/cannot start a read worker/])
   clock.advance(RESTART_DELAY_MS)
+  await warmUp()
   t.not((await step()).thread, MAIN_THREAD)
 })
 
 t.test('a job that fails in a worker is repeated in process, where its error names the file', async t => {
-  const { pool } = testPool(t)
+  const { pool, warmUp } = testPool(t)
+  await warmUp()
   await t.rejects(stepper(pool, [await openFile(t)])({ readBytes: 100_001 }), /file is truncated/)
   t.match(pool.counts, { failed: 1, died: 0 })
 })
 
 t.test('a long job lets short ones pass, and ends when it is cancelled', async t => {
-  const { pool, clock } = testPool(t)
+  const { pool, clock, warmUp } = testPool(t)
+  await warmUp()
   const step = stepper(pool)
   let isCancelled = false
   const long = step({ gate: sharedNumber() }, 'search', () => isCancelled)
@@ -135,7 +150,8 @@ t.test('a long job lets short ones pass, and ends when it is cancelled', async t
 })
 
 t.test('after close, running jobs and later ones finish in process', async t => {
-  const { pool, warnings } = testPool(t)
+  const { pool, warnings, warmUp } = testPool(t)
+  await warmUp()
   const step = stepper(pool)
   const gate = sharedNumber()
   const running = step({ gate })
@@ -148,7 +164,7 @@ t.test('after close, running jobs and later ones finish in process', async t => 
 t.test('a file without a descriptor is read in process', async t => {
   const { pool } = testPool(t)
   const output = await stepper(pool, [{ ...(await openFile(t)), descriptor: undefined }])({ readBytes: 3 })
-  t.same([output, pool.workers], [{ bytes: CONTENT.subarray(0, 3), thread: MAIN_THREAD }, 0])
+  t.same([output, pool.counts.started], [{ bytes: CONTENT.subarray(0, 3), thread: MAIN_THREAD }, 0])
 })
 
 t.test('each kind of job has its own limit, and the owners of waiting jobs take turns', async t => {
@@ -164,7 +180,7 @@ t.test('each kind of job has its own limit, and the owners of waiting jobs take 
   submit('bulk', 2)
   submit('short', 1)
   t.same(started.splice(0), ['bulk 1', 'bulk 1', 'short 1'])
-  t.same(scheduler.stats.waiting, { short: 0, bulk: 99, search: 0 })
+  t.same(scheduler.stats.waiting, { short: 0, bulk: 99 })
   for (const resolve of finish.splice(0)) resolve()
   await setImmediate()
   t.same(started, ['bulk 1', 'bulk 2'])
