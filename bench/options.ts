@@ -1,4 +1,5 @@
 import type { Schedule } from './measuring/rounds.js'
+import type { Overrides } from './measuring/run.js'
 
 /** The `parseArgs` options that all benchmark programs take. */
 export const COMMON_OPTIONS = {
@@ -42,3 +43,13 @@ export function exitWithUsage(text: string): never {
 
 // Exit handlers stop the servers, but do not run if a signal ends the process.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+
+/** The options of the programs that run named benchmarks. */
+export const BENCHMARK_OPTIONS = { ...COMMON_OPTIONS, events: { type: 'string' } } as const
+
+export function overrides(values: { [name in keyof typeof BENCHMARK_OPTIONS]?: string }): Overrides {
+  if (values.events === undefined) return scheduleOverrides(values)
+  const events = numberOption('events', values.events, 100_000)
+  if (events % 1000 !== 0) exitWithUsage('--events must be a multiple of 1000')
+  return { ...scheduleOverrides(values), events }
+}

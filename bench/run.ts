@@ -1,54 +1,56 @@
-import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { cpus } from 'node:os'
+// Runs benchmarks by name, and exits with 1 if one of them misses a limit.
+import { spawnSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { BytesClient } from '../test/support/bytes-client.js'
-import { ServerProcess } from '../test/support/server-process.js'
-import { type Row, residentMegabytes, table } from './measure.js'
-import { append } from './scenarios/append.js'
-import { calibrate } from './scenarios/calibrate.js'
-import { commands, commandsFromManyClients } from './scenarios/command.js'
-import { stream } from './scenarios/stream.js'
+import { backup, dashboards, scrub, search, transformation } from './limits/background.js'
+import { forwarding, joining, leaderShutdown } from './limits/cluster.js'
+import { conditions } from './limits/conditions.js'
+import { contexts, contextsStartup } from './limits/contexts.js'
+import { encryption } from './limits/encryption.js'
+import { javaClients } from './limits/java-clients.js'
+import { protection } from './limits/protection.js'
+import { streams } from './limits/streams.js'
+import { typescriptClient } from './limits/typescript-client.js'
+import { type Benchmark, Run } from './measuring/run.js'
+import { BENCHMARK_OPTIONS, exitWithUsage, overrides, select } from './options.js'
+import { classicGrowth } from './scenarios/growth.js'
+import { SCENARIOS } from './scenarios/index.js'
 
-const { values } = parseArgs({
-  options: {
-    server: { type: 'string' },
-    'server-pid': { type: 'string' },
-    only: { type: 'string', default: 'calibrate,append,stream,command' },
-    seconds: { type: 'string', default: '5' },
-    json: { type: 'string' }
-  }
-})
-
-const selected = new Set(values.only.split(','))
-const own = values.server === undefined ? await ServerProcess.start() : undefined
-const address = own?.address ?? values.server!
-const serverPid = own?.pid ?? (values['server-pid'] === undefined ? undefined : Number(values['server-pid']))
-const load = { seconds: Number(values.seconds), warmUpSeconds: 2, serverPid }
-if (serverPid !== undefined) console.log(`idle: ${residentMegabytes(serverPid).toFixed(0)} MB resident`)
-
-const client = new BytesClient(address)
-const handler = new BytesClient(address)
-const rows: Row[] = []
-try {
-  if (selected.has('calibrate')) rows.push(...(await calibrate(load)))
-  if (selected.has('append')) rows.push(...(await append(client, load)))
-  if (selected.has('stream')) rows.push(...(await stream(client, load)))
-  if (selected.has('command')) {
-    rows.push(...(await commands(client, handler, load)))
-    rows.push(...(await commandsFromManyClients(() => new BytesClient(address), handler, load)))
-  }
-} finally {
-  client.close()
-  handler.close()
-  await own?.stop()
-  await own?.remove()
+const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
+  ...SCENARIOS,
+  'classic-growth': classicGrowth,
+  conditions,
+  streams,
+  protection,
+  encryption,
+  scrub,
+  backup,
+  search,
+  transformation,
+  dashboards,
+  // It shares its browser fixtures with the tests, so it is a tap program.
+  'dashboard-page': async run => {
+    const program = fileURLToPath(new URL('limits/dashboard-page.js', import.meta.url))
+    run.hasFailed = spawnSync(process.execPath, [program], { stdio: 'inherit' }).status !== 0
+  },
+  'typescript-client': typescriptClient,
+  forwarding,
+  joining,
+  'leader-shutdown': leaderShutdown,
+  'java-clients': javaClients,
+  contexts,
+  'contexts-startup': contextsStartup
 }
-console.log(table(rows))
-if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(report(), null, 2)}\n`)
 
-function report() {
-  const commit = execFileSync('git', ['rev-parse', '--short', 'HEAD']).toString().trim()
-  const machine = { cpu: cpus()[0]?.model, cores: cpus().length, node: process.version }
-  return { commit, date: new Date().toISOString().slice(0, 10), machine, seconds: load.seconds, rows }
+const { values } = parseArgs({ options: BENCHMARK_OPTIONS })
+const names = Object.keys(BENCHMARKS)
+if (values.only === undefined)
+  exitWithUsage(
+    `usage: npm run bench -- --only NAME,... [--rounds N] [--seconds S] [--warm-up S] [--events N]\nNames: ${names.join(', ')}`
+  )
+for (const name of select(names, values.only)) {
+  console.log(`== ${name}`)
+  const run = new Run(overrides(values))
+  await BENCHMARKS[name]!(run)
+  if (run.hasFailed) process.exitCode = 1
 }

@@ -5,11 +5,11 @@ import { parseArgs } from 'node:util'
 import { LAST_RELEASE, lastReleaseServer } from '../test/upgrade/last-release.js'
 import { closedLoop } from './measuring/load.js'
 import { PROFILER_ENVIRONMENT, profile } from './measuring/profiler.js'
-import { comparisonText } from './measuring/report.js'
+import { Run } from './measuring/run.js'
 import { COMMON_OPTIONS, exitWithUsage, numberOption, scheduleOverrides, select } from './options.js'
 import { Myelin } from './systems/myelin.js'
 import { withSystems } from './systems/system.js'
-import { compare, openLoad, WORKLOADS, type Workload, type WorkloadName } from './workloads.js'
+import { compareSystems, openLoad, WORKLOADS, type Workload, type WorkloadName } from './workloads.js'
 
 const PROFILE_SECONDS_MIN = 3
 const names = Object.keys(WORKLOADS) as WorkloadName[]
@@ -23,7 +23,8 @@ if (positionals.length === 0)
     'usage: npm run bench:versions -- [--only ROW,...] [--rounds N] [--seconds S] [--warm-up S] [--nodes N] [--profile DIRECTORY] ' +
       `NAME=CHECKOUT ...\nThe name "release" or "${LAST_RELEASE}" needs no checkout. Rows: ${names.join(', ')}`
   )
-const schedule = { rounds: 9, seconds: 0.5, warmUpSeconds: 3, ...scheduleOverrides(values) }
+const run = new Run(scheduleOverrides(values))
+const schedule = run.schedule({ rounds: 9, warmUpSeconds: 3 })
 const selected = select(names, values.only)
 const common = {
   nodes: numberOption('nodes', values.nodes, 1),
@@ -44,8 +45,12 @@ for (const tls of [false, true]) {
   const starts = versions.map(version => () => Myelin.start({ ...common, ...version, tls }))
   await withSystems(starts, async systems => {
     for (const row of rows) {
-      const workload = WORKLOADS[row]
-      console.log(comparisonText(`${row}: ${workload.title}`, await compare(systems, workload, schedule)))
+      await compareSystems(
+        run,
+        systems,
+        { ...WORKLOADS[row], title: `${row}: ${WORKLOADS[row].title}` },
+        schedule
+      )
       if (values.profile !== undefined)
         for (const system of systems) await writeProfile(system, row, values.profile)
     }

@@ -1,29 +1,51 @@
-import { closedLoop, type Load } from './measuring/load.js'
-import { alternate, type Schedule, type Series } from './measuring/rounds.js'
-import { BATCH_EVENTS, type Client, type ConnectOptions, type System } from './systems/system.js'
+import { closedLoop, type Load, timed } from './measuring/load.js'
+import type { Schedule, Series } from './measuring/rounds.js'
+import type { Run } from './measuring/run.js'
+import {
+  BATCH_EVENTS,
+  type Client,
+  type ConnectOptions,
+  contextOf,
+  retry,
+  type System
+} from './systems/system.js'
 
 /** The size of the store that workloads read from. */
 export const STORED_EVENTS = 100_000
-const EVENTS_PER_ENTITY = 10
+export const EVENTS_PER_ENTITY = 10
+/** A workload with few operations in flight first runs with this many, because V8 optimizes code only after many calls. */
+const WARM_UP_IN_FLIGHT = 32
 /** Entities that workloads create are numbered above those that `fill` creates. */
 let nextEntity = 100_000_000
+let nextCommandType = 0
 
 type Operation = () => Promise<unknown>
+
+interface Setup {
+  readonly storedEvents: number
+  /** Each load has its own type of command, so that loads on the same system do not share handlers. */
+  readonly commandType: number
+}
 
 /** What one loop of a workload does, and what it needs. */
 interface Activity {
   /** Returns the operation of one loop, or undefined if the client does not support it. */
-  readonly loop: (client: Client, storedEvents: number) => Operation | undefined
+  readonly loop: (client: Client, setup: Setup) => Operation | undefined
   /** The number of events in one operation, if results are per event. */
   readonly events?: number
   readonly needs?: 'events' | 'handler'
 }
 
-export interface Workload extends Activity, ConnectOptions {
+export interface Workload extends Activity, Omit<ConnectOptions, 'node'> {
   readonly title: string
   readonly inFlight: number
   /** The number of connections that the operations in flight are spread over, by default one. */
   readonly connections?: number
+  /** The nodes that the connections are spread over, by default the leader. */
+  readonly nodes?: readonly number[]
+  /** The nodes that each get a command handler, by default the leader. */
+  readonly handlerNodes?: readonly number[]
+  /** Whether the system must have been started with TLS. */
   readonly tls?: boolean
 }
 
@@ -56,18 +78,19 @@ const UPDATE: Activity = {
 
 const SOURCE: Activity = {
   needs: 'events',
-  loop: (client, storedEvents) =>
+  loop: (client, { storedEvents }) =>
     client.source &&
     (() => client.source!(Math.floor((Math.random() * storedEvents) / EVENTS_PER_ENTITY), EVENTS_PER_ENTITY))
 }
 
-const REPLAY: Activity = {
-  needs: 'events',
-  events: STORED_EVENTS,
-  loop: client => client.replay && (() => client.replay!(STORED_EVENTS))
+export function replayOf(events: number): Activity {
+  return { needs: 'events', events, loop: client => client.replay && (() => client.replay!(events)) }
 }
 
-const COMMAND: Activity = { needs: 'handler', loop: client => client.command?.bind(client) }
+const COMMAND: Activity = {
+  needs: 'handler',
+  loop: (client, { commandType }) => client.command?.bind(client, commandType)
+}
 
 function inFlight(count: number, title: string, activity: Activity & ConnectOptions): Workload {
   return { ...activity, title: `${title}, ${count} in flight`, inFlight: count }
@@ -84,8 +107,13 @@ export const WORKLOADS = {
   'source-32': inFlight(32, 'source 10 events', SOURCE),
   'aggregate-1': inFlight(1, 'read an aggregate', { ...SOURCE, classic: true }),
   'aggregate-32': inFlight(32, 'read an aggregate', { ...SOURCE, classic: true }),
-  replay: { ...REPLAY, title: 'replay, per event', inFlight: 1 },
-  'classic-replay': { ...REPLAY, title: 'classic replay, per event', inFlight: 1, classic: true },
+  replay: { ...replayOf(STORED_EVENTS), title: 'replay, per event', inFlight: 1 },
+  'classic-replay': {
+    ...replayOf(STORED_EVENTS),
+    title: 'classic replay, per event',
+    inFlight: 1,
+    classic: true
+  },
   'command-1': inFlight(1, 'command', COMMAND),
   'command-64': inFlight(64, 'command', COMMAND),
   'command-256': inFlight(256, 'command', COMMAND),
@@ -105,7 +133,8 @@ export const WORKLOADS = {
 } as const satisfies Record<string, Workload>
 export type WorkloadName = keyof typeof WORKLOADS
 
-function newEntities(count: number): number {
+/** Returns the first of `count` consecutive entities that have no events yet. */
+export function newEntities(count: number): number {
   nextEntity += count
   return nextEntity - count
 }
@@ -115,13 +144,23 @@ export interface OpenLoad extends Load {
   close(): Promise<void>
 }
 
-/** The number of events with which each system's DCB and classic context were filled. */
-const filled = { dcb: new WeakMap<System, number>(), classic: new WeakMap<System, number>() }
+type Endpoint = Pick<System, 'pids' | 'connect'>
 
-/** Fills an empty store. Each entity gets ten events, which are as far apart as possible. `events` must be a multiple of 1,000. */
-export async function fill(system: System, events: number, classic = false): Promise<void> {
-  const client = (await system.connect({ classic }))!
+/** The number of events with which each context of a system was filled. */
+const filled = new WeakMap<Endpoint, Record<string, number>>()
+
+/**
+ * Fills an empty store with a multiple of 1,000 events. Each entity gets ten, which are as far apart as possible. Resolves with the events
+ * per second in each tenth.
+ */
+export async function fill(
+  system: Endpoint,
+  events: number,
+  options: ConnectOptions = {}
+): Promise<number[]> {
+  const client = await system.connect(options)
   const entities = events / EVENTS_PER_ENTITY
+  const rates: number[] = []
   for (let firstSequence = 0; firstSequence < EVENTS_PER_ENTITY; firstSequence++) {
     let next = 0
     const loop = async () => {
@@ -130,55 +169,86 @@ export async function fill(system: System, events: number, classic = false): Pro
         await client.appendBatch!({ firstEntity: next - BATCH_EVENTS, entities: BATCH_EVENTS, firstSequence })
       }
     }
-    await Promise.all(Array.from({ length: 8 }, loop))
+    const { elapsedMs } = await timed(() => Promise.all(Array.from({ length: 8 }, loop)))
+    rates.push((1000 * entities) / elapsedMs)
   }
   await client.close()
-  filled[classic ? 'classic' : 'dcb'].set(system, events)
+  markFilled(system, events, options)
+  return rates
+}
+
+/** Records that a store has been filled, so that workloads read all of it and do not fill it again. */
+export function markFilled(system: Endpoint, events: number, options: ConnectOptions): void {
+  filled.set(system, { ...filled.get(system), [contextOf(options)]: events })
 }
 
 /** Prepares a system for a workload. Resolves with undefined if the system does not support it. */
-export async function openLoad(system: System, workload: Workload): Promise<OpenLoad | undefined> {
-  const first = await system.connect(workload)
-  if (first === undefined || workload.loop(first, 0) === undefined) return void (await first?.close())
-  const sizes = filled[workload.classic ? 'classic' : 'dcb']
-  if (workload.needs === 'events' && !sizes.has(system)) await fill(system, STORED_EVENTS, workload.classic)
-  const clients = [first]
-  while (clients.length < (workload.connections ?? 1)) clients.push((await system.connect(workload))!)
+export async function openLoad(system: Endpoint, workload: Workload): Promise<OpenLoad | undefined> {
+  const { nodes = [0], handlerNodes = [0], inFlight, events, needs } = workload
+  const clients: Client[] = []
+  const close = async () => void (await Promise.all(clients.map(client => client.close())))
+  const connect = async (node: number) =>
+    clients[clients.push(await system.connect({ ...workload, node })) - 1]!
+  const commandType = nextCommandType++
+  if (workload.loop(await connect(nodes[0]!), { storedEvents: 0, commandType }) === undefined)
+    return void (await close())
+  const stored = () => filled.get(system)?.[contextOf(workload)]
+  if (needs === 'events' && stored() === undefined) await fill(system, STORED_EVENTS, workload)
+  while (clients.length < (workload.connections ?? nodes.length))
+    await connect(nodes[clients.length % nodes.length]!)
   const operations = Array.from(
-    { length: workload.inFlight },
-    (_, loop) => workload.loop(clients[loop % clients.length]!, sizes.get(system) ?? 0)!
+    { length: Math.max(inFlight, WARM_UP_IN_FLIGHT) },
+    (_, loop) => workload.loop(clients[loop % clients.length]!, { storedEvents: stored() ?? 0, commandType })!
   )
-  if (workload.needs === 'handler') {
-    clients.push((await system.connect({ node: 0 }))!)
-    await clients.at(-1)!.handleCommands!()
+  if (needs === 'handler') {
+    for (const node of handlerNodes) await (await connect(node)).handleCommands!(commandType)
+    // The other nodes learn of a handler shortly after it is acknowledged.
+    for (const operation of operations.slice(0, nodes.length))
+      await retry('commands reach a handler', operation)
   }
-  return {
-    operation: loop => operations[loop]!(),
-    inFlight: workload.inFlight,
-    events: workload.events,
-    pids: system.pids,
-    close: async () => void (await Promise.all(clients.map(client => client.close())))
-  }
+  return { operation: loop => operations[loop]!(), inFlight, events, pids: system.pids, close }
 }
 
-/** Measures a workload on those systems that support it, alternately. */
-export async function compare(
-  systems: readonly System[],
-  workload: Workload,
-  schedule: Schedule
+/** One side of a comparison of workloads. */
+export interface Side {
+  readonly name: string
+  readonly system: Endpoint
+  readonly workload: Workload
+}
+
+/** Measures the sides that support their workload alternately, and records the results as a row. */
+export async function compareSides(
+  run: Run,
+  title: string,
+  sides: readonly Side[],
+  defaults?: Partial<Schedule>
 ): Promise<Series[]> {
   const loads = new Map<string, OpenLoad>()
   try {
-    for (const system of systems) {
+    for (const { name, system, workload } of sides) {
       const load = await openLoad(system, workload)
-      if (load !== undefined) loads.set(system.name, load)
+      if (load === undefined) continue
+      loads.set(name, load)
+      if (load.inFlight < WARM_UP_IN_FLIGHT && load.events === undefined)
+        await closedLoop({ ...load, inFlight: WARM_UP_IN_FLIGHT }, run.schedule(defaults).warmUpSeconds / 2)
     }
     const subjects = [...loads].map(([name, load]) => ({
       name,
       measure: (seconds: number) => closedLoop(load, seconds)
     }))
-    return await alternate(subjects, schedule)
+    return await run.compare(title, subjects, defaults)
   } finally {
     for (const load of loads.values()) await load.close()
   }
+}
+
+/** Like `compareSides`, with the same workload on every system. */
+export function compareSystems(
+  run: Run,
+  systems: readonly System[],
+  workload: Workload,
+  defaults?: Partial<Schedule>
+): Promise<Series[]> {
+  const sides = systems.map(system => ({ name: system.name, system, workload }))
+  return compareSides(run, workload.title, sides, defaults)
 }

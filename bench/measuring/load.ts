@@ -70,3 +70,10 @@ async function observe(load: Load, run: (latenciesMs: number[]) => Promise<void>
     clientMicros: (client.user + client.system) / count
   }
 }
+
+/** Measures how long some work takes. */
+export async function timed(work: () => Promise<unknown>): Promise<{ elapsedMs: number }> {
+  const startedMs = performance.now()
+  await work()
+  return { elapsedMs: performance.now() - startedMs }
+}

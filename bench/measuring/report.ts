@@ -3,6 +3,7 @@ import { METRICS, type Metric, medianOf, ratioOf, type Series } from './rounds.j
 /** Formats a number with three significant digits, but without rounding its whole digits. NaN becomes an empty string. */
 export function numberText(value: number): string {
   if (!Number.isFinite(value)) return ''
+  if (value > 0 && value < 0.095) return value.toFixed(3)
   return value >= 99.95 ? Math.round(value).toLocaleString('en') : value.toFixed(value >= 9.995 ? 1 : 2)
 }
 

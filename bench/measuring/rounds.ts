@@ -12,8 +12,12 @@ export const METRICS = {
   clientMicros: 'client µs',
   /** The rate of a load that runs beside the measured one. */
   backgroundPerSecond: 'background per s',
+  /** The latencies of commands that are sent beside the measured appends. */
+  commandP50Ms: 'command p50 ms',
+  commandP99Ms: 'command p99 ms',
   elapsedMs: 'ms',
   cpuMs: 'CPU ms',
+  cpuPercent: '% of a core',
   megabytes: 'MB'
 } as const
 export type Metric = keyof typeof METRICS

@@ -1,13 +1,20 @@
-import type { Connection } from '../grpc/connection.js'
+import { Connection } from '../grpc/connection.js'
 import { FieldCursor, field, integerField, message } from '../grpc/protobuf.js'
-import { ENTITY, EVENT_TYPE, MESSAGE_ID, METADATA, PAYLOAD, TENANT, Template } from './sample-event.js'
-import { BATCH_EVENTS, type Batch, type Client, expectCount } from './system.js'
+import { ENTITY, EVENT_TYPE, keyOf, MESSAGE_ID, METADATA, PAYLOAD, TENANT, Template } from './sample-event.js'
+import {
+  BATCH_EVENTS,
+  type Batch,
+  type Client,
+  type ConnectOptions,
+  contextOf,
+  expectCount
+} from './system.js'
 
 // The field numbers are those of proto/dcb.proto, proto/event.proto and proto/command.proto.
 const DCB = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 const CLASSIC = '/io.axoniq.axonserver.grpc.event.EventStore'
 const COMMANDS = '/io.axoniq.axonserver.grpc.command.CommandService'
-const PATHS = {
+export const PATHS = {
   append: `${DCB}/Append`,
   source: `${DCB}/Source`,
   stream: `${DCB}/Stream`,
@@ -23,8 +30,8 @@ const NOW_MS = Date.now()
 const cursor = new FieldCursor()
 
 const ENTITY_TAG = field(2, field(1, 'account'), field(2, ENTITY))
-const CRITERION = field(2, field(1, ENTITY_TAG))
-const TAGGED_EVENT = field(
+export const CRITERION = field(2, field(1, ENTITY_TAG))
+export const TAGGED_EVENT = field(
   2,
   field(
     1,
@@ -51,11 +58,11 @@ const metadataFields = (number: number) =>
 const classicEvents: Template[] = []
 const AGGREGATE_REQUEST = new Template(message(field(1, ENTITY), integerField(3, 1)))
 
-const COMMAND_NAME = 'com.acme.accounts.TransferMoney'
+const COMMAND_NAME = 'com.acme.accounts.Transfer'
 const COMMAND = new Template(
   message(
     field(1, MESSAGE_ID),
-    field(2, COMMAND_NAME),
+    field(2, COMMAND_NAME, ENTITY),
     integerField(3, NOW_MS),
     payloadField(4, COMMAND_NAME),
     ...metadataFields(5),
@@ -74,12 +81,25 @@ const COMMAND_RESPONSE = new Template(
 )
 let handlers = 0
 
+export async function connectToMyelin(
+  port: number,
+  options: ConnectOptions & { readonly authority?: string | undefined; readonly token?: string | undefined }
+): Promise<DcbClient | ClassicClient> {
+  const { authority, token } = options
+  const metadata = {
+    'axoniq-context': contextOf(options),
+    ...(token !== undefined && { 'axoniq-access-token': token })
+  }
+  const connection = await Connection.open(port, { authority, metadata })
+  return options.classic ? new ClassicClient(connection) : new DcbClient(connection)
+}
+
 /** The operations that both kinds of context support. */
 abstract class MessagingClient {
   constructor(readonly connection: Connection) {}
 
-  async command(): Promise<void> {
-    const request = COMMAND.fill()
+  async command(type: number): Promise<void> {
+    const request = COMMAND.fill(type)
     // The id is the first field, and its first bytes differ between any two commands in flight.
     const id = request.readDoubleLE(2)
     let responses = 0
@@ -91,7 +111,7 @@ abstract class MessagingClient {
     expectCount('responses to a command', responses, 1)
   }
 
-  handleCommands(): Promise<void> {
+  handleCommands(type: number): Promise<void> {
     const { connection } = this
     const clientId = `handler-${handlers++}`
     const permits = (count: number) => field(3, field(2, clientId), integerField(3, count))
@@ -108,7 +128,7 @@ abstract class MessagingClient {
       })
       call.done.catch(reject)
       const subscription = [
-        field(2, COMMAND_NAME),
+        field(2, COMMAND_NAME, keyOf(type)),
         field(3, 'bench'),
         field(4, clientId),
         integerField(5, 100)

@@ -4,9 +4,8 @@ import { join } from 'node:path'
 import { TestAuthority } from '../../test/support/certificates.js'
 import { ClusterProcesses, until } from '../../test/support/cluster-processes.js'
 import type { ServerProcess } from '../../test/support/server-process.js'
-import { Connection } from '../grpc/connection.js'
-import { ClassicClient, DcbClient } from './myelin-client.js'
-import type { ConnectOptions, System } from './system.js'
+import { type ClassicClient, connectToMyelin, type DcbClient } from './myelin-client.js'
+import { type ConnectOptions, retry, type System, withSystems } from './system.js'
 
 export interface MyelinOptions {
   readonly name?: string
@@ -20,20 +19,23 @@ export interface MyelinOptions {
   readonly tls?: boolean | undefined
   /** An access token. Enables access control. */
   readonly token?: string
-  /** The contexts to create, by default `default` and `classic`. All but `classic` are DCB contexts. */
+  /** The contexts to create, by default `default` and `classic`. */
   readonly contexts?: readonly string[]
+  /** The one context that is not a DCB context, by default `classic`. */
+  readonly classicContext?: string
   readonly properties?: Readonly<Record<string, string>>
   readonly env?: Readonly<Record<string, string>>
 }
 
 const PREFIX = 'axoniq.axonserver'
 
-/** Myelin processes with default settings, in temporary directories. The first node leads every context. */
+/** Myelin processes with default settings, in temporary directories. The first node starts as the leader of every context. */
 export class Myelin implements System {
   readonly name: string
   readonly cluster = new ClusterProcesses()
   readonly nodes: readonly string[]
   readonly #contexts: readonly string[]
+  readonly #classicContext: string
   readonly #primaries: number
   readonly #authority: TestAuthority | undefined
   readonly #tlsProperties: Record<string, string> = {}
@@ -52,6 +54,7 @@ export class Myelin implements System {
   private constructor(private readonly options: MyelinOptions) {
     this.name = options.name ?? 'Myelin'
     this.#contexts = options.contexts ?? ['default', 'classic']
+    this.#classicContext = options.classicContext ?? 'classic'
     this.#primaries = options.nodes ?? 1
     const count = this.#primaries + (options.messagingNodes ?? 0)
     this.nodes = Array.from({ length: count }, (_, i) => `node-${i + 1}`)
@@ -74,14 +77,9 @@ export class Myelin implements System {
     return this.cluster.server(this.nodes[node]!)
   }
 
-  async connect(options: ConnectOptions & { context?: string } = {}): Promise<DcbClient | ClassicClient> {
-    const { classic, node, context = classic ? 'classic' : 'default' } = options
-    const { token } = this.options
-    const connection = await Connection.open(this.server(node).grpcPort, {
-      authority: this.#authority?.issued.certificate,
-      metadata: { 'axoniq-context': context, ...(token !== undefined && { 'axoniq-access-token': token }) }
-    })
-    return classic ? new ClassicClient(connection) : new DcbClient(connection)
+  connect(options: ConnectOptions = {}): Promise<DcbClient | ClassicClient> {
+    const credentials = { authority: this.#authority?.issued.certificate, token: this.options.token }
+    return connectToMyelin(this.server(options.node).grpcPort, { ...options, ...credentials })
   }
 
   /** Starts a node, or restarts one that has exited. */
@@ -95,11 +93,14 @@ export class Myelin implements System {
         [`${PREFIX}.autocluster.first`]: `localhost:${internal}`,
         ...(node < this.#primaries && {
           [`${PREFIX}.autocluster.contexts`]: `_admin,${this.#contexts}`,
-          [`${PREFIX}.autocluster.dcb`]: this.#contexts.filter(context => context !== 'classic').join()
+          [`${PREFIX}.autocluster.dcb`]: this.#contexts
+            .filter(context => context !== this.#classicContext)
+            .join()
         }),
         ...(token !== undefined && {
           [`${PREFIX}.accesscontrol.enabled`]: 'true',
-          [`${PREFIX}.accesscontrol.token`]: token
+          [`${PREFIX}.accesscontrol.token`]: token,
+          [`${PREFIX}.accesscontrol.internal-token`]: `internal-${token}`
         }),
         ...this.#tlsProperties,
         ...properties
@@ -107,7 +108,7 @@ export class Myelin implements System {
     })
   }
 
-  /** Waits until every context has a leader and this many members, and then makes the first node the leader of those under load. */
+  /** Waits until every context has a leader, no pending change and this many members. */
   async settle(members = this.nodes.length): Promise<void> {
     await until(`every context has a leader and ${members} members`, async () => {
       const listed = await this.cluster.contexts(this.nodes[0]!)
@@ -117,9 +118,6 @@ export class Myelin implements System {
         own.filter(({ roles }) => roles.length === members).length === this.#contexts.length
       )
     })
-    if (this.#primaries === 1) return
-    for (const context of this.#contexts)
-      await this.#run('transfer-leadership', '-g', context, '-n', this.nodes[0]!)
   }
 
   async stop(): Promise<void> {
@@ -130,10 +128,13 @@ export class Myelin implements System {
   async #form(): Promise<void> {
     for (const node of this.nodes.keys()) await this.startNode(node)
     if (this.nodes.length > 1) await this.settle(this.#primaries)
+    if (this.#primaries > 1)
+      for (const context of this.#contexts)
+        await this.run('transfer-leadership', '-g', context, '-n', this.nodes[0]!)
     for (const [node, name] of this.nodes.entries()) {
       if (node < this.#primaries) continue
       for (const context of this.#contexts)
-        await this.#run('add-node-to-context', '-c', context, '-n', name, '-r', 'MESSAGING_ONLY')
+        await this.run('add-node-to-context', '-c', context, '-n', name, '-r', 'MESSAGING_ONLY')
       await this.settle(node + 1)
     }
     for (const node of this.nodes.keys())
@@ -141,13 +142,22 @@ export class Myelin implements System {
   }
 
   async waitUntilServing(node: number, context = 'default'): Promise<void> {
-    const client = await this.connect({ node, context, classic: context === 'classic' })
-    const succeeds = () => client.source(-1, 0).then(Number.isFinite, () => false)
-    await until(`${this.nodes[node]} serves ${context}`, succeeds).finally(() => client.close())
+    const client = await this.connect({ node, context, classic: context === this.#classicContext })
+    await retry(`${this.nodes[node]} serves ${context}`, () => client.source(-1, 0)).finally(() =>
+      client.close()
+    )
   }
 
   /** Runs a `myelin` command until it succeeds, because a node that has just joined may not be ready for it. */
-  async #run(...args: string[]): Promise<void> {
-    await until(args.join(' '), async () => (await this.cluster.run(this.nodes[0]!, ...args)).exitCode === 0)
+  async run(...args: string[]): Promise<void> {
+    await retry(args.join(' '), async () => {
+      const { exitCode, errors } = await this.cluster.run(this.nodes[0]!, ...args)
+      if (exitCode !== 0) throw new Error(errors)
+    })
   }
+}
+
+/** Runs `work` with a new Myelin, and stops it afterwards. */
+export function withMyelin(options: MyelinOptions, work: (myelin: Myelin) => Promise<void>): Promise<void> {
+  return withSystems([() => Myelin.start(options)], ([myelin]) => work(myelin!))
 }

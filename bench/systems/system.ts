@@ -1,3 +1,5 @@
+import { until } from '../../test/support/cluster-processes.js'
+
 /** The number of events in a batch. */
 export const BATCH_EVENTS = 100
 
@@ -19,16 +21,18 @@ export interface Client {
   source?(entity: number, events: number): Promise<number>
   /** Reads this many events from the start of the store. */
   replay?(events: number): Promise<unknown>
-  /** Sends a command and waits for its response. */
-  command?(): Promise<unknown>
-  /** Responds to commands until the client is closed. */
-  handleCommands?(): Promise<void>
+  /** Sends a command of a numbered type, and waits for its response. */
+  command?(type: number): Promise<unknown>
+  /** Responds to the commands of a type until the client is closed. */
+  handleCommands?(type: number): Promise<void>
   close(): unknown
 }
 
 export interface ConnectOptions {
-  /** Whether to use a context with aggregates instead of a DCB context. */
+  /** Whether Myelin's context has aggregates instead of tags. */
   readonly classic?: boolean | undefined
+  /** Myelin's context; see `contextOf`. */
+  readonly context?: string
   /** The node to connect to, as an index into `pids`. The default is the leader. */
   readonly node?: number | undefined
 }
@@ -38,8 +42,7 @@ export interface System {
   readonly name: string
   /** The server processes, starting with the leader. */
   readonly pids: readonly number[]
-  /** Opens a connection, or resolves with undefined if the system has no equivalent of these options. */
-  connect(options?: ConnectOptions): Promise<Client | undefined>
+  connect(options?: ConnectOptions): Promise<Client>
   /** Ends the processes and deletes their data. */
   stop(): Promise<void>
 }
@@ -60,4 +63,27 @@ export async function withSystems<S extends Pick<System, 'stop'>, T>(
 
 export function expectCount(what: string, actual: number, expected: number): void {
   if (actual !== expected) throw new Error(`expected ${expected} ${what}, but got ${actual}`)
+}
+
+export function contextOf({ classic, context }: ConnectOptions): string {
+  return context ?? (classic ? 'classic' : 'default')
+}
+
+export function succeeds(attempt: Promise<unknown>): Promise<boolean> {
+  return attempt.then(
+    () => true,
+    () => false
+  )
+}
+
+/** Repeats an attempt until it succeeds. After a minute, rejects with the last failure as the cause. */
+export async function retry(what: string, attempt: () => Promise<unknown>): Promise<void> {
+  let cause: unknown
+  const remember = (error: unknown) => {
+    cause = error
+    return false
+  }
+  await until(what, () => attempt().then(() => true, remember)).catch((error: Error) => {
+    throw Object.assign(error, { cause })
+  })
 }

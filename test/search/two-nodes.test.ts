@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { commandPermits, commandSubscription } from '../../bench/messages.js'
 import { Evaluator } from '../../plugins/search/evaluator.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../src/wire/generated/command.js'
@@ -150,8 +149,12 @@ t.test('a command reaches its handler on the other node, and failures are return
       })
     )
   })
-  handler.write(commandSubscription('Pay'))
-  handler.write(commandPermits(10))
+  const subscription = { messageId: 'm', command: 'Pay', componentName: 'c', clientId: 'h', loadFactor: 100 }
+  for (const request of [
+    { $case: 'subscribe', value: subscription },
+    { $case: 'flowControl', value: { clientId: 'h', permits: 10 } }
+  ] as const)
+    handler.write(encodeMessage(CommandProviderOutbound, { instructionId: '', request }))
   await until('the handler responds', async () =>
     /"data":"ten".*"k":1/.test(await http('/v1/commands/run', command))
   )

@@ -1,0 +1,20 @@
+import type { Benchmark } from '../measuring/run.js'
+import { failover } from './failover.js'
+import { growth } from './growth.js'
+import { messagingNodes } from './messaging-nodes.js'
+import { neighbours } from './neighbours.js'
+import { startup } from './startup.js'
+import { lastRelease, oneNode, threeNodes } from './throughput.js'
+
+/** The benchmarks behind docs/benchmarks.md, one for each section. */
+export const SCENARIOS = {
+  'one-node': oneNode,
+  'three-nodes': threeNodes,
+  release: lastRelease,
+  startup,
+  neighbours,
+  failover,
+  growth,
+  'messaging-nodes': messagingNodes
+} as const satisfies Record<string, Benchmark>
+export type ScenarioName = keyof typeof SCENARIOS
