@@ -103,11 +103,12 @@ abstract class MessagingClient {
     // The id is the first field, and its first bytes differ between any two commands in flight.
     const id = request.readDoubleLE(2)
     let responses = 0
+    let errorCode = ''
     await this.connection.call(PATHS.dispatch, request, (bytes, from, to) => {
-      if (cursor.reset(bytes, from, to).find(2) && cursor.value > 0)
-        throw new Error(`a command failed with ${bytes.toString('utf8', cursor.from, cursor.to)}`)
+      if (cursor.reset(bytes, from, to).find(2)) errorCode = bytes.toString('utf8', cursor.from, cursor.to)
       if (cursor.reset(bytes, from, to).find(7) && bytes.readDoubleLE(cursor.from) === id) responses++
     })
+    if (errorCode !== '') throw new Error(`a command failed with ${errorCode}`)
     expectCount('responses to a command', responses, 1)
   }
 

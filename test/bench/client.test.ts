@@ -63,6 +63,8 @@ t.test('the client works against a server with TLS', t =>
 
     const client = await myelin.connect()
     await t.rejects(client.command(-1), /AXONIQ-4000/, 'a command without a handler fails')
+    await client.handleCommands(-1)
+    await t.resolves(client.command(-1), 'the connection remains usable')
     client.close()
     const commands = (await openLoad(myelin, WORKLOADS['command-64']))!
     await t.resolves(
