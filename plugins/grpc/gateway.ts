@@ -12,11 +12,13 @@ import type { ContextGate, GrpcEndpoint, GrpcMethod, GrpcService } from '../../s
 import type { AccessGate } from '../../src/wire/index.js'
 import { withContextFromMessage } from './context-from-message.js'
 import { grpcMeasurements } from './grpc-metrics.js'
-import { GrpcServer, type GrpcServerOptions } from './grpc-server.js'
+import { GrpcServer, type GrpcServerOptions, loadTransport, type TransportName } from './grpc-server.js'
 import { HealthService } from './health-service.js'
 import { ReflectionService } from './reflection-service.js'
 
-export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access'> {
+export interface GatewayOptions
+  extends Omit<GrpcServerOptions, 'services' | 'gate' | 'access' | 'transport'> {
+  readonly transport: TransportName
   readonly clock: Clock
 }
 
@@ -60,7 +62,8 @@ export class Gateway implements GrpcEndpoint, MetricsSource {
     const named = routed.map(({ methods }) => ({
       methods: methods.map(method => withContextFromMessage(method, gate))
     }))
-    const server = new GrpcServer({ ...this.options, services: named, gate, access })
+    const transport = await loadTransport(this.options.transport)
+    const server = new GrpcServer({ ...this.options, transport, services: named, gate, access })
     await server.start()
     this.#server = server
     this.#services = services

@@ -5,7 +5,6 @@ import type { TransportCall } from '../../src/wire/http2/index.js'
 import { type AccessGate, ConnectionShares, type PortTls, TcpListener } from '../../src/wire/index.js'
 import { BuiltInTransport } from './built-in/built-in-transport.js'
 import { CallerRegistry } from './caller-registry.js'
-import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
 import type { ServerCallOptions } from './server-call-base.js'
 import { StreamingServerCall } from './streaming-server-call.js'
@@ -13,13 +12,19 @@ import type { Transport, TransportOptions } from './transport.js'
 import { UnaryServerCall } from './unary-server-call.js'
 
 export type TransportName = 'own' | 'grpc-js'
+export type TransportClass = new (options: TransportOptions, methods: MethodTable) => Transport
+
+/** Imports grpc-js only if it is used, because loading it takes a tenth of the startup time. */
+export async function loadTransport(name: TransportName): Promise<TransportClass> {
+  return name === 'own' ? BuiltInTransport : (await import('./grpc-js/grpc-js-transport.js')).GrpcJsTransport
+}
 
 export interface GrpcServerOptions
   extends Pick<
     TransportOptions,
     'log' | 'keepAliveMs' | 'keepAliveTimeoutMs' | 'messageBytesMax' | 'streamBufferBytes'
   > {
-  readonly transport: TransportName
+  readonly transport: TransportClass
   readonly port: number
   readonly host?: string | undefined
   /** TLS configuration, or undefined for plaintext. */
@@ -61,10 +66,7 @@ export class GrpcServer {
       sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
       serve: this.dispatch
     }
-    this.transport =
-      options.transport === 'own'
-        ? new BuiltInTransport(transportOptions)
-        : new GrpcJsTransport(transportOptions, this.methods)
+    this.transport = new options.transport(transportOptions, this.methods)
     this.connections = new TcpListener({
       port: options.port,
       purpose: 'gRPC',

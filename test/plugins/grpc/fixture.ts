@@ -4,10 +4,10 @@ import type { Test } from 'tap'
 import { GrpcServer, type GrpcServerOptions } from '../../../plugins/grpc/grpc-server.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { testTransport } from '../../support/transport.js'
+import { TestTransport } from '../../support/transport.js'
 
 export const defaults = {
-  transport: testTransport,
+  transport: TestTransport,
   port: 0,
   host: '127.0.0.1',
   log: silentLogger,

@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
+import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
 import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { groupBy, systemClock } from '../../../src/kernel/index.js'
 import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
@@ -255,7 +256,7 @@ t.test('costly calls that arrive together are spread over event loop iterations,
     return request
   })
   const clock = { ...systemClock, monotonicMs: () => nowMs }
-  const server = await serve(t, [costly], { transport: 'own', clock })
+  const server = await serve(t, [costly], { transport: BuiltInTransport, clock })
   const session = connect(t, server.port)
   await exchange(session, costly.path, [Buffer.of(0)])
   const numbers = Array.from({ length: 200 }, (_, i) => i + 1)
@@ -294,7 +295,7 @@ t.test(
       }
     }))
     const clock = { ...systemClock, monotonicMs: () => nowMs }
-    const server = await serve(t, [sink.method], { transport: 'own', clock })
+    const server = await serve(t, [sink.method], { transport: BuiltInTransport, clock })
     const { session, socket } = connectWithSocket(t, server.port)
     const stream = request(session, sink.method.path)
     stream.write(frame(Buffer.of(0)))

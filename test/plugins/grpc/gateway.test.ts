@@ -21,6 +21,7 @@ import { type GrpcService, unaryMethod, unknownContextError } from '../../../src
 import { ConnectionShares, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
 import { smallAdmission } from '../../support/admission.js'
+import { testTransport } from '../../support/transport.js'
 import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
 
 const eventStore = 'io.axoniq.axonserver.grpc.event.EventStore'
@@ -33,7 +34,7 @@ async function gateway(
   dependencies: Partial<GatewayDeps> = {},
   clock = new ManualClock()
 ): Promise<Gateway> {
-  const started = new Gateway({ ...defaults, clock, drainMs: 300 })
+  const started = new Gateway({ ...defaults, transport: testTransport, clock, drainMs: 300 })
   await started.start({ services: [{ methods: [echo] }], checks: [], gate: undefined, ...dependencies })
   t.teardown(() => started.stop())
   return started
@@ -145,7 +146,7 @@ t.test('the gateway logs its start and stop, and counts calls', async t => {
     ...silentLogger,
     info: (...dependencies: unknown[]) => void lines.push(String(dependencies.at(-1)))
   }
-  const started = new Gateway({ ...defaults, log, clock: new ManualClock() })
+  const started = new Gateway({ ...defaults, transport: testTransport, log, clock: new ManualClock() })
   t.equal(started.port, 0)
   t.strictSame([...started.measurements()], [])
   await started.stop()

@@ -18,7 +18,7 @@ import { unknownContextError } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions, testNode } from '../../messaging/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { testTransport } from '../../support/transport.js'
+import { TestTransport } from '../../support/transport.js'
 
 export const packagePath = '/io.axoniq.axonserver.grpc'
 const deadlineMs = 5000
@@ -64,7 +64,7 @@ export async function startServer(
   logConnections(messaging, log)
   const contexts = new Set(['default', 'other'])
   const server = new GrpcServer({
-    transport: testTransport,
+    transport: TestTransport,
     port: 0,
     host: '127.0.0.1',
     services: [

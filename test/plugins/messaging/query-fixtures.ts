@@ -34,7 +34,7 @@ import {
   subscriptionRequest
 } from '../../messaging/query/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { testTransport } from '../../support/transport.js'
+import { TestTransport } from '../../support/transport.js'
 
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
 const same = (bytes: Buffer) => bytes
@@ -73,7 +73,7 @@ export class QueryTestServer {
       }
     )
     this.#server = new GrpcServer({
-      transport: testTransport,
+      transport: TestTransport,
       admission,
       port: 0,
       host: '127.0.0.1',
