@@ -100,7 +100,8 @@ export class PeerNetwork implements PeerConnectivity {
     this.transport = new PeerTransport(shared)
     this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts() })
     const receiver = () => this.transport.receiver
-    this.#lanes = new InboundLanes({ ...shared, methods: this.methods, receiver })
+    const onRaftLaneClosed = (node: string) => this.transport.inboundClosed(node)
+    this.#lanes = new InboundLanes({ ...shared, methods: this.methods, receiver, onRaftLaneClosed })
     this.#listener = new PeerListener({
       ...this.#options,
       identity: this.#identity,

@@ -14,6 +14,17 @@ const COUNTERS: readonly (readonly [keyof ConsensusMetrics, string, string])[] =
   ['misdirectedMessages', 'messages.misdirected', 'Messages addressed to an unknown group or member'],
   ['missedTicks', 'ticks.missed', 'Ticks skipped because the event loop was blocked'],
   ['stalls', 'stalls', 'Number of times the event loop was blocked'],
+  ['failovers', 'failovers', 'Times that a group lost its leader because the leader’s process had exited'],
+  [
+    'failoverCampaigns',
+    'failovers.campaigns',
+    'Pre-votes started to replace a leader whose process had exited'
+  ],
+  [
+    'failoversExpired',
+    'failovers.expired',
+    'Failovers that started no election in time, and were left to the election timeout'
+  ],
   ['transfersStarted', 'transfers', 'Leadership transfers started by this node'],
   ['transfersFailed', 'transfers.failed', 'Failed leadership transfers'],
   ['forks', 'forks', 'Replicas stopped because their history diverged from the leader’s'],
@@ -46,6 +57,11 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
         'myelin.raft.groups.resting',
         'Quiescent groups, which are idle and send fewer heartbeats',
         consensus.metrics.quiescentGroups
+      )
+      yield gauge(
+        'myelin.raft.failovers.pending',
+        'Groups that are waiting to replace a leader whose process has exited',
+        consensus.metrics.failoversPending
       )
       const { queuedBytes } = consensus
       yield gauge('myelin.raft.proposals.queued', 'Total size of pending proposals', queuedBytes, {}, 'bytes')

@@ -186,7 +186,10 @@ export interface TransportReceiver {
   received(node: string, messages: readonly GroupMessage[]): void
   /** Reports that messages to the node were lost, for one group or, if `group` is undefined, for all groups. */
   unreachable(node: string, group: number | undefined): void
-  /** Reports that the node's process has exited: its port refused a connection, or it has reconnected with a new incarnation. */
+  /**
+   * Reports that the node's process has exited: its port refused a connection, or it has reconnected with a new incarnation.
+   * The report may be wrong, and is repeated if messages from that process may have arrived after it.
+   */
   ended(node: string): void
   streamOpened(node: string, header: Buffer, stream: PeerStream): void
   /** Returns whether this node is member `id` of the group. If not, the transport notifies the sender. If absent, any id is accepted. */

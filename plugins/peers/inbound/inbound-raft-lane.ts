@@ -5,6 +5,8 @@ import type { InboundStats, LaneHandler } from './inbound-connection.js'
 export interface InboundRaftLaneOptions {
   /** Returns the receiver of Raft messages, if there currently is one. */
   readonly receiver: () => TransportReceiver | undefined
+  /** Called after the last message of a connection from `node`. */
+  readonly onRaftLaneClosed: (node: string) => void
   /** Maximum size of a message that arrives in chunks. */
   readonly messageBytesMax: number
 }
@@ -40,7 +42,9 @@ export class InboundRaftLane implements LaneHandler {
     this.options.receiver()?.received(this.node, messages)
   }
 
-  onEnd(): void {}
+  onEnd(): void {
+    this.options.onRaftLaneClosed(this.node)
+  }
 
   #read({ kind, body, bytes }: ParsedFrame): readonly GroupMessage[] {
     if (kind === FrameKind.messages) return this.#assembler.messages(body, bytes)

@@ -52,6 +52,11 @@ export class PeerTransport implements Transport {
     this.#peers.get(node)?.wake()
   }
 
+  /** See `RaftPeer.inboundClosed`. */
+  inboundClosed(node: string): void {
+    this.#peers.get(node)?.inboundClosed()
+  }
+
   send(node: string, messages: readonly GroupMessage[]): void {
     if (this.#isClosed || messages.length === 0) return
     this.#peerOf(node).send(messages)

@@ -63,6 +63,11 @@ export class RaftPeer {
     this.bulk.connection.wake()
   }
 
+  /** Called when a Raft connection from the peer has closed. Its last messages may have arrived after the exit was reported. */
+  inboundClosed(): void {
+    if (this.#isEndReported) this.#notify(receiver => receiver.ended(this.options.target))
+  }
+
   close(): void {
     this.control.close()
     this.bulk.close()
@@ -113,7 +118,8 @@ export class RaftPeer {
       log.warn({ node: target, kind, reason }, 'no connection to peer')
       this.#notify(receiver => receiver.unreachable(target, undefined))
     }
-    if (kind !== 'refused' || this.#isEndReported) return
+    // While the control connection is open, the peer may be running and merely not accept new connections.
+    if (kind !== 'refused' || this.#isEndReported || this.control.state === 'open') return
     this.#isEndReported = true
     this.#notify(receiver => receiver.ended(target))
   }

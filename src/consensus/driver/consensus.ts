@@ -81,7 +81,7 @@ export class Consensus {
     this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
       shared.events.leaderChanged(group, leader, term)
     )
-    options.transport?.receive(new InboundRouter(this.#groups, this.observed, this.metrics, shared.liveness))
+    options.transport?.receive(new InboundRouter(this.#groups, this.observed, shared))
   }
 
   /** Registers a listener for the events of all groups. */
@@ -309,6 +309,7 @@ export class Consensus {
     this.#isClosed = true
     await drainAndCloseGroups(groups, this.#shared)
     this.#ticker.stop()
+    this.#shared.failover.stop()
     await this.transfers.close()
     await this.options.transport?.close()
     await this.options.log.close()

@@ -14,6 +14,12 @@ export class ConsensusMetrics {
   /** Ticks skipped because the event loop was blocked. */
   missedTicks = 0
   stalls = 0
+  /** Groups whose leader's process was reported to have exited, and the pre-votes that this node started because of that. */
+  failovers = 0
+  failoverCampaigns = 0
+  /** Failovers that are in progress, and those that were left to the election timeout. */
+  failoversPending = 0
+  failoversExpired = 0
   transfersStarted = 0
   transfersFailed = 0
   snapshotsSent = 0

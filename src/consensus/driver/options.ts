@@ -33,6 +33,8 @@ export interface Limits {
   readonly applyLagMax: number
   /** A leader keeps this many groups awake (not quiescent) for each follower node. */
   readonly awakeGroupsMin: number
+  /** Maximum number of campaigns that a node starts per round of the `FailoverScheduler`. */
+  readonly campaignsPerRoundMax: number
 }
 
 export const LIMITS_DEFAULTS: Limits = {
@@ -46,7 +48,8 @@ export const LIMITS_DEFAULTS: Limits = {
   sliceMs: 2,
   readsMax: 10_000,
   applyLagMax: 1000,
-  awakeGroupsMin: 16
+  awakeGroupsMin: 16,
+  campaignsPerRoundMax: 64
 }
 
 export interface ConsensusEvents {

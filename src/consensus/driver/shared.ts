@@ -8,6 +8,7 @@ import { CommitNotices } from './messages/commit-notices.js'
 import { Outbox } from './messages/outbox.js'
 import { ConsensusMetrics } from './metrics.js'
 import { type ConsensusOptions, resolveSettings } from './options.js'
+import { FailoverScheduler } from './scheduling/failover-scheduler.js'
 import { GroupScheduler } from './scheduling/group-scheduler.js'
 import { NodeLiveness } from './scheduling/node-liveness.js'
 
@@ -55,6 +56,7 @@ export function createSharedResources(options: ConsensusOptions) {
     /** Node names by member id. See `Consensus.overrideNodeNames`. */
     locatedNodes: new Map<number, string>(),
     liveness: new NodeLiveness(2 * settings.ticks.heartbeatTicks),
+    failover: new FailoverScheduler({ clock, ticks: settings.ticks, limits, metrics }),
     budget: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),

@@ -131,20 +131,6 @@ t.test('a member with a full disk does not accumulate duplicate responses', asyn
   t.ok(responses.length < 10, `${responses.length} responses`)
 })
 
-t.test(
-  "if the leader's process is known to have exited, the others do not wait for an election timeout",
-  async t => {
-    const cluster = await TestCluster.start()
-    cluster.crash(cluster.a)
-    for (const name of ['b', 'c']) cluster.network.receiver(name).ended('a')
-    await cluster.settle()
-    t.equal(cluster.b.status.leader, undefined)
-    cluster.b.consensus.campaign(GROUP)
-    await cluster.settle()
-    t.equal(cluster.leader, cluster.b)
-  }
-)
-
 t.test('lost messages are resent once the transport reports the loss', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'first')

@@ -15,7 +15,7 @@ import { MemoryNetwork } from './memory-network.js'
 import { Recorder } from './recorder.js'
 
 export const GROUP = 1
-const NAMES = ['a', 'b', 'c', 'd', 'e']
+const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
 
 export interface ClusterOptions {
   readonly roles?: readonly GroupRole[]

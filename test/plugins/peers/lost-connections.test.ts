@@ -44,6 +44,49 @@ t.test('reports a process exit once, and delivers messages after the restart', a
   await until('a second exit is also reported', () => a.recorder.ends.length === 2)
 })
 
+t.test('repeats the report of an exit after the last message from that process', async t => {
+  const addresses: Addresses = new Map()
+  const a = await startNode(t, 'a', addresses)
+  const b = await startNode(t, 'b', addresses)
+  const proxy = await TcpProxy.start(t, b.network.port)
+  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
+  a.transport.send('b', [vote(1, 1)])
+  await until('connected', () => a.transport.peers[0]?.connected === true)
+  proxy.stopListening()
+  proxy.breakAll()
+  await until('the exit is reported', () => a.recorder.ends.length === 1)
+  // Connecting in the other direction stands in for messages that were still in transit.
+  b.transport.send('a', [heartbeat(1, 1)])
+  await until('the message arrives', () => a.recorder.messages.length === 1)
+  t.equal(a.recorder.ends.length, 1)
+  await b.network.close()
+  await until('the report is repeated', () => a.recorder.ends.length > 1)
+})
+
+t.test(
+  'reports no exit while the control connection is open, even if new connections are refused',
+  async t => {
+    const addresses: Addresses = new Map()
+    const a = await startNode(t, 'a', addresses)
+    const b = await startNode(t, 'b', addresses, { messageBytesMax: 2 * 1024 * 1024 })
+    const proxy = await TcpProxy.start(t, b.network.port)
+    addresses.set('b', { host: '127.0.0.1', port: proxy.port })
+    a.transport.send('b', [vote(1, 1)])
+    await until('connected', () => a.transport.peers[0]?.connected === true)
+    proxy.stopListening()
+    let attempts = 0
+    const resolve = addresses.get.bind(addresses)
+    addresses.get = node => {
+      attempts++
+      return resolve(node)
+    }
+    // A message that is too large closes only the connection for appends.
+    a.transport.send('b', [append(1, 1, Buffer.alloc(3 * 1024 * 1024))])
+    await until('two attempts have been refused', () => attempts > 2)
+    t.strictSame(a.recorder.ends, [])
+  }
+)
+
 t.test('reports an exit for a node that restarted between two connection attempts', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)

@@ -27,6 +27,11 @@ export class TcpProxy {
     return typeof address === 'object' && address !== null ? address.port : 0
   }
 
+  /** Refuses new connections, and keeps the open ones. */
+  stopListening(): void {
+    this.server.close()
+  }
+
   breakAll(): void {
     // Node.js 20 never closes a socket that is reset while it is ending.
     for (const socket of this.#sockets) socket.writableEnded ? socket.destroy() : socket.resetAndDestroy()

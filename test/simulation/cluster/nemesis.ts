@@ -44,7 +44,8 @@ export class Nemesis {
     ['failingRenames', 15_000, machine => this.#failRenames(machine)],
     ['fullDisk', 15_000, machine => this.#fillDisks(machine)],
     ['bitFlips', 15_000, machine => this.#flipBit(machine)],
-    ['failingVolume', 15_000, machine => this.#failVolume(machine)]
+    ['failingVolume', 15_000, machine => this.#failVolume(machine)],
+    ['falseExit', 5000, machine => this.#reportFalseExit(machine)]
   ]
 
   constructor(private readonly world: ClusterWorld) {
@@ -110,6 +111,14 @@ export class Nemesis {
     const other = pick(this.#random, this.world.machines)
     this.world.note(`traffic from ${machine.name} to ${other.name} is blocked for a while`)
     this.world.network.clog(machine.id, other.id, between(this.#random, 100, 3000))
+  }
+
+  #reportFalseExit(machine: Machine): void {
+    for (const { server, name } of this.world.machines) {
+      if (server === undefined || name === machine.name || this.#random.chance(0.5)) continue
+      this.world.note(`${name} is told that ${machine.name} has exited`)
+      server.endpoint.reportExit(machine.name)
+    }
   }
 
   async #partition(): Promise<void> {

@@ -5,6 +5,7 @@ const BACKGROUND_FAULTS = {
   delay: 'messages are delayed, and Raft messages are reordered',
   clog: 'one direction between two nodes is blocked for a while',
   partition: 'the network is partitioned',
+  falseExit: 'some nodes are told that a process has exited, although it is running',
   pause: 'a process is paused for up to several seconds',
   slowDisk: 'disk operations are slow',
   drift: 'clocks run up to 10% too fast or too slow',

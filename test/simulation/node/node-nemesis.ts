@@ -37,6 +37,7 @@ export class NodeNemesis {
     if (faults.transfer && random.chance(rates.transfer)) this.#transfer()
     if (faults.relax && random.chance(rates.relax)) this.#relax()
     if (faults.versions && random.chance(UPDATE_SHARE)) this.#update()
+    if (faults.reports && random.chance(rates.report)) this.#reportFalseExit()
     this.#disks.step()
   }
 
@@ -58,6 +59,23 @@ export class NodeNemesis {
     this.world.crash(victim)
     if (this.#random.chance(0.05))
       for (const process of this.world.processes.values()) this.world.crash(process)
+    // Otherwise the machine has lost power, and its connections go silent instead of closing.
+    else if (this.#random.chance(0.7))
+      for (const process of this.world.processes.values()) this.#reportExit(victim, process)
+  }
+
+  /** Tells some of the processes that a leader has exited, although it is running. */
+  #reportFalseExit(): void {
+    const leader = this.world.leaderOf(this.#anyGroup())
+    if (leader === undefined) return
+    for (const process of this.world.processes.values())
+      if (this.#random.chance(0.4)) this.#reportExit(leader, process)
+  }
+
+  /** The report travels like a message, so it may be lost, repeated, or overtake the last messages of the process. */
+  #reportExit(exited: SimulatedProcess, to: SimulatedProcess): void {
+    if (to === exited) return
+    this.world.network.send(exited.id, to.id, () => to.run(() => to.transport?.receiver?.ended(exited.name)))
   }
 
   #partition(): void {

@@ -8,6 +8,7 @@ import type { GroupFailedError } from '../errors.js'
 import { ForkGuard } from '../history/fork-guard.js'
 import { Leadership } from '../leadership/leadership.js'
 import { PreferredLeader } from '../leadership/preferred-leader.js'
+import { Succession } from '../leadership/succession.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
 import { Appender } from '../log/appender.js'
 import { StoredLog } from '../log/stored-log.js'
@@ -117,7 +118,13 @@ export function createComponents(
   })
   const notices = new MembershipNotices({ replica, sender, peers, disks })
   const forkGuard = new ForkGuard({ replica, peers, sender, logger })
-  const inbox = new Inbox({ quiescence, replica, notices, forkGuard, sender, peers, limits, now })
+  const succession: Succession = new Succession({
+    replica,
+    machine,
+    watchdog,
+    campaign: () => stepper.campaign()
+  })
+  const inbox = new Inbox({ quiescence, replica, notices, forkGuard, succession, sender, peers, limits, now })
 
   // Pending proposals and reads.
   const pending = new PendingProposals(id, shared.budget)
@@ -208,6 +215,7 @@ export function createComponents(
     stateSender,
     notices,
     forkGuard,
+    succession,
     inbox,
     pending,
     proposer,

@@ -58,6 +58,11 @@ export class Stepper implements StepTask {
     else if (!this.#isHeld) replica.guarded(core => this.#tickCore(core))
   }
 
+  /** Starts a campaign, unless input is being withheld. */
+  campaign(): void {
+    if (!this.#isHeld) this.deps.replica.withCore(core => core.campaign())
+  }
+
   /** Withholds all input from the core until `release` is called. */
   hold(): void {
     this.#isHeld = true

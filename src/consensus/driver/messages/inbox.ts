@@ -1,6 +1,7 @@
-import type { Message } from '../../core/index.js'
+import type { MemberId, Message } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
 import type { ForkGuard } from '../history/fork-guard.js'
+import type { Succession } from '../leadership/succession.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import type { Limits } from '../options.js'
 import type { Quiescence } from '../scheduling/quiescence.js'
@@ -15,6 +16,7 @@ export interface InboxDeps {
   >
   readonly notices: Pick<MembershipNotices, 'intercept' | 'handleRemoval'>
   readonly forkGuard: Pick<ForkGuard, 'intercept'>
+  readonly succession: Pick<Succession, 'intercept'>
   readonly sender: Pick<RaftSender, 'send'>
   readonly peers: Pick<GroupPeers, 'noteReport'>
   readonly quiescence: Pick<Quiescence, 'observe'>
@@ -55,6 +57,11 @@ export class Inbox {
     }
   }
 
+  /** Drops the queued messages of a member. */
+  discardFrom(id: MemberId): void {
+    this.#messages = this.#messages.filter(({ from }) => from !== id)
+  }
+
   clear(): void {
     this.#messages = []
     this.#responses = []
@@ -85,10 +92,10 @@ export class Inbox {
   }
 
   #step(message: Message): void {
-    const { replica, notices, forkGuard, peers, quiescence } = this.deps
+    const { replica, notices, forkGuard, succession, peers, quiescence } = this.deps
     if (notices.intercept(message) || replica.failure !== undefined) return
     replica.extendHistory()
-    if (forkGuard.intercept(message)) return
+    if (forkGuard.intercept(message) || succession.intercept(message)) return
     const stateDigest = decodeStateDigest(message)
     if (stateDigest !== undefined) {
       if (message.from === replica.core.raft.leader) replica.stateDigest.expect(stateDigest)

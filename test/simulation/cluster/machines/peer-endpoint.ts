@@ -124,6 +124,11 @@ export class PeerEndpoint implements PeerConnectivity, Transport, NodeCalls {
 
   async close(): Promise<void> {}
 
+  /** Reports a node's exit to Raft, whether or not it is true. */
+  reportExit(node: string): void {
+    this.process.run(() => this.#receiver?.ended(node))
+  }
+
   open(target: PeerTarget, request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
     if (typeof target === 'string') {
       const refusal = () => new ServerError('AXONIQ-1500', `Node ${target} is not connected`)

@@ -1,0 +1,69 @@
+import type { Clock, Timer } from '../../../kernel/index.js'
+import type { Succession } from '../leadership/succession.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { Limits } from '../options.js'
+import type { TickSettings } from '../timing.js'
+
+export type ScheduledSuccession = Pick<Succession, 'overdueRounds' | 'begin' | 'nextRound' | 'campaign'>
+
+export interface FailoverSchedulerDeps {
+  readonly clock: Pick<Clock, 'after'>
+  readonly ticks: TickSettings
+  readonly limits: Limits
+  readonly metrics: ConsensusMetrics
+}
+
+/** With the default timeouts, a round lasts 25 ms. */
+const ROUNDS_PER_TICK = 4
+/** A successor's turn lasts long enough for it to repeat its pre-vote once. */
+const TURN_ROUNDS_MIN = 2
+
+/**
+ * Paces the campaigns of the groups whose leader has exited, so that a node with many groups causes no election storm. Each round starts at
+ * most `campaignsPerRoundMax` of them. It counts rounds instead of time, so a busy node slows down rather than skip turns.
+ */
+export class FailoverScheduler {
+  readonly #running = new Set<ScheduledSuccession>()
+  #timer: Timer | undefined
+
+  constructor(private readonly deps: FailoverSchedulerDeps) {}
+
+  /** Begins the successions of all groups that one node led. */
+  begin(successions: readonly ScheduledSuccession[]): void {
+    const { ticks, limits, metrics } = this.deps
+    const pace = {
+      // The first successor may have all of these groups in its queue.
+      turnRounds: TURN_ROUNDS_MIN + Math.ceil(successions.length / limits.campaignsPerRoundMax),
+      roundsMax: ticks.electionTicks * ROUNDS_PER_TICK
+    }
+    metrics.failovers += successions.length
+    for (const succession of successions) if (succession.begin(pace)) this.#running.add(succession)
+    if (this.#timer === undefined) this.#runRound()
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#running.clear()
+  }
+
+  #runRound(): void {
+    const { clock, ticks, limits, metrics } = this.deps
+    for (const succession of this.#running) {
+      const state = succession.nextRound()
+      if (state !== 'running') this.#running.delete(succession)
+      if (state === 'expired') metrics.failoversExpired++
+    }
+    const due = [...this.#running]
+      .filter(({ overdueRounds }) => overdueRounds >= 0)
+      .sort((a, b) => b.overdueRounds - a.overdueRounds)
+      .slice(0, limits.campaignsPerRoundMax)
+    for (const succession of due) succession.campaign()
+    metrics.failoverCampaigns += due.length
+    metrics.failoversPending = this.#running.size
+    this.#timer =
+      this.#running.size === 0
+        ? undefined
+        : clock.after(ticks.tickMs / ROUNDS_PER_TICK, () => this.#runRound())
+  }
+}
