@@ -81,6 +81,8 @@ export interface Member {
 export interface ReplicationState {
   readonly name: string
   readonly roles: readonly Member[]
+  /** The node that an operator has chosen as the leader. */
+  readonly pinnedLeader?: { readonly node: string }
   readonly changePending: boolean
   /** When the pending change started, in milliseconds since the epoch. */
   readonly pendingSince: number

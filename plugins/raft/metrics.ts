@@ -27,6 +27,11 @@ const COUNTERS: readonly (readonly [keyof ConsensusMetrics, string, string])[] =
   ],
   ['transfersStarted', 'transfers', 'Leadership transfers started by this node'],
   ['transfersFailed', 'transfers.failed', 'Failed leadership transfers'],
+  [
+    'balancingTransfers',
+    'transfers.balancing',
+    'Leadership transfers that this node started to balance leadership'
+  ],
   ['forks', 'forks', 'Replicas stopped because their history diverged from the leader’s'],
   ['digestComparisons', 'digest.comparisons', 'Comparisons of a replica’s state digest with the leader’s'],
   [
@@ -62,6 +67,11 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
         'myelin.raft.failovers.pending',
         'Groups that are waiting to replace a leader whose process has exited',
         consensus.metrics.failoversPending
+      )
+      yield gauge(
+        'myelin.raft.groups.led',
+        'Replicated contexts that this node leads, which is the number that leader balancing evens out',
+        consensus.metrics.ledGroups
       )
       const { queuedBytes } = consensus
       yield gauge('myelin.raft.proposals.queued', 'Total size of pending proposals', queuedBytes, {}, 'bytes')

@@ -45,6 +45,15 @@ export type MemberJson = Infer<typeof MemberJson>
 /** The membership of a replication group, which all of its contexts share. */
 const MembershipJson = Type.Object({
   leader: Type.Nullable(NodeName),
+  pinnedLeader: Type.Optional(
+    Type.Object(
+      { node: NodeName, untilMs: Type.Optional(EpochMs) },
+      {
+        description:
+          'The node that an operator has chosen as the leader, and when that choice expires, if it does'
+      }
+    )
+  ),
   roles: Type.Array(MemberJson, { description: 'The desired roles' }),
   changePending: Type.Boolean({ description: 'Whether an accepted change is still being applied' }),
   pendingSince: EpochMs,

@@ -1,3 +1,4 @@
+import type { PinnedLeader } from '../consensus/index.js'
 import { token } from '../kernel/index.js'
 import type { ReplicaCount } from './health/corruption.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
@@ -20,6 +21,8 @@ export interface GroupInfo extends PendingChangeStatus {
   readonly name: string
   /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
+  /** The node that an operator has chosen as the leader. */
+  readonly pinnedLeader?: PinnedLeader
   /** The desired roles. */
   readonly roles: readonly NodeAndRole[]
   readonly contexts: readonly string[]
@@ -32,6 +35,8 @@ export interface ContextDescription extends PendingChangeStatus {
   readonly metaData: Readonly<Record<string, string>>
   readonly dcbContext?: true
   readonly leader: string | null
+  /** The node that an operator has chosen as the leader. */
+  readonly pinnedLeader?: PinnedLeader
   readonly roles: readonly NodeAndRole[]
 }
 

@@ -189,7 +189,7 @@ export class ClusterAdministration implements Administration {
       const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]
       return {
         name: group.name,
-        leader: leading === undefined ? this.#firstPrimary(group) : this.#leaderOf(leading),
+        ...(leading === undefined ? { leader: this.#firstPrimary(group) } : this.#leadershipOf(leading)),
         roles: rolesOf(group),
         contexts: contexts.map(({ name }) => name),
         ...this.#pending(group, contexts)
@@ -207,7 +207,7 @@ export class ClusterAdministration implements Administration {
         replicationGroup: context.replicationGroup,
         metaData: context.metaData,
         ...(context.dcb && { dcbContext: true }),
-        leader: this.#leaderOf(context),
+        ...this.#leadershipOf(context),
         roles: rolesOf(group),
         ...this.#pending(group, [context])
       }
@@ -321,8 +321,10 @@ export class ClusterAdministration implements Administration {
     )
   }
 
-  #leaderOf({ group }: ContextRecord): string | null {
-    return this.options.cluster.reports.leaderOf(group) ?? null
+  #leadershipOf({ group }: ContextRecord): Pick<GroupInfo, 'leader' | 'pinnedLeader'> {
+    const { reports } = this.options.cluster
+    const pinnedLeader = reports.pinnedLeaderOf(group)
+    return { leader: reports.leaderOf(group) ?? null, ...(pinnedLeader && { pinnedLeader }) }
   }
 
   /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before creating a context. */

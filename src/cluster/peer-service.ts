@@ -41,6 +41,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       rpcHandler(ClusterRpc.transferLeadership, async ({ group, to }) => ({
         leader: await consensus.transferLeadership(group, to)
       })),
+      rpcHandler(ClusterRpc.pinLeader, ({ group, forMs }) => consensus.pinLeader(group, forMs)),
       rpcHandler(ClusterRpc.store, call => options.stores.store(call)),
       rpcHandler(ClusterRpc.history, call => options.stores.history(call)),
       rpcHandler(ClusterRpc.report, (report, node) => {

@@ -32,6 +32,20 @@ export interface Membership {
   readonly purgeFloor?: number
   /** The disk identity of each member, by member id. It identifies the journal that holds the member's votes and acknowledged entries. */
   readonly disks?: Readonly<Record<MemberId, number>>
+  /** The leader that an operator has chosen last. It may have expired. */
+  readonly pin?: LeaderPin
+}
+
+/** An operator's choice of a leader. The member ranks above every priority, and balancing does not take the group from it. */
+export interface LeaderPin {
+  readonly member: MemberId
+  /** When the pin expires, in milliseconds since the epoch. If absent, it holds until it is replaced or the member is no longer a voter. */
+  readonly untilMs?: number
+}
+
+/** A `LeaderPin` as shown to operators. */
+export interface PinnedLeader extends Pick<LeaderPin, 'untilMs'> {
+  readonly node: string
 }
 
 /** A position in a group's log, with the membership in effect at that position. */
@@ -101,6 +115,8 @@ export interface StateMachine {
   leaderChanged?(isLeader: boolean): void
   /** Whether this node cannot store new entries, for example on a nearly full disk. If so, leadership should move to another member. */
   readonly cannotWrite?: boolean
+  /** Whether leading this group costs almost nothing. If so, balancing neither counts nor moves it. */
+  readonly isLightweight?: boolean
   /**
    * Whether to fsync the commit index before applying an entry, at the cost of an extra fsync per batch. A restarted node can then replay
    * the entry without a leader. If false, a crash may roll the state back to its last checkpoint until a leader makes contact.

@@ -110,7 +110,10 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       params: Type.Object({ group: GroupParameter }),
       query: Type.Object({
         node: Type.Optional(
-          Type.String({ description: 'The new leader. Defaults to the most up-to-date primary.' })
+          Type.String({
+            description:
+              'The new leader, which stays pinned until the next transfer. Defaults to the most up-to-date primary, pinned for one hour.'
+          })
         )
       }),
       responses: SUCCEEDED,

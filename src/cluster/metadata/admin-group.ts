@@ -275,6 +275,7 @@ export class AdminGroup {
       // A revoked token must stay revoked and a deleted context must stay deleted, even if the node restarts without a leader.
       needsDurableCommit: true,
       featureVersionMax: this.featureVersionMax,
+      isLightweight: true,
       useFeatureVersion: version => {
         this.#featureVersion = version
       },

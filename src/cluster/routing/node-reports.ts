@@ -1,4 +1,4 @@
-import { BOOTSTRAP_TERM, type GroupStatus } from '../../consensus/index.js'
+import { BOOTSTRAP_TERM, type GroupStatus, type PinnedLeader } from '../../consensus/index.js'
 import { DelayedTask, type Timer } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
@@ -83,6 +83,12 @@ export class NodeReports {
   /** Returns the name of the node that leads a group, or undefined if no leader is known. */
   leaderOf(group: number): string | undefined {
     return this.options.consensus.leaderOf(group) ?? this.#reportedLeader(group)
+  }
+
+  /** Returns the node to which a group's leadership is pinned, according to the local replica or else the leader. */
+  pinnedLeaderOf(group: number): PinnedLeader | undefined {
+    const reported = () => this.#reports.get(this.leaderOf(group) ?? '')?.get(group)?.pinnedLeader
+    return this.options.consensus.pinnedLeaderOf(group) ?? reported()
   }
 
   /** Returns the other nodes that report being primaries of a group. */
@@ -344,6 +350,7 @@ function createGroupReport(
     primaries: membership.members.filter(member => member.role === 'PRIMARY').length,
     silent: namesOf(others.filter(({ isAnswering }) => !isAnswering)),
     late: namesOf(others.filter(({ isAnswering, behindMs }) => isAnswering && behindMs >= LAG_THRESHOLD_MS)),
-    backupsNeeded: role === 'leader' && gateRequired > 0 ? gateRequired : undefined
+    backupsNeeded: role === 'leader' && gateRequired > 0 ? gateRequired : undefined,
+    pinnedLeader: role === 'leader' ? consensus.pinnedLeaderOf(group) : undefined
   }
 }

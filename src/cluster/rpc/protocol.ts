@@ -1,4 +1,4 @@
-import type { Fork, GroupRole } from '../../consensus/index.js'
+import type { Fork, GroupRole, PinnedLeader } from '../../consensus/index.js'
 import type { ContextPlugins, RecoverableEvents } from '../../eventstore/index.js'
 import type { Problem } from '../../kernel/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
@@ -38,7 +38,9 @@ export const ClusterRpc = {
   transferLeadership: defineRpc<TransferLeadershipRequest, { readonly leader: string }>(
     '/myelin.Cluster/TransferLeadership',
     WAITS_FOR_LEADER
-  )
+  ),
+  /** Pins the leadership of a group to the called node, which must be its leader. Release 0.3.0 lacks this method. */
+  pinLeader: defineRpc<PinLeaderRequest, void>('/myelin.Cluster/PinLeader', WAITS_FOR_LEADER)
 }
 
 /** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
@@ -158,6 +160,12 @@ export interface TransferLeadershipRequest {
   readonly to?: string | undefined
 }
 
+export interface PinLeaderRequest {
+  readonly group: number
+  /** How long the pin holds. Defaults to indefinitely. */
+  readonly forMs?: number | undefined
+}
+
 /** Requests the newest preserved store called `name`. The node responds only after it has finished deleting the context `contextId`. */
 export interface PreservedStoreRequest {
   readonly name: string
@@ -232,6 +240,8 @@ export interface GroupReport {
   readonly late?: readonly string[] | undefined
   /** The number of active backups that must acknowledge every append. Reported only by the leader. */
   readonly backupsNeeded?: number | undefined
+  /** Reported only by the leader. */
+  readonly pinnedLeader?: PinnedLeader | undefined
 }
 
 export type RetentionReport = Pick<GroupReport, 'hasDropped' | 'droppedBefore' | 'deletionSuspended'>

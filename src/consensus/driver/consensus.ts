@@ -1,6 +1,6 @@
 import { StorageBusyError } from '../../storage/index.js'
 import type { RaftCore } from '../core/index.js'
-import type { GroupPosition, Membership, StateMachine } from '../ports.js'
+import type { GroupPosition, Membership, PinnedLeader, StateMachine } from '../ports.js'
 import type { TransferManager } from '../transfer/index.js'
 import {
   GroupFailedError,
@@ -242,6 +242,21 @@ export class Consensus {
   /** Transfers leadership to `node`, or to the best candidate if it is omitted. Resolves with the new leader's node name. */
   transferLeadership(group: number, node?: string): Promise<string> {
     return this.#running(group).leadership.transfer(node)
+  }
+
+  /** See `LeaderPinner.pin`. */
+  async pinLeader(group: number, forMs?: number): Promise<void> {
+    await this.#running(group).pinner.pin(forMs)
+  }
+
+  /** Returns the node to which the group's leadership is pinned, if any. */
+  pinnedLeaderOf(group: number): PinnedLeader | undefined {
+    const target = this.#groups.get(group)?.components
+    const pin = target?.pinner.current
+    if (pin === undefined) return undefined
+    const { member, ...expiry } = pin
+    const node = target?.peers.nodeOf(member)
+    return node === undefined ? undefined : { node, ...expiry }
   }
 
   /**

@@ -22,6 +22,9 @@ export class ConsensusMetrics {
   failoversExpired = 0
   transfersStarted = 0
   transfersFailed = 0
+  balancingTransfers = 0
+  /** Number of groups that this node led as of the last tick, as counted for balancing. It is reported to the other nodes. */
+  ledGroups = 0
   snapshotsSent = 0
   snapshotsReceived = 0
   snapshotsFailed = 0

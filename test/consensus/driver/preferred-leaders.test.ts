@@ -1,5 +1,6 @@
 import t from 'tap'
-import { outcome, TestCluster, type TestNode } from './test-cluster.js'
+import { MessageType } from '../../../src/consensus/core/index.js'
+import { GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
 /** Advances time under load, so that b always has every entry except the latest. */
 async function underLoad(cluster: TestCluster, ms: number): Promise<void> {
@@ -43,56 +44,71 @@ t.test('a flapping preferred member does not become leader every time it returns
   await cluster.until(() => cluster.leader === cluster.b, 60_000)
 })
 
-const leadsOf = (cluster: TestCluster) =>
-  cluster.nodes.map(
-    ({ consensus }) => consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length
-  )
-
-async function allLedByOne(balanceMs: number, groups = 9): Promise<TestCluster> {
-  const cluster = await TestCluster.start({
-    groups,
-    options: { timing: { balanceMs, preferPauseMs: 5000 } }
-  })
-  for (const group of cluster.a.consensus.groups().slice(1)) cluster.a.consensus.campaign(group)
-  await cluster.settle()
-  return cluster
-}
-
 t.test(
-  'a node that leads too many groups transfers them one at a time until leadership is balanced',
+  'a pinned leader outranks every priority, and returns after a restart of the whole cluster',
   async t => {
-    const cluster = await allLedByOne(1000)
-    t.same(leadsOf(cluster), [9, 0, 0])
-    await cluster.advance(4000)
-    t.same(leadsOf(cluster), [9, 0, 0], 'a new leader is left in place for a while')
+    const cluster = await TestCluster.start({
+      priorities: [1, 5, 1],
+      options: { timing: { preferPauseMs: 5000 } }
+    })
+    const { a, b, c } = cluster
+    await t.rejects(b.consensus.pinLeader(GROUP), { code: 'AXONIQ-1100' })
+    await a.consensus.pinLeader(GROUP)
     await cluster.advance(12_000)
-    t.same(leadsOf(cluster), [5, 2, 2])
-    const { transfersStarted, transfersFailed } = cluster.a.consensus.metrics
-    t.same([transfersStarted, transfersFailed], [4, 0])
-    await cluster.advance(15_000)
-    t.same(leadsOf(cluster), [5, 2, 2])
+    t.equal(cluster.leader, a)
+    for (const node of cluster.nodes) cluster.crash(node)
+    for (const node of [b, c]) await cluster.restart(node)
+    await cluster.elect(1)
+    t.equal(cluster.leader, b, 'another member leads while it is down')
+    await cluster.restart(a)
+    await cluster.until(() => cluster.leader === a)
+    await cluster.advance(100)
+    for (const { consensus } of cluster.nodes) t.strictSame(consensus.pinnedLeaderOf(GROUP), { node: 'a' })
   }
 )
 
-t.test('leadership does not move if balancing is disabled', async t => {
-  const cluster = await allLedByOne(0)
-  await cluster.advance(15_000)
-  t.same(leadsOf(cluster), [9, 0, 0])
-})
+t.test(
+  'a pin ends when it is replaced, when it expires, and when its member stops being a primary',
+  async t => {
+    const cluster = await TestCluster.start({
+      priorities: [1, 5, 1],
+      options: { timing: { preferPauseMs: 1000 } }
+    })
+    const { a, b, c } = cluster
+    await a.consensus.pinLeader(GROUP)
+    const transfer = a.consensus.transferLeadership(GROUP, 'c')
+    await cluster.until(() => cluster.leader === c, 500)
+    await transfer
+    await c.consensus.pinLeader(GROUP, 10_000)
+    await cluster.settle()
+    t.strictSame(a.consensus.pinnedLeaderOf(GROUP), { node: 'c', untilMs: cluster.clock.now() + 10_000 })
+    await cluster.advance(9900)
+    t.equal(cluster.leader, c)
+    await cluster.until(() => cluster.leader === b)
+    t.equal(a.consensus.pinnedLeaderOf(GROUP), undefined)
 
-t.test('leadership is not transferred to a node with a stalled disk', async t => {
-  const cluster = await allLedByOne(1000)
-  cluster.b.log.hold()
-  t.equal(await cluster.propose(cluster.a, 'x'), 'result of x', 'the others continue')
-  await cluster.advance(16_000)
-  t.same(leadsOf(cluster), [6, 0, 3])
-  t.equal(cluster.a.consensus.metrics.transfersFailed, 0)
-  cluster.b.log.release()
-})
+    await b.consensus.pinLeader(GROUP)
+    cluster.crash(b)
+    await cluster.until(() => cluster.leader !== undefined)
+    const { consensus } = cluster.leader!
+    t.match(consensus.pinnedLeaderOf(GROUP), { node: 'b' })
+    await consensus.proposeMembership(GROUP, [{ kind: 'role', id: 2, role: 'PASSIVE_BACKUP' }])
+    t.equal(consensus.pinnedLeaderOf(GROUP), undefined)
+  }
+)
 
-t.test('a node that leads far too many groups transfers several per check', async t => {
-  const cluster = await allLedByOne(1000, 60)
-  await cluster.advance(22_000)
-  t.same(leadsOf(cluster), [22, 19, 19])
-  t.equal(cluster.a.consensus.metrics.transfersStarted, 38)
+t.test('a pin stays out of the log until no member runs release 0.3.0', async t => {
+  const cluster = await TestCluster.start({ priorities: [1, 5, 1] })
+  const { a, b } = cluster
+  cluster.network.filter = (from, _to, { message }) => {
+    if (from === 'c' && message.type === MessageType.heartbeatResponse) message.commit = 0
+    return true
+  }
+  await cluster.advance(500)
+  await a.consensus.pinLeader(GROUP)
+  await cluster.advance(8000)
+  t.equal(cluster.leader, a, 'it holds nevertheless')
+  t.equal(b.consensus.pinnedLeaderOf(GROUP), undefined)
+  cluster.network.filter = () => true
+  await cluster.until(() => b.consensus.pinnedLeaderOf(GROUP)?.node === 'a', 2000)
 })

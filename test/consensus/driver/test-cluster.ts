@@ -21,6 +21,8 @@ export interface ClusterOptions {
   readonly roles?: readonly GroupRole[]
   readonly priorities?: readonly number[]
   readonly groups?: number
+  /** Returns the names of a group's members. Defaults to all nodes. */
+  readonly membersOf?: (group: number) => readonly string[]
   readonly options?: Partial<ConsensusOptions>
   readonly machine?: () => Recorder
 }
@@ -123,23 +125,26 @@ export class TestCluster {
     return this.nodes.filter(node => node.isUp && node.status.role === 'leader').sort(byTerm)[0]
   }
 
-  initialMembership(self: number): Membership {
-    const { roles = ['PRIMARY', 'PRIMARY', 'PRIMARY'], priorities = [] } = this.options
-    const members: Member[] = roles.map((role, i) => ({
+  initialMembership(self: number, group = GROUP): Membership {
+    const { roles = ['PRIMARY', 'PRIMARY', 'PRIMARY'], priorities = [], membersOf } = this.options
+    const all: Member[] = roles.map((role, i) => ({
       id: i + 1,
       node: NAMES[i]!,
       role,
       priority: priorities[i] ?? 0
     }))
+    const members = all.filter(({ node }) => membersOf?.(group).includes(node) ?? true)
     const idsOf = (isVoter: boolean) =>
       members.filter(({ role }) => (role === 'PRIMARY') === isVoter).map(({ id }) => id)
     return { self, conf: { ...EMPTY_CONF_STATE, voters: idsOf(true), learners: idsOf(false) }, members }
   }
 
-  async startNode(node: TestNode, self: number, membership = this.initialMembership(self)): Promise<void> {
+  async startNode(node: TestNode, self: number, given?: Membership): Promise<void> {
     this.#build(node)
     await node.consensus.open(new Map())
     for (let group = GROUP; group < GROUP + (this.options.groups ?? 1); group++) {
+      if (this.options.membersOf?.(group).includes(node.name) === false) continue
+      const membership = given ?? this.initialMembership(self, group)
       const machine = this.options.machine?.() ?? new Recorder()
       node.machines.set(group, machine)
       await node.consensus.start(group, machine, { index: 0, term: 0, membership })

@@ -106,7 +106,11 @@ export class NodeNemesis {
     const isNamed = this.#random.chance(0.5)
     const target = isNamed ? this.#randomProcess().name : undefined
     leader?.run(() => {
-      if (leader.serves(group)) ignoreRejection(leader.host!.consensus.transferLeadership(group, target))
+      if (!leader.serves(group)) return
+      const { consensus } = leader.host!
+      ignoreRejection(
+        target === leader.name ? consensus.pinLeader(group) : consensus.transferLeadership(group, target)
+      )
     })
   }
 

@@ -42,6 +42,7 @@ export function MemberList({
         ) : (
           <span key={node} class={node === leader ? 'chip leader' : 'chip'}>
             <b>{node}</b> {node === leader ? 'Leader' : roleName(role)}
+            {node === of.pinnedLeader?.node && ', pinned'}
           </span>
         )
       )}

@@ -46,7 +46,10 @@ export function MemberActions({ group, member, couldLead }: MemberProps & { coul
           submit="Transfer"
           run={lead}
         >
-          <p>Appends are paused briefly while the leader changes.</p>
+          <p>
+            Appends are paused briefly while the leader changes. Leadership stays pinned to {node} until the
+            next transfer.
+          </p>
           <Scope group={group} />
         </DialogButton>
       )}

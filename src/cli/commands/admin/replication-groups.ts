@@ -92,7 +92,8 @@ export const deleteNodeFromReplicationGroup: AdminCommand = {
 export const transferLeadership: AdminCommand = {
   name: 'transfer-leadership',
   summary: 'transfer the leadership of a replication group to another node',
-  description: 'Use this command before you shut down a machine, for example. Prints the new leader.',
+  description:
+    'Use this command before you shut down a machine, for example. Prints the new leader, and pins leadership to it: with --node until the next transfer, and otherwise for one hour.',
   options: [
     GROUP_OPTION,
     {

@@ -29,14 +29,20 @@ export function autoWidthTable(rows: readonly (readonly unknown[])[]): string {
   return fixedWidthTable(widths, rows).replace(/ +$/gm, '')
 }
 
-/** Formats members as `node-1[PRIMARY],node-2[PRIMARY]`, followed by the status of any pending membership change. */
-export function formatMembers({ roles, ...pending }: MembershipJson): string {
+/** Formats members as `node-1[PRIMARY],node-2[PRIMARY]`, followed by any pinned leader and any pending membership change. */
+export function formatMembers({ roles, pinnedLeader, ...pending }: MembershipJson): string {
   // The order in which the members joined is a matter of chance. List the primaries first, and sort by name.
   const sorted = [...roles].sort(byName(({ node, role }) => `${role === 'PRIMARY' ? 0 : 1}${node}`))
-  const listed = sorted.map(({ node, role }) => `${node}[${role}]`).join(',')
+  const listed = sorted.map(({ node, role }) => `${node}[${role}]`).join(',') + formatPin(pinnedLeader)
   if (!pending.changePending) return listed
   const since = new Date(pending.pendingSince ?? 0).toISOString()
   return `${listed} (changing since ${since}${pending.waitsFor ? `, waiting for ${pending.waitsFor}` : ''})`
+}
+
+function formatPin(pin: MembershipJson['pinnedLeader']): string {
+  if (pin === undefined) return ''
+  const until = pin.untilMs === undefined ? '' : ` until ${new Date(pin.untilMs).toISOString()}`
+  return ` (leader pinned to ${pin.node}${until})`
 }
 
 /** Returns a comparator that sorts entries by the given name. */

@@ -6,6 +6,7 @@ import { Applier } from '../apply/applier.js'
 import { StateDigestSender } from '../apply/state-digest-sender.js'
 import type { GroupFailedError } from '../errors.js'
 import { ForkGuard } from '../history/fork-guard.js'
+import { LeaderPinner } from '../leadership/leader-pinner.js'
 import { Leadership } from '../leadership/leadership.js'
 import { PreferredLeader } from '../leadership/preferred-leader.js'
 import { Succession } from '../leadership/succession.js'
@@ -178,8 +179,9 @@ export function createComponents(
 
   // Long-running tasks.
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
-  const preferredLeader = new PreferredLeader({ replica, peers, timing })
   const metadataProposer = new MetadataProposer({ replica, machine, peers, disks, logger })
+  const pinner = new LeaderPinner({ replica, peers, metadataProposer, clock, timing })
+  const preferredLeader = new PreferredLeader({ replica, peers, pinner, timing })
   const stateComparison = new StateDigestSender({ replica, machine, sender })
   const membershipChange = new MembershipChange({
     replica,
@@ -206,6 +208,7 @@ export function createComponents(
   })
 
   return {
+    isLightweight: machine.isLightweight === true,
     quiescence,
     view,
     replica,
@@ -227,6 +230,7 @@ export function createComponents(
     stepper,
     stateReceiver,
     leadership,
+    pinner,
     preferredLeader,
     metadataProposer,
     stateComparison,

@@ -57,7 +57,7 @@ export class Group {
   /** Runs the periodic maintenance tasks. Called once a second. */
   runMaintenance(nowMs: number): void {
     const { replica, gate, stateSender, notices, stateComparison } = this.components
-    const { leadership, preferredLeader, metadataProposer } = this.components
+    const { leadership, pinner, preferredLeader, metadataProposer, membershipChange } = this.components
     if (replica.failure !== undefined) return
     gate.checkRelaxed(nowMs)
     notices.repeat(nowMs)
@@ -68,7 +68,9 @@ export class Group {
     if (!replica.isLeader || !replica.isRunning) return
     metadataProposer.proposeFeatureVersion()
     metadataProposer.proposeDiskIdentities()
-    if (better !== undefined) leadership.startTransfer(better)
+    pinner.propose()
+    // A transfer would abort the membership change, which may be about to remove the preferred member.
+    if (better !== undefined && !membershipChange.isRunning) leadership.startTransfer(better)
     // A leader that is low on disk space would reject every append, so let another member lead. That member may have free space.
     else if (this.#machine.cannotWrite === true) leadership.transferIfQuorumRemains()
   }
@@ -109,7 +111,7 @@ export class Group {
   }
 
   #roleChanged({ leader, role }: SoftState): void {
-    const { replica, peers, reads, quiescence, forkGuard } = this.components
+    const { replica, peers, reads, quiescence, forkGuard, pinner } = this.components
     quiescence.roleChanged()
     forkGuard.leaderChanged()
     const { id } = this
@@ -118,6 +120,7 @@ export class Group {
     reads.leadershipChanged(term, leader === this.#leader)
     if (leader === this.#leader) return
     this.#leader = leader
+    pinner.leaderChanged()
     metrics.leaderChanges++
     const name = peers.leaderNode
     if (role === Role.leader) logger.debug({ group: id, term }, 'became leader')

@@ -1,20 +1,36 @@
 import { NONE } from '../../core/index.js'
+import { ProgressState } from '../../core/progress.js'
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
+import type { MembershipChange } from '../members/membership-change.js'
+import type { ConsensusMetrics } from '../metrics.js'
+import type { Limits } from '../options.js'
+import type { Timing } from '../timing.js'
+import type { LeaderPinner } from './leader-pinner.js'
 import type { Leadership } from './leadership.js'
 import type { PreferredLeader } from './preferred-leader.js'
 
-/** Number of groups that a node may lead beyond its fair share. With a lower limit, leadership would move back and forth. */
-const EXCESS_MAX = 2
 /** On each check, a node transfers this fraction of the groups that it leads beyond its fair share, and at least one. */
 const EXCESS_FRACTION = 1 / 4
+/** The target of a transfer must lead at least this many fewer groups. With a difference of one, the two nodes would just swap counts. */
+const DIFFERENCE_MIN = 2
 
 export interface BalanceableGroup {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'failure'>
-  readonly peers: Pick<GroupPeers, 'leaderNode' | 'canTakeOver'>
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'failure'>
+  readonly peers: Pick<GroupPeers, 'reportOf' | 'canTakeOver'>
   readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
+  readonly pinner: Pick<LeaderPinner, 'current'>
   readonly leadership: Pick<Leadership, 'startTransfer'>
+  readonly membershipChange: Pick<MembershipChange, 'isRunning'>
+  readonly isLightweight: boolean
+}
+
+export interface LeaderBalancerDeps {
+  readonly node: string
+  readonly metrics: ConsensusMetrics
+  readonly limits: Limits
+  readonly timing: Timing
 }
 
 interface Transfer {
@@ -22,36 +38,48 @@ interface Transfer {
   readonly node: string
 }
 
+/** Returns whether this node leads the group, and the group counts toward the node's share. */
+export function isCountedLeader({ replica, isLightweight }: BalanceableGroup): boolean {
+  return replica.isLeader && replica.failure === undefined && !replica.isSoleVoter && !isLightweight
+}
+
 /**
- * Balances leadership across the nodes. A node that leads too many groups hands some of them to the nodes that lead the fewest. It moves
- * only a few at a time, because other nodes rebalance concurrently and each node sees only its own groups.
+ * Balances leadership across the nodes, until no group can move to a node that leads two groups fewer (docs/adr/0046-fast-failover.md). It
+ * uses the counts that the nodes report, because they may lead groups of which this node is not a member.
  */
 export class LeaderBalancer {
   #nextMs = 0
+  /** The number of consecutive checks in which this node has let other nodes go first. */
+  #waitedChecks = 0
 
-  constructor(
-    /** Interval between checks, or 0 to disable balancing. */
-    private readonly intervalMs: number,
-    private readonly applyLagMax: number
-  ) {}
+  constructor(private readonly deps: LeaderBalancerDeps) {}
 
   check(groups: Iterable<{ readonly components: BalanceableGroup }>, nowMs: number): void {
-    if (this.intervalMs === 0 || nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + this.intervalMs
-    const shared = Array.from(groups, ({ components }) => components).filter(
-      ({ replica: { failure, core } }) => failure === undefined && core.raft.tracker.voterIds.length > 1
-    )
-    const own = shared.filter(({ replica }) => replica.isLeader)
-    const offers = own.flatMap(group => findTransfers(group, this.applyLagMax))
-    const ledBy = countLedGroups(shared, new Set(offers.map(({ node }) => node)))
-    let others = 0
-    for (const count of ledBy.values()) others += count
-    const share = (own.length + others) / (ledBy.size + 1)
-    if (own.length <= share + EXCESS_MAX) return
-    let remaining = offers.filter(({ group }) => group.preferredLeader.isSettled(nowMs))
-    const count = Math.max(1, Math.floor((own.length - share) * EXCESS_FRACTION))
-    for (let i = 0; i < count && remaining.length > 0; i++) {
+    const { node: self, timing, limits } = this.deps
+    if (timing.balanceMs === 0 || nowMs < this.#nextMs) return
+    this.#nextMs = nowMs + timing.balanceMs
+    const own = Array.from(groups, ({ components }) => components).filter(isCountedLeader)
+    const ledBy = collectCounts(own)
+    const offers = own
+      .filter(group => isMovable(group, nowMs))
+      .flatMap(group => findTransfers(group, limits.applyLagMax))
+      .filter(({ node }) => own.length - (ledBy.get(node) ?? own.length) >= DIFFERENCE_MIN)
+    // Busier nodes go first, or they would all choose the same target. The wait is bounded, because their groups may be pinned.
+    const busier = [...ledBy].filter(([node, led]) => led > own.length || (led === own.length && node < self))
+    const mustWait = offers.length > 0 && this.#waitedChecks < busier.length
+    this.#waitedChecks = mustWait ? this.#waitedChecks + 1 : 0
+    if (!mustWait) this.#transfer(offers, own.length, ledBy)
+  }
+
+  #transfer(offers: readonly Transfer[], ownCount: number, ledBy: Map<string, number>): void {
+    let total = ownCount
+    for (const led of ledBy.values()) total += led
+    const count = Math.max(1, Math.floor((ownCount - total / (ledBy.size + 1)) * EXCESS_FRACTION))
+    let remaining = offers
+    for (let moved = 0; moved < count && remaining.length > 0; moved++) {
       const best = remaining.reduce((a, b) => (ledBy.get(b.node)! < ledBy.get(a.node)! ? b : a))
+      if (ownCount - moved - ledBy.get(best.node)! < DIFFERENCE_MIN) return
+      this.deps.metrics.balancingTransfers++
       best.group.leadership.startTransfer(best.node)
       ledBy.set(best.node, ledBy.get(best.node)! + 1)
       remaining = remaining.filter(({ group }) => group !== best.group)
@@ -59,33 +87,48 @@ export class LeaderBalancer {
   }
 }
 
+/** A group stays where it is during work that a new leader would have to start again: a membership change or a state transfer. */
+function isMovable(
+  { replica, preferredLeader, pinner, membershipChange }: BalanceableGroup,
+  nowMs: number
+): boolean {
+  const { id, leadTransferee, tracker } = replica.core.raft
+  const isSendingState = [...tracker.progress.values()].some(({ state }) => state === ProgressState.snapshot)
+  const isBusy = leadTransferee !== NONE || membershipChange.isRunning || isSendingState
+  return !isBusy && preferredLeader.isSettled(nowMs) && pinner.current?.member !== id
+}
+
 /**
- * Returns the possible leadership transfers for a group. A target must be an active voter, have a working disk, and not be far behind. A
+ * Returns the possible leadership transfers for a group. A target must be a connected voter, have a working disk, and not be far behind. A
  * target with a lower priority than this node is excluded, because it would transfer leadership straight back.
  */
 function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica
-  const { tracker, log, leadTransferee } = core.raft
-  if (leadTransferee !== NONE) return []
+  const { tracker, log } = core.raft
   const own = memberById(membership, membership.self)?.priority ?? 0
   return membership.members
     .filter(({ id, priority }) => {
       const isVoter = id !== membership.self && tracker.config.voters.has(id)
-      const isNear = (tracker.progress.get(id)?.match ?? 0) + applyLagMax >= log.committed
-      return isVoter && priority >= own && isNear && group.peers.canTakeOver(id)
+      const progress = tracker.progress.get(id)
+      const keepsUp =
+        progress?.state === ProgressState.replicate && progress.match + applyLagMax >= log.committed
+      return isVoter && priority >= own && keepsUp && group.peers.canTakeOver(id)
     })
     .map(({ node }) => ({ group, node }))
 }
 
-function countLedGroups(
-  groups: readonly BalanceableGroup[],
-  nodes: ReadonlySet<string>
-): Map<string, number> {
-  const ledBy = new Map([...nodes].map(node => [node, 0]))
-  for (const { peers } of groups) {
-    const { leaderNode = '' } = peers
-    const count = ledBy.get(leaderNode)
-    if (count !== undefined) ledBy.set(leaderNode, count + 1)
+/** Returns how many groups each node leads, according to its latest report. Covers the voters that could take over one of these groups. */
+function collectCounts(groups: readonly BalanceableGroup[]): Map<string, number> {
+  const ledBy = new Map<string, number>()
+  const reportedMs = new Map<string, number>()
+  for (const { replica, peers } of groups) {
+    for (const { id, node } of replica.membership.members) {
+      const report = peers.reportOf(id)
+      if (report?.ledGroups === undefined || report.lastContactMs < (reportedMs.get(node) ?? 0)) continue
+      if (!replica.core.raft.tracker.config.voters.has(id) || !peers.canTakeOver(id)) continue
+      ledBy.set(node, report.ledGroups)
+      reportedMs.set(node, report.lastContactMs)
+    }
   }
   return ledBy
 }

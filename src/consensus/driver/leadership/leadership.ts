@@ -145,13 +145,16 @@ export class Leadership {
 
   /**
    * Waits until the target is ready to take over. It must have responded since the last quorum check, or the core ignores the transfer. It
-   * must also have a small apply backlog, or it could not serve clients right after taking over.
+   * must also have a small apply backlog, or it could not serve clients right after taking over, and that backlog must not contain a
+   * configuration change, or it would refuse to campaign.
    */
   async #awaitReadiness(target: MemberId): Promise<void> {
     const { replica, peers, limits, timing } = this.deps
     const { raft } = replica.core
     const hasResponded = () => raft.tracker.progress.get(target)?.recentActive === true
-    const isNear = () => (peers.reportOf(target)?.applied ?? 0) + limits.applyLagMax >= raft.log.committed
+    const isNear = () =>
+      (peers.reportOf(target)?.applied ?? 0) >=
+      Math.max(raft.log.committed - limits.applyLagMax, raft.confIndex)
     if (!hasResponded() || !isNear()) replica.withCore(core => core.raft.step(new Message(MessageType.beat)))
     const isReady = () => !replica.isLeader || (hasResponded() && isNear())
     if (!(await replica.waitUntil(timing.transferTimeoutMs, isReady))) {

@@ -3,16 +3,18 @@ import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
 import type { Timing } from '../timing.js'
+import type { LeaderPinner } from './leader-pinner.js'
 
 export interface PreferredLeaderDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader'>
   readonly peers: Pick<GroupPeers, 'canTakeOver'>
+  readonly pinner: Pick<LeaderPinner, 'current'>
   readonly timing: Timing
 }
 
 /**
- * Moves leadership to a higher-priority member once that member has kept up with the log for `preferAfterMs`. Each leader change is
- * followed by a cooldown. Otherwise a flapping member would take over every time it came back.
+ * Moves leadership to a pinned or higher-priority member once that member has kept up with the log for `preferAfterMs`. Each leader change
+ * is followed by a cooldown. Otherwise a flapping member would take over every time it came back.
  */
 export class PreferredLeader {
   #candidate: string | undefined
@@ -56,15 +58,18 @@ export class PreferredLeader {
 
   /** A member counts as caught up if it has the entries committed at the previous check. Under load, none has the very latest entry. */
   #higherPriorityMember(committedBefore: Index): string | undefined {
-    const { replica, peers } = this.deps
+    const { replica, peers, pinner } = this.deps
     const { tracker } = replica.core.raft
+    const pinned = pinner.current?.member
+    if (pinned === replica.membership.self) return undefined
     const own = memberById(replica.membership, replica.membership.self)?.priority ?? 0
     let best: { readonly node: string; readonly priority: number } | undefined
     for (const { id, node, priority } of replica.membership.members) {
       const match = tracker.progress.get(id)?.match ?? 0
       const keepsUp = match > 0 && match >= committedBefore && peers.canTakeOver(id)
-      if (!tracker.config.voters.has(id) || !keepsUp || priority <= (best?.priority ?? own)) continue
-      best = { node, priority }
+      if (!tracker.config.voters.has(id) || !keepsUp) continue
+      if (id === pinned) return node
+      if (priority > (best?.priority ?? own)) best = { node, priority }
     }
     return best?.node
   }

@@ -11,15 +11,15 @@ export interface SuccessionDeps {
   readonly campaign: () => void
 }
 
-/** The pace of a succession, in rounds of the `FailoverScheduler`. */
-export interface SuccessionPace {
+/** The timing of a succession, in rounds of the `FailoverScheduler`. */
+export interface SuccessionTiming {
   /** How long each successor has to itself before the next one campaigns. */
   readonly turnRounds: number
   /** How long the succession lasts at most. After that, only the election timeout starts campaigns. */
   readonly roundsMax: number
 }
 
-interface Vacancy extends SuccessionPace {
+interface Vacancy extends SuccessionTiming {
   /** The term of the leader that has exited. */
   readonly term: Term
   readonly successors: readonly MemberId[]
@@ -46,7 +46,7 @@ export class Succession {
   }
 
   /** Forgets the leader, so that this member grants pre-votes. Returns whether this member is one of the successors. */
-  begin(pace: SuccessionPace): boolean {
+  begin(timing: SuccessionTiming): boolean {
     const { replica, machine, watchdog } = this.deps
     const { id, leader, term } = replica.core.raft
     replica.withCore(core => core.forgetLeader())
@@ -55,8 +55,8 @@ export class Succession {
     // A member that cannot write would have to give up leadership again, so it lets the others go first.
     const isUnfit = watchdog.isStalled || machine.cannotWrite === true
     const rank = successors.indexOf(id) + (isUnfit ? successors.length : 0)
-    const dueRound = rank * pace.turnRounds
-    this.#vacancy = { ...pace, term, successors, rank, round: -1, dueRound, campaigns: 0 }
+    const dueRound = rank * timing.turnRounds
+    this.#vacancy = { ...timing, term, successors, rank, round: -1, dueRound, campaigns: 0 }
     return true
   }
 

@@ -62,13 +62,14 @@ export class GroupPeers {
 
   noteReport(
     id: MemberId,
-    { applied, featureVersionMax, isDiskStalled }: HeartbeatReport,
+    { applied, featureVersionMax, isDiskStalled, ledGroups }: HeartbeatReport,
     isQuiescent = false
   ): void {
     this.#reports.set(id, {
       applied,
       featureVersionMax,
       isDiskStalled,
+      ledGroups,
       isQuiescent,
       lastContactMs: this.deps.now()
     })

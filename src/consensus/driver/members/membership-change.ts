@@ -37,6 +37,10 @@ export class MembershipChange {
 
   constructor(private readonly deps: MembershipChangeDeps) {}
 
+  get isRunning(): boolean {
+    return this.#isRunning
+  }
+
   async run(changes: readonly MemberChange[]): Promise<Membership> {
     const { replica } = this.deps
     if (this.#isRunning) {

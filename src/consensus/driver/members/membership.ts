@@ -13,7 +13,7 @@ import {
   type RaftCore,
   Transition
 } from '../../core/index.js'
-import type { Member, Membership } from '../../ports.js'
+import type { LeaderPin, Member, Membership } from '../../ports.js'
 
 /** The member list and group metadata in a configuration change, stored as JSON in its `context`. See `Membership` for the fields. */
 export interface MembershipTable {
@@ -22,6 +22,7 @@ export interface MembershipTable {
   readonly rules?: number
   readonly purgeFloor?: Index
   readonly disks?: Readonly<Record<MemberId, number>>
+  readonly pin?: LeaderPin
 }
 
 export function encodeMemberTable(table: MembershipTable): Buffer {
@@ -91,6 +92,7 @@ export function membershipAfter(before: Membership, conf: ConfState, change: Con
     isMember(conf, Number(id))
   )
   const gate = computeGate(conf, members, before.gate)
+  const pin = table?.pin ?? before.pin
   return {
     self,
     conf,
@@ -99,7 +101,8 @@ export function membershipAfter(before: Membership, conf: ConfState, change: Con
     ...(gate.length === 0 ? {} : { gate }),
     ...(removed.length === 0 ? {} : { removed }),
     ...(rules === undefined ? {} : { rules }),
-    ...(purgeFloor === undefined ? {} : { purgeFloor })
+    ...(purgeFloor === undefined ? {} : { purgeFloor }),
+    ...(pin !== undefined && conf.voters.includes(pin.member) && { pin })
   }
 }
 

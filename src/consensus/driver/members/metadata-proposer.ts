@@ -1,6 +1,6 @@
 import type { Logger } from '../../../kernel/index.js'
 import type { Index } from '../../core/index.js'
-import type { StateMachine } from '../../ports.js'
+import type { LeaderPin, StateMachine } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { DiskIdentities } from './disk-identities.js'
 import type { GroupPeers } from './group-peers.js'
@@ -44,6 +44,11 @@ export class MetadataProposer {
   proposeDiskIdentities(): void {
     const { disks } = this.deps
     if (disks.shouldPropose) this.#propose({ disks: disks.known })
+  }
+
+  /** Returns false if another configuration change is in progress. */
+  proposePin(pin: LeaderPin): boolean {
+    return this.#propose({ pin })
   }
 
   /**

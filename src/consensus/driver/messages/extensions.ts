@@ -29,6 +29,7 @@ import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
  * | fork notice    | forkNotice                            | index: the leader's last index                                  |
  * | state digest   | stateDigest                           | index: applied; hint: start index; context: digest value        |
  * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
+ * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads; 0: unknown |
  * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
@@ -42,6 +43,8 @@ export interface HeartbeatReport {
   readonly featureVersionMax: number
   /** Whether the member's disk is stalled, full or nearly full. */
   readonly isDiskStalled: boolean
+  /** The number of groups that the member's node leads, as counted for balancing. Release 0.3.0 does not report it. */
+  readonly ledGroups?: number | undefined
 }
 
 /** Notifies a member that it has been excluded from the group. */
@@ -170,16 +173,28 @@ export function decodeStateDigest({ type, index, hint, context }: Message): Dige
 
 export function attachHeartbeatReport(
   response: Message,
-  { applied, featureVersionMax, isDiskStalled }: HeartbeatReport
+  { applied, featureVersionMax, isDiskStalled, ledGroups }: HeartbeatReport
 ): void {
   response.index = applied
   response.context = featureVersionMax
   response.hint = isDiskStalled ? 1 : 0
+  response.commit = ledGroups === undefined ? 0 : ledGroups + 1
 }
 
-export function readHeartbeatReport({ type, index, context, hint }: Message): HeartbeatReport | undefined {
+export function readHeartbeatReport({
+  type,
+  index,
+  context,
+  hint,
+  commit
+}: Message): HeartbeatReport | undefined {
   if (type !== MessageType.heartbeatResponse) return undefined
-  return { applied: index, featureVersionMax: Math.max(1, context), isDiskStalled: hint !== 0 }
+  return {
+    applied: index,
+    featureVersionMax: Math.max(1, context),
+    isDiskStalled: hint !== 0,
+    ledGroups: commit === 0 ? undefined : commit - 1
+  }
 }
 
 export function setQuiesceFlag(message: Message): void {

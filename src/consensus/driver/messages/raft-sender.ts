@@ -49,11 +49,12 @@ export class RaftSender {
   }
 
   #report(): HeartbeatReport {
-    const { replica, machine, watchdog } = this.deps
+    const { replica, machine, watchdog, metrics } = this.deps
     return {
       applied: replica.applied.index,
       featureVersionMax: machine.featureVersionMax ?? 1,
-      isDiskStalled: watchdog.isStalled || machine.cannotWrite === true
+      isDiskStalled: watchdog.isStalled || machine.cannotWrite === true,
+      ledGroups: metrics.ledGroups
     }
   }
 }

@@ -19,7 +19,7 @@ const ROUNDS_PER_TICK = 4
 const TURN_ROUNDS_MIN = 2
 
 /**
- * Paces the campaigns of the groups whose leader has exited, so that a node with many groups causes no election storm. Each round starts at
+ * Throttles the campaigns of the groups whose leader has exited, so that a node with many groups causes no election storm. Each round starts at
  * most `campaignsPerRoundMax` of them. It counts rounds instead of time, so a busy node slows down rather than skip turns.
  */
 export class FailoverScheduler {
@@ -31,13 +31,13 @@ export class FailoverScheduler {
   /** Begins the successions of all groups that one node led. */
   begin(successions: readonly ScheduledSuccession[]): void {
     const { ticks, limits, metrics } = this.deps
-    const pace = {
+    const timing = {
       // The first successor may have all of these groups in its queue.
       turnRounds: TURN_ROUNDS_MIN + Math.ceil(successions.length / limits.campaignsPerRoundMax),
       roundsMax: ticks.electionTicks * ROUNDS_PER_TICK
     }
     metrics.failovers += successions.length
-    for (const succession of successions) if (succession.begin(pace)) this.#running.add(succession)
+    for (const succession of successions) if (succession.begin(timing)) this.#running.add(succession)
     if (this.#timer === undefined) this.#runRound()
   }
 

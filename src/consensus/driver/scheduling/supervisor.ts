@@ -1,4 +1,4 @@
-import { type BalanceableGroup, LeaderBalancer } from '../leadership/leader-balancer.js'
+import { type BalanceableGroup, isCountedLeader, LeaderBalancer } from '../leadership/leader-balancer.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { DiskWatchdog } from '../log/disk-watchdog.js'
 import type { ConsensusMetrics } from '../metrics.js'
@@ -19,6 +19,7 @@ export interface SupervisedGroup {
 }
 
 export interface SupervisorDeps {
+  readonly node: string
   readonly watchdog: Pick<DiskWatchdog, 'check'>
   readonly liveness: Pick<NodeLiveness, 'tick'>
   readonly metrics: ConsensusMetrics
@@ -48,7 +49,7 @@ export class Supervisor {
       1,
       Math.floor((QUIESCENT_HEARTBEAT_FRACTION * maxElectionMs) / heartbeatMs)
     )
-    this.#balancer = new LeaderBalancer(deps.timing.balanceMs, deps.limits.applyLagMax)
+    this.#balancer = new LeaderBalancer(deps)
   }
 
   tick(nowMs: number): void {
@@ -73,9 +74,11 @@ export class Supervisor {
     liveness.tick()
     const phase = ++this.#ticks % this.#quiescentTickDivisor
     metrics.quiescentGroups = 0
+    metrics.ledGroups = 0
     for (const group of this.groups.values()) {
       const { isQuiescent } = group.components.quiescence
       if (isQuiescent) metrics.quiescentGroups++
+      if (isCountedLeader(group.components)) metrics.ledGroups++
       if (!isQuiescent || group.id % this.#quiescentTickDivisor === phase) group.tick(nowMs)
     }
   }

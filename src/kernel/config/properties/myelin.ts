@@ -112,7 +112,7 @@ export const MYELIN_PROPERTIES = [
     duration(
       '.raft.leader-balance-interval',
       '10s',
-      'Interval at which a node rebalances leadership. A node that exceeds its fair share by more than two replication groups transfers leadership of a quarter of the excess groups. `0` disables rebalancing.',
+      'Interval at which a node rebalances leadership. A node that leads at least two contexts more than another transfers a quarter of its excess, and at least one context. Pinned leaders are left in place. `0` disables rebalancing.',
       { min: 0 }
     ),
     dataSize(
