@@ -29,6 +29,14 @@ function kill(cluster: TestCluster): void {
   reportExit(cluster, cluster.nodes.slice(1))
 }
 
+async function runRounds(cluster: TestCluster, count: number): Promise<void> {
+  await cluster.settle()
+  for (let round = 0; round < count; round++) {
+    cluster.clock.advance(25)
+    await cluster.settle()
+  }
+}
+
 const ledBy = ({ consensus, name }: TestNode) =>
   consensus.groups().filter(group => consensus.leaderOf(group) === name)
 
@@ -197,10 +205,7 @@ t.test('1,000 groups fail over at a bounded rate, with one election each, to bot
   kill(cluster)
   await cluster.settle()
   t.same(campaigns(), [64, 64])
-  for (let round = 1; round < 9; round++) {
-    cluster.clock.advance(25)
-    await cluster.settle()
-  }
+  await runRounds(cluster, 8)
   t.equal(survivors.flatMap(ledBy).length, 1000)
   t.same(
     campaigns(),
@@ -210,4 +215,16 @@ t.test('1,000 groups fail over at a bounded rate, with one election each, to bot
   for (const count of campaigns()) t.ok(count > 450 && count < 550, `${count} groups`)
   const { consensus } = cluster.b
   t.same(new Set(consensus.groups().map(group => consensus.status(group)!.term)), new Set([term + 1]))
+})
+
+t.test('election timeouts do not bypass the limit while a failover is in progress', async t => {
+  const { cluster } = await start({
+    groups: 100,
+    options: { limits: { campaignsPerRoundMax: 1, awakeGroupsMin: 100 } }
+  })
+  cluster.network.isolate('a')
+  await cluster.advance(900)
+  kill(cluster)
+  await runRounds(cluster, 20)
+  t.equal(cluster.nodes.slice(1).flatMap(ledBy).length, 2 * 21)
 })

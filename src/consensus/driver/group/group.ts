@@ -45,9 +45,10 @@ export class Group {
   }
 
   tick(nowMs: number): void {
-    const { replica, proposer, reader, state, stepper } = this.components
+    const { replica, proposer, reader, state, stepper, succession } = this.components
     if (replica.failure !== undefined) return
-    stepper.tick()
+    // On a busy node, election timeouts would overtake the queued successions, and start their campaigns all at once.
+    if (!succession.isRunning) stepper.tick()
     state.checkProgress(nowMs)
     proposer.expire(nowMs)
     reader.expire(nowMs)

@@ -15,7 +15,7 @@ export interface SuccessionDeps {
 export interface SuccessionTiming {
   /** How long each successor has to itself before the next one campaigns. */
   readonly turnRounds: number
-  /** How long the succession lasts at most. After that, only the election timeout starts campaigns. */
+  /** How long the succession lasts at most. After that, the election timeout applies again. */
   readonly roundsMax: number
 }
 
@@ -39,6 +39,10 @@ export class Succession {
   #vacancy: Vacancy | undefined
 
   constructor(private readonly deps: SuccessionDeps) {}
+
+  get isRunning(): boolean {
+    return this.#current() !== undefined
+  }
 
   /** The number of rounds since this member's campaign became due. Negative if it is not due yet. */
   get overdueRounds(): number {
@@ -96,8 +100,9 @@ export class Succession {
   }
 
   #current(): Vacancy | undefined {
+    if (this.#vacancy === undefined) return undefined
     const { failure, hasLeader, core } = this.deps.replica
-    const isVacant = failure === undefined && !hasLeader && core.raft.term === this.#vacancy?.term
+    const isVacant = failure === undefined && !hasLeader && core.raft.term === this.#vacancy.term
     return isVacant ? this.#vacancy : undefined
   }
 }
