@@ -22,6 +22,10 @@ export class ContextHistories {
     this.#histories = new Map(cluster.names.map(name => [name, new History()]))
   }
 
+  of(context: string): History {
+    return this.#histories.get(context)!
+  }
+
   /** Starts appending to and reading from random contexts on random nodes, until `stop` is called. */
   start(): void {
     const { names } = this.cluster
@@ -57,12 +61,12 @@ export class ContextHistories {
   }
 
   /** Throws unless these nodes have identical events that are consistent with every recorded response. Returns the number of events. */
-  async check(nodes: readonly string[]): Promise<number> {
+  async check(nodes: readonly string[], deadlineMs = CALL_DEADLINE_MS): Promise<number> {
     const replicas = new Map<string, LoggedValue[][]>()
     await this.cluster.each('is read from all nodes', async context => {
-      const count = 1 + (await this.#on(nodes[0]!).in(context).lastToken(CALL_DEADLINE_MS))
+      const count = 1 + (await this.#on(nodes[0]!).in(context).lastToken(deadlineMs))
       const logs = await Promise.all(
-        nodes.map(node => this.#on(node).in(context).stream(0, count, CALL_DEADLINE_MS, true))
+        nodes.map(node => this.#on(node).in(context).stream(0, count, deadlineMs, true))
       )
       replicas.set(context, logs)
       return logs.every(log => log.length === count)
@@ -70,14 +74,14 @@ export class ContextHistories {
     let events = 0
     for (const [context, [log, ...others]] of replicas) {
       for (const other of others) assert.deepEqual(other, log, `the replicas of ${context} differ`)
-      this.#histories.get(context)!.check(log!)
+      this.of(context).check(this.cluster.isDcb(context) ? renumbered(log!) : log!)
       events += log!.length
     }
     return events
   }
 
   async #append(node: string, context: string): Promise<boolean> {
-    const history = this.#histories.get(context)!
+    const history = this.of(context)
     const values = [this.#nextValue++, this.#nextValue++]
     const aggregate = values[0]!
     const invocation = history.invoke({ kind: 'append', values, aggregate, expected: 0 })
@@ -89,7 +93,7 @@ export class ContextHistories {
   }
 
   async #read(node: string, context: string): Promise<boolean> {
-    const history = this.#histories.get(context)!
+    const history = this.of(context)
     const invocation = history.invoke({ kind: 'read' })
     const token = await this.#on(node)
       .in(context)
@@ -104,4 +108,14 @@ export class ContextHistories {
     this.#calls.set(node, calls)
     return calls
   }
+}
+
+/** Numbers the events of each aggregate consecutively, as the checker expects. A DCB context reports their positions instead. */
+function renumbered(log: readonly LoggedValue[]): LoggedValue[] {
+  const counts = new Map<number, number>()
+  return log.map(logged => {
+    const sequence = counts.get(logged.aggregate) ?? 0
+    counts.set(logged.aggregate, sequence + 1)
+    return { ...logged, sequence }
+  })
 }

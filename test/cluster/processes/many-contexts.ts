@@ -19,10 +19,17 @@ export class ManyContexts {
     count: number,
     private readonly options: Pick<ServerProcessOptions, 'checkout'> & {
       readonly nodes?: readonly string[]
+      readonly propertiesOf?: (node: string) => Readonly<Record<string, string>>
+      /** Returns whether the context with this index is a DCB context. By default, none is. */
+      readonly isDcb?: (index: number) => boolean
     } = {}
   ) {
     this.names = Array.from({ length: count }, (_, i) => `tenant-${i}`)
     this.deadlineMs = 120_000 + 500 * count
+  }
+
+  isDcb(context: string): boolean {
+    return this.options.isDcb?.(this.names.indexOf(context)) ?? false
   }
 
   /** Starts empty nodes with a cluster template, and waits until every node has every context. */
@@ -33,7 +40,11 @@ export class ManyContexts {
       first: `localhost:${(await this.nodes.ports(NODES[0])).internal}`,
       replicationGroups: [
         { name: '_admin', roles },
-        ...this.names.map(name => ({ name, roles, contexts: [{ name }] }))
+        ...this.names.map(name => ({
+          name,
+          roles,
+          contexts: [{ name, ...(this.isDcb(name) && { dcbContext: true }) }]
+        }))
       ]
     }
     const text = JSON.stringify({ axoniq: { axonserver: { 'cluster-template': template } } })
@@ -41,7 +52,11 @@ export class ManyContexts {
       nodes.map(node => {
         const directory = mkdtempSync(join(tmpdir(), 'myelin-server-'))
         writeFileSync(join(directory, 'cluster-template.yml'), text)
-        return this.nodes.start(node, { ...this.options, directory, startDeadlineMs: this.deadlineMs })
+        return this.nodes.start(node, {
+          ...this.#optionsOf(node),
+          directory,
+          startDeadlineMs: this.deadlineMs
+        })
       })
     )
     await this.#haveMembers(nodes.length)
@@ -49,7 +64,7 @@ export class ManyContexts {
 
   /** Restarts a stopped node. */
   start(node: string): Promise<ServerProcess> {
-    return this.nodes.start(node, this.options)
+    return this.nodes.start(node, this.#optionsOf(node))
   }
 
   /** Registers a fourth node, and waits until it is a primary of all contexts. */
@@ -89,6 +104,10 @@ export class ManyContexts {
         await until(`${name} ${what}`, () => attempt(name).catch(() => false), this.deadlineMs)
     }
     await Promise.all(Array.from({ length: CALLS_AT_ONCE }, work))
+  }
+
+  #optionsOf(node: string): ServerProcessOptions {
+    return { ...this.options, properties: this.options.propertiesOf?.(node) ?? {} }
   }
 
   #haveMembers(count: number): Promise<void> {

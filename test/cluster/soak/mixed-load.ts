@@ -1,0 +1,130 @@
+import { type Client, connect, MyelinError } from '../../../src/client/entry.js'
+import { SeededRandom } from '../../../src/storage/testing.js'
+import { until } from '../../support/cluster-processes.js'
+import type { ContextHistories } from '../processes/context-histories.js'
+import { type ManyContexts, NODES } from '../processes/many-contexts.js'
+import { ContextLoad } from './context-load.js'
+import { type Interval, KINDS, type Kind, quantile } from './verdict.js'
+
+const DEADLINE_MS = 30_000
+const IN_FLIGHT_MAX = 2000
+
+type Operation = readonly [
+  Kind,
+  weight: number,
+  run: (load: ContextLoad, signal: AbortSignal) => Promise<void>
+]
+
+const OPERATIONS: readonly Operation[] = [
+  ['append', 8, (load, signal) => load.append(signal)],
+  ['read', 4, (load, signal) => load.readEntity(signal)],
+  ['read', 1, (load, signal) => load.readHead(signal)],
+  ['replay', 1, (load, signal) => load.replay(signal)],
+  ['message', 3, (load, signal) => load.send('command', signal)],
+  ['message', 3, (load, signal) => load.send('query', signal)]
+]
+const WEIGHTED = OPERATIONS.flatMap(operation => new Array<Operation>(operation[1]).fill(operation))
+
+/** Starts random operations on random contexts at a fixed rate, however long they take, and measures their latency. */
+export class MixedLoad {
+  /** How often each error code has occurred. */
+  readonly errors = new Map<string, number>()
+  readonly #random = new SeededRandom(1)
+  readonly #clients: Client[] = []
+  readonly #loads: ContextLoad[] = []
+  readonly #streams = new AbortController()
+  #samples: { readonly kind: Kind; readonly latencyMs: number }[] = []
+  #failed = 0
+  #inFlight = 0
+  #timer: NodeJS.Timeout | undefined
+  /** The first wrong response, or other error that a kill does not explain. */
+  #fatal: unknown
+
+  constructor(
+    private readonly cluster: ManyContexts,
+    private readonly histories: ContextHistories
+  ) {}
+
+  /** Connects two clients per context. They prefer different nodes, so commands and queries cross the cluster. */
+  async start(operationsPerSecond: number): Promise<void> {
+    for (const [i, context] of this.cluster.names.entries()) {
+      const load = new ContextLoad({
+        isDcb: this.cluster.isDcb(context),
+        caller: await this.#connect(context, i),
+        handler: await this.#connect(context, i + 1),
+        history: this.histories.of(context),
+        random: this.#random
+      })
+      await load.registerHandlers()
+      await load.append(AbortSignal.timeout(DEADLINE_MS))
+      load.follow(this.#streams.signal).catch(error => (this.#fatal ??= error))
+      this.#loads.push(load)
+    }
+    const startMs = performance.now()
+    let started = 0
+    this.#timer = setInterval(() => {
+      const due = ((performance.now() - startMs) / 1000) * operationsPerSecond
+      for (; started < due; started++) void this.#runOne()
+    }, 1000 / operationsPerSecond)
+  }
+
+  /** Returns the measurements since the previous call. Throws if a response was wrong. */
+  takeMeasurements(): Omit<Interval, 'usage'> {
+    if (this.#fatal !== undefined) throw this.#fatal
+    const samples = this.#samples
+    const failed = this.#failed
+    this.#samples = []
+    this.#failed = 0
+    const p99Of = (kind: Kind) =>
+      quantile(
+        samples.flatMap(one => (one.kind === kind ? one.latencyMs : [])),
+        0.99
+      )
+    const p99Ms = Object.fromEntries(KINDS.map(kind => [kind, p99Of(kind)])) as Interval['p99Ms']
+    return { succeeded: samples.length, failed, p99Ms }
+  }
+
+  /** Waits for the operations in flight, and until the live streams have delivered every event. Throws if a response was wrong. */
+  async finish(): Promise<void> {
+    clearInterval(this.#timer)
+    await until('all operations have ended', () => this.#inFlight === 0)
+    for (const load of this.#loads) await until('a live stream has caught up', () => load.hasStreamedAll())
+    this.#streams.abort()
+    await Promise.all(this.#clients.map(client => client.close()))
+    if (this.#fatal !== undefined) throw this.#fatal
+  }
+
+  async #connect(context: string, index: number): Promise<Client> {
+    const servers = NODES.map(node => this.cluster.nodes.server(node).address)
+    const tags = { node: NODES[index % NODES.length]! }
+    const client = await connect({ servers, context, tags, connectTimeoutMs: DEADLINE_MS, onError() {} })
+    this.#clients.push(client)
+    return client
+  }
+
+  async #runOne(): Promise<void> {
+    const [kind, , run] = WEIGHTED[this.#random.below(WEIGHTED.length)]!
+    const load = this.#loads[this.#random.below(this.#loads.length)]!
+    if (this.#inFlight >= IN_FLIGHT_MAX) return this.#countFailure('not started')
+    const deadline = new AbortController()
+    const timer = setTimeout(() => deadline.abort(), DEADLINE_MS)
+    const startMs = performance.now()
+    this.#inFlight++
+    try {
+      await run(load, deadline.signal)
+      this.#samples.push({ kind, latencyMs: performance.now() - startMs })
+    } catch (error) {
+      if (error instanceof MyelinError) this.#countFailure(`${kind} ${error.code}`)
+      else if (error === deadline.signal.reason) this.#countFailure(`${kind} timeout`)
+      else this.#fatal ??= error
+    } finally {
+      clearTimeout(timer)
+      this.#inFlight--
+    }
+  }
+
+  #countFailure(reason: string): void {
+    this.#failed++
+    this.errors.set(reason, (this.errors.get(reason) ?? 0) + 1)
+  }
+}

@@ -1,0 +1,46 @@
+import t from 'tap'
+import { type Interval, judge, quantile } from './verdict.js'
+
+const MiB = 2 ** 20
+const STEADY: Interval = {
+  succeeded: 990,
+  failed: 10,
+  p99Ms: { append: 10, read: 5, replay: 50, message: 2 },
+  usage: { a: { residentBytes: 100 * MiB, descriptors: 100 } }
+}
+
+const endingWith = (last: Partial<Interval>) => judge([STEADY, STEADY, { ...STEADY, ...last }])
+const using = (mebibytes: number, descriptors: number) => ({
+  usage: { a: { residentBytes: mebibytes * MiB, descriptors } }
+})
+
+t.test('memory, descriptors and each p99 may grow by 20 %, and no more', async t => {
+  t.same(endingWith({ ...using(120, 120), p99Ms: { ...STEADY.p99Ms, read: 6 } }), [])
+  t.same(endingWith(using(121, 50)), ['a MiB went from 100 to 121'])
+  t.same(endingWith(using(50, 121)), ['a fds went from 100 to 121'])
+  t.same(endingWith({ p99Ms: { ...STEADY.p99Ms, read: 6.1 } }), ['read p99 ms went from 5 to 6.1'])
+})
+
+t.test('the last interval is compared with the second', async t => {
+  const [low, high] = [using(10, 10), using(500, 500)].map(usage => ({ ...STEADY, ...usage }))
+  t.same(judge([low!, STEADY, high!, STEADY]), [])
+  t.equal(judge([high!, low!, STEADY, STEADY]).length, 2)
+})
+
+t.test('a run fails if more than 1 % of the operations of any interval fail', async t => {
+  t.same(judge([{ ...STEADY, failed: 11 }, STEADY, STEADY]), ['11 of 1001 operations failed in interval 1'])
+})
+
+t.test('a run without measurements does not pass', async t => {
+  t.equal(judge([STEADY, STEADY]).length, 1)
+  t.equal(endingWith({ succeeded: 0, failed: 0 }).length, 1)
+  t.equal(endingWith({ usage: {} }).length, 2)
+  t.same(endingWith({ p99Ms: { ...STEADY.p99Ms, append: quantile([], 0.99) } }), [
+    'append p99 ms went from 10 to NaN'
+  ])
+})
+
+t.test('a quantile is the value at its nearest rank', async t => {
+  const descending = Array.from({ length: 200 }, (_, i) => 200 - i)
+  t.same([quantile(descending, 0.99), quantile(descending, 0.5), quantile([7], 0.99)], [198, 100, 7])
+})

@@ -1,0 +1,63 @@
+/** The kinds of operations whose latency is compared. A read is a source or an aggregate read, and a message is a command or a query. */
+export const KINDS = ['append', 'read', 'replay', 'message'] as const
+export type Kind = (typeof KINDS)[number]
+
+export interface NodeUsage {
+  readonly residentBytes: number
+  readonly descriptors: number
+}
+
+/** What was measured in one interval of a soak test. */
+export interface Interval {
+  readonly succeeded: number
+  /** Operations that failed, or were not started because too many were in flight. */
+  readonly failed: number
+  /** NaN for a kind of which no operation succeeded. */
+  readonly p99Ms: Readonly<Record<Kind, number>>
+  /** By node name, near the end of the interval. */
+  readonly usage: Readonly<Record<string, NodeUsage>>
+}
+
+/** The first interval is for warming up, and the second is the baseline. By default, it ends after ten minutes. */
+export const BASELINE_INDEX = 1
+const GROWTH_MAX = 1.2
+/** A kill may fail the commands and queries that are in flight. Without a limit, a cluster that rejects its load would pass. */
+const FAILED_SHARE_MAX = 0.01
+
+/** Returns the reasons why a soak test has failed, or nothing if it has passed. A missing measurement is a failure. */
+export function judge(intervals: readonly Interval[]): string[] {
+  const baseline = intervals[BASELINE_INDEX]
+  const last = intervals.slice(BASELINE_INDEX + 1).at(-1)
+  if (baseline === undefined || last === undefined)
+    return ['the run ended before there was an interval to compare']
+  const overloaded = intervals.flatMap(({ succeeded, failed }, i) =>
+    failed / (succeeded + failed) <= FAILED_SHARE_MAX
+      ? []
+      : [`${failed} of ${succeeded + failed} operations failed in interval ${i + 1}`]
+  )
+  const final = figuresOf(last)
+  const grown = [...figuresOf(baseline)].flatMap(([name, before]) => {
+    const after = final.get(name) ?? Number.NaN
+    return after <= before * GROWTH_MAX ? [] : [`${name} went from ${format(before)} to ${format(after)}`]
+  })
+  return [...overloaded, ...grown]
+}
+
+/** Returns the figures that must not grow, by name. */
+export function figuresOf({ p99Ms, usage }: Interval): Map<string, number> {
+  const nodes = Object.entries(usage)
+  return new Map([
+    ...KINDS.map(kind => [`${kind} p99 ms`, p99Ms[kind]] as const),
+    ...nodes.map(([node, { residentBytes }]) => [`${node} MiB`, residentBytes / 2 ** 20] as const),
+    ...nodes.map(([node, { descriptors }]) => [`${node} fds`, descriptors] as const)
+  ])
+}
+
+export function format(figure: number): string {
+  return String(Math.round(figure * 10) / 10)
+}
+
+/** Returns the nearest-rank quantile, or NaN if there are no values. */
+export function quantile(values: readonly number[], fraction: number): number {
+  return values.toSorted((a, b) => a - b)[Math.ceil(fraction * values.length) - 1] ?? Number.NaN
+}
