@@ -4,7 +4,7 @@ import { until } from '../../support/cluster-processes.js'
 import type { ContextHistories } from '../processes/context-histories.js'
 import { type ManyContexts, NODES } from '../processes/many-contexts.js'
 import { ContextLoad } from './context-load.js'
-import { type Interval, KINDS, type Kind, quantile } from './verdict.js'
+import { type Interval, KINDS, type Kind, quantile } from './evaluation.js'
 
 const DEADLINE_MS = 30_000
 const IN_FLIGHT_MAX = 2000

@@ -1,9 +1,9 @@
 import { parseArgs } from 'node:util'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
+import { BASELINE_INDEX, evaluate, figuresOf, format, type Interval } from './evaluation.js'
 import { MixedLoad } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
-import { BASELINE_INDEX, figuresOf, format, type Interval, judge } from './verdict.js'
 
 const READ_DEADLINE_MS = 600_000
 const LOG_TAIL_CHARACTERS = 4000
@@ -49,7 +49,7 @@ try {
   process.exit()
 }
 
-/** Runs the soak test, and returns the verdict. Throws if the history or the files are wrong. */
+/** Runs the soak test, and returns the reasons why it has failed. Throws if the history or the files are wrong. */
 async function soak(): Promise<string[]> {
   const histories = new ContextHistories(cluster)
   const load = new MixedLoad(cluster, histories)
@@ -67,7 +67,7 @@ async function soak(): Promise<string[]> {
   console.log(`All nodes have the same ${events} events, which are consistent with every response`)
   await cluster.checkFiles()
   console.log(`All files and the last of ${cluster.backups} backups are intact`)
-  return judge(intervals)
+  return evaluate(intervals)
 }
 
 /** Prints the last interval, below the headings if it is the first. */

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { runMyelin } from '../../support/cluster-processes.js'
 import { ManyContexts, NODES } from '../processes/many-contexts.js'
-import { type Interval, quantile } from './verdict.js'
+import { type Interval, quantile } from './evaluation.js'
 
 const CONTEXTS = 20
 /** The first node is never killed, so that a leak has the whole run to show. It also takes the backups. */

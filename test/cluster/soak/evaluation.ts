@@ -25,7 +25,7 @@ const GROWTH_MAX = 1.2
 const FAILED_SHARE_MAX = 0.01
 
 /** Returns the reasons why a soak test has failed, or nothing if it has passed. A missing measurement is a failure. */
-export function judge(intervals: readonly Interval[]): string[] {
+export function evaluate(intervals: readonly Interval[]): string[] {
   const baseline = intervals[BASELINE_INDEX]
   const last = intervals.slice(BASELINE_INDEX + 1).at(-1)
   if (baseline === undefined || last === undefined)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Interval, judge, quantile } from './verdict.js'
+import { evaluate, type Interval, quantile } from './evaluation.js'
 
 const MiB = 2 ** 20
 const STEADY: Interval = {
@@ -9,7 +9,7 @@ const STEADY: Interval = {
   usage: { a: { residentBytes: 100 * MiB, descriptors: 100 } }
 }
 
-const endingWith = (last: Partial<Interval>) => judge([STEADY, STEADY, { ...STEADY, ...last }])
+const endingWith = (last: Partial<Interval>) => evaluate([STEADY, STEADY, { ...STEADY, ...last }])
 const using = (mebibytes: number, descriptors: number) => ({
   usage: { a: { residentBytes: mebibytes * MiB, descriptors } }
 })
@@ -23,16 +23,18 @@ t.test('memory, descriptors and each p99 may grow by 20 %, and no more', async t
 
 t.test('the last interval is compared with the second', async t => {
   const [low, high] = [using(10, 10), using(500, 500)].map(usage => ({ ...STEADY, ...usage }))
-  t.same(judge([low!, STEADY, high!, STEADY]), [])
-  t.equal(judge([high!, low!, STEADY, STEADY]).length, 2)
+  t.same(evaluate([low!, STEADY, high!, STEADY]), [])
+  t.equal(evaluate([high!, low!, STEADY, STEADY]).length, 2)
 })
 
 t.test('a run fails if more than 1 % of the operations of any interval fail', async t => {
-  t.same(judge([{ ...STEADY, failed: 11 }, STEADY, STEADY]), ['11 of 1001 operations failed in interval 1'])
+  t.same(evaluate([{ ...STEADY, failed: 11 }, STEADY, STEADY]), [
+    '11 of 1001 operations failed in interval 1'
+  ])
 })
 
 t.test('a run without measurements does not pass', async t => {
-  t.equal(judge([STEADY, STEADY]).length, 1)
+  t.equal(evaluate([STEADY, STEADY]).length, 1)
   t.equal(endingWith({ succeeded: 0, failed: 0 }).length, 1)
   t.equal(endingWith({ usage: {} }).length, 2)
   t.same(endingWith({ p99Ms: { ...STEADY.p99Ms, append: quantile([], 0.99) } }), [
