@@ -35,8 +35,8 @@ export function evaluate(intervals: readonly Interval[]): string[] {
       ? []
       : [`${failed} of ${succeeded + failed} operations failed in interval ${i + 1}`]
   )
-  const final = figuresOf(last)
-  const grown = [...figuresOf(baseline)].flatMap(([name, before]) => {
+  const final = statsOf(last)
+  const grown = [...statsOf(baseline)].flatMap(([name, before]) => {
     const after = final.get(name) ?? Number.NaN
     return after <= before * GROWTH_MAX ? [] : [`${name} went from ${format(before)} to ${format(after)}`]
   })
@@ -44,7 +44,7 @@ export function evaluate(intervals: readonly Interval[]): string[] {
 }
 
 /** Returns the figures that must not grow, by name. */
-export function figuresOf({ p99Ms, usage }: Interval): Map<string, number> {
+export function statsOf({ p99Ms, usage }: Interval): Map<string, number> {
   const nodes = Object.entries(usage)
   return new Map([
     ...KINDS.map(kind => [`${kind} p99 ms`, p99Ms[kind]] as const),

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
-import { BASELINE_INDEX, evaluate, figuresOf, format, type Interval } from './evaluation.js'
+import { BASELINE_INDEX, evaluate, format, type Interval, statsOf } from './evaluation.js'
 import { MixedLoad } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
 
@@ -77,7 +77,7 @@ function printRow(intervals: readonly Interval[]): void {
     ['interval', intervals.length] as const,
     ['succeeded', last.succeeded] as const,
     ['failed', last.failed] as const,
-    ...figuresOf(last)
+    ...statsOf(last)
   ]
   if (intervals.length === 1) console.log(cells.map(([heading]) => heading).join('  '))
   console.log(cells.map(([heading, figure]) => format(figure).padStart(heading.length)).join('  '))
