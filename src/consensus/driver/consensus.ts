@@ -1,6 +1,6 @@
 import { StorageBusyError } from '../../storage/index.js'
 import type { RaftCore } from '../core/index.js'
-import type { GroupPosition, Membership, StateMachine } from '../ports.js'
+import type { GroupPosition, Membership, PinnedLeader, StateMachine } from '../ports.js'
 import type { TransferManager } from '../transfer/index.js'
 import {
   GroupFailedError,
@@ -81,7 +81,7 @@ export class Consensus {
     this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
       shared.events.leaderChanged(group, leader, term)
     )
-    options.transport?.receive(new InboundRouter(this.#groups, this.observed, this.metrics, shared.liveness))
+    options.transport?.receive(new InboundRouter(this.#groups, this.observed, shared))
   }
 
   /** Registers a listener for the events of all groups. */
@@ -244,6 +244,21 @@ export class Consensus {
     return this.#running(group).leadership.transfer(node)
   }
 
+  /** See `LeaderPinner.pin`. */
+  async pinLeader(group: number, forMs?: number): Promise<void> {
+    await this.#running(group).pinner.pin(forMs)
+  }
+
+  /** Returns the node to which the group's leadership is pinned, if any. */
+  pinnedLeaderOf(group: number): PinnedLeader | undefined {
+    const target = this.#groups.get(group)?.components
+    const pin = target?.pinner.current
+    if (pin === undefined) return undefined
+    const { member, ...expiry } = pin
+    const node = target?.peers.nodeOf(member)
+    return node === undefined ? undefined : { node, ...expiry }
+  }
+
   /**
    * Changes the membership, letting new members catch up first. Resolves once the change is applied locally. Rejects with `NotLeaderError`
    * on a follower, and with `MembershipError` if the change is invalid or fails.
@@ -309,6 +324,7 @@ export class Consensus {
     this.#isClosed = true
     await drainAndCloseGroups(groups, this.#shared)
     this.#ticker.stop()
+    this.#shared.failover.stop()
     await this.transfers.close()
     await this.options.transport?.close()
     await this.options.log.close()

@@ -6,8 +6,10 @@ import { Applier } from '../apply/applier.js'
 import { StateDigestSender } from '../apply/state-digest-sender.js'
 import type { GroupFailedError } from '../errors.js'
 import { ForkGuard } from '../history/fork-guard.js'
+import { LeaderPinner } from '../leadership/leader-pinner.js'
 import { Leadership } from '../leadership/leadership.js'
 import { PreferredLeader } from '../leadership/preferred-leader.js'
+import { Succession } from '../leadership/succession.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
 import { Appender } from '../log/appender.js'
 import { StoredLog } from '../log/stored-log.js'
@@ -117,7 +119,13 @@ export function createComponents(
   })
   const notices = new MembershipNotices({ replica, sender, peers, disks })
   const forkGuard = new ForkGuard({ replica, peers, sender, logger })
-  const inbox = new Inbox({ quiescence, replica, notices, forkGuard, sender, peers, limits, now })
+  const succession: Succession = new Succession({
+    replica,
+    machine,
+    watchdog,
+    campaign: () => stepper.campaign()
+  })
+  const inbox = new Inbox({ quiescence, replica, notices, forkGuard, succession, sender, peers, limits, now })
 
   // Pending proposals and reads.
   const pending = new PendingProposals(id, shared.budget)
@@ -171,8 +179,9 @@ export function createComponents(
 
   // Long-running tasks.
   const leadership = new Leadership({ replica, peers, logger, metrics, limits, timing, now })
-  const preferredLeader = new PreferredLeader({ replica, peers, timing })
   const metadataProposer = new MetadataProposer({ replica, machine, peers, disks, logger })
+  const pinner = new LeaderPinner({ replica, peers, metadataProposer, clock, timing })
+  const preferredLeader = new PreferredLeader({ replica, peers, pinner, timing })
   const stateComparison = new StateDigestSender({ replica, machine, sender })
   const membershipChange = new MembershipChange({
     replica,
@@ -199,6 +208,7 @@ export function createComponents(
   })
 
   return {
+    isLightweight: machine.isLightweight === true,
     quiescence,
     view,
     replica,
@@ -208,6 +218,7 @@ export function createComponents(
     stateSender,
     notices,
     forkGuard,
+    succession,
     inbox,
     pending,
     proposer,
@@ -219,6 +230,7 @@ export function createComponents(
     stepper,
     stateReceiver,
     leadership,
+    pinner,
     preferredLeader,
     metadataProposer,
     stateComparison,
