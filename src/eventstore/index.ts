@@ -34,7 +34,7 @@ export type { QuarantinedEvents, QuarantinedRange } from './core/removal/quarant
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
 export { STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
 export { NEAR_QUOTA_RATIO } from './core/storage-usage.js'
-export { estimateQueryMemoryBytes, type MatchedEvent } from './core/tags/criteria.js'
+export { estimateQueryMemoryBytes } from './core/tags/criteria.js'
 export { PayloadTransfer } from './core/transfer/payload-transfer.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'

@@ -3,6 +3,7 @@ import { counter, gauge, type Measurement, type Timer } from '../../../src/kerne
 import { BufferPool, DEFAULT_LIMITS, type GrpcCall, Http2Counters } from '../../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
+import { BulkThrottle } from './bulk-throttle.js'
 import { FlushScheduler } from './flush-scheduler.js'
 import { ReadBudget } from './read-budget.js'
 import { SocketConnection, type SocketConnectionOptions } from './socket-connection.js'
@@ -28,6 +29,7 @@ export class BuiltInTransport implements Transport {
       flushScheduler: new FlushScheduler(),
       throttle: new UnauthenticatedThrottle(),
       readBudget: new ReadBudget(),
+      bulkThrottle: new BulkThrottle(),
       nowMs: () => clock.monotonicMs(),
       // A client that never sends a preface gets the same timeout as a client that stops responding to keepalive pings.
       prefaceTimeoutMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
@@ -70,6 +72,13 @@ export class BuiltInTransport implements Transport {
       'grpc.server.connections.waiting',
       'Connections whose input is waiting for its turn on the main thread',
       this.#options.readBudget.waiting
+    )
+    yield counter(
+      'grpc.server.bulk.paused',
+      'Time for which bulk input has paused in favour of small calls in other contexts',
+      this.#options.bulkThrottle.pausedMs / 1000,
+      {},
+      'seconds'
     )
   }
 

@@ -1,8 +1,9 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Logger, Owner, Reservation } from '../../../src/kernel/index.js'
+import type { Clock, Logger, Owner, Reservation } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
 import { InputCharge } from '../../../src/wire/index.js'
+import type { BulkThrottle } from './bulk-throttle.js'
 import type { FlushScheduler } from './flush-scheduler.js'
 import { type ReadBudget, SLICE_MS } from './read-budget.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
@@ -12,6 +13,8 @@ export interface SocketConnectionOptions extends GrpcOptions {
   readonly flushScheduler: FlushScheduler
   readonly throttle: UnauthenticatedThrottle
   readonly readBudget: ReadBudget
+  readonly bulkThrottle: BulkThrottle
+  readonly clock: Clock
   readonly ownerOf: (peer: string) => Owner
   readonly isUnauthenticated: (peer: string) => boolean
 }
@@ -22,6 +25,8 @@ const CLOSING_MS = 1000
 const SLICE_BYTES = 2048
 /** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
 const FULL_CHUNK_BYTES = 16 * 1024
+/** The time slice for bulk input while another context is making small calls. */
+const CONTENDED_SLICE_MS = 0.25
 
 /** Binds a `GrpcConnection` to its TCP or TLS socket. */
 export class SocketConnection implements ByteSink {
@@ -93,30 +98,52 @@ export class SocketConnection implements ByteSink {
 
   /** One chunk can start hundreds of calls. If they take too long, the connection waits for its turns in later iterations. */
   #readAuthenticated(chunk: Buffer): void {
-    const { readBudget } = this.options
+    const { readBudget, bulkThrottle, nowMs } = this.options
+    const { http2 } = this.#grpc
     const { allowanceMs } = readBudget
-    if (allowanceMs === 0) this.#grpc.http2.enqueue(chunk)
-    else if (
-      this.#receive(chunk, allowanceMs) &&
-      (chunk.length < FULL_CHUNK_BYTES || !readBudget.isExhausted)
-    )
+    const { lastStreamId } = http2
+    const isFull = chunk.length >= FULL_CHUNK_BYTES
+    if (allowanceMs === 0 || (isFull && bulkThrottle.isContended(this.#context, nowMs())))
+      http2.enqueue(chunk)
+    else if (this.#receive(chunk, allowanceMs) && !(isFull && readBudget.isExhausted)) {
+      if (!isFull && http2.lastStreamId !== lastStreamId) bulkThrottle.recordSmallCall(this.#context, nowMs())
       return
+    }
     this.socket.pause()
     this.#input.hold(chunk.buffer.byteLength)
     this.#isWaitingForTurn = true
-    this.#queueTurn(() => this.#takeTurn())
+    this.#awaitTurn(isFull)
   }
 
-  #takeTurn(): void {
-    if (this.#receive(undefined, SLICE_MS)) {
+  #awaitTurn(isBulk: boolean): void {
+    const { bulkThrottle, clock, nowMs } = this.options
+    if (!isBulk || !bulkThrottle.isContended(this.#context, nowMs())) {
+      this.#queueTurn(() => this.#takeTurn(isBulk, SLICE_MS))
+      return
+    }
+    const queue = () => this.#queueTurn(() => this.#takeTurn(isBulk, CONTENDED_SLICE_MS))
+    clock.defer(() => {
+      const pauseMs = bulkThrottle.reservePause(this.#context, nowMs())
+      if (pauseMs > 0) clock.after(pauseMs, queue)
+      else queue()
+    })
+  }
+
+  #takeTurn(isBulk: boolean, sliceMs: number): void {
+    if (this.#receive(undefined, sliceMs)) {
       this.#isWaitingForTurn = false
       this.#input.hold(0)
       this.socket.resume()
-    } else this.#queueTurn(() => this.#takeTurn())
+    } else this.#awaitTurn(isBulk)
+  }
+
+  /** The context of the connection's latest call. */
+  get #context(): string {
+    return this.options.ownerOf(this.#grpc.peer).context
   }
 
   #queueTurn(turn: () => void): void {
-    this.options.readBudget.run(turn, this.options.ownerOf(this.#grpc.peer).context)
+    this.options.readBudget.run(turn, this.#context)
   }
 
   #readUnauthenticated(chunk: Buffer): void {

@@ -71,6 +71,11 @@ export class Http2Connection {
     return this.#isClosed
   }
 
+  /** The id of the newest stream. It changes whenever the client starts a request. */
+  get lastStreamId(): number {
+    return this.#streams.lastId
+  }
+
   get openStreams(): number {
     return this.#streams.streams.size
   }

@@ -90,6 +90,19 @@ for (const isUnauthenticated of [false, true])
     }
   )
 
+t.test('bulk input pauses after a small call in another context, but not in its own', async t => {
+  const { clock, served, open } = start(t, { callMs: 0 })
+  const [[bulk, own], [quiet]] = [await open('noisy', 2), await open('quiet', 1)]
+  own!.push(call('/own'))
+  bulk!.push(Buffer.concat([call('/first'), FILLER]))
+  quiet!.push(call('/quiet'))
+  bulk!.push(Buffer.concat([call('/second', 3), FILLER]))
+  for (let i = 0; i < 5; i++) await setImmediate()
+  t.same(served, ['/own', '/first', '/quiet'])
+  clock.advance(3)
+  await eventually(() => served.includes('/second'), 'the bulk input continues')
+})
+
 t.test('output that a socket does not accept is charged, and can be evicted', async t => {
   const { clock, memory, open } = start(t, { memoryBytesMax: MIB })
   const stuck = await open('noisy', 900, false)

@@ -1,0 +1,27 @@
+import t from 'tap'
+import { BulkThrottle } from '../../../plugins/grpc/built-in/bulk-throttle.js'
+
+t.test('only the small calls of another context slow down bulk input, and only for a while', async t => {
+  const throttle = new BulkThrottle()
+  throttle.recordSmallCall('bulk', 0)
+  t.same([throttle.isContended('bulk', 0), throttle.reservePause('bulk', 0)], [false, 0])
+  throttle.recordSmallCall('quiet', 100)
+  throttle.recordSmallCall('bulk', 100)
+  t.same(
+    [throttle.reservePause('bulk', 100), throttle.reservePause('bulk', 101), throttle.pausedMs],
+    [3, 2, 3]
+  )
+  t.equal(throttle.reservePause('bulk', 103), 0)
+  t.same([throttle.isContended('bulk', 1099), throttle.isContended('bulk', 1100)], [true, false])
+})
+
+t.test('bulk input keeps two thirds of the time during a flood of small calls', async t => {
+  const throttle = new BulkThrottle()
+  let workedMs = 0
+  for (let nowMs = 0; nowMs < 10_000; nowMs += 0.5) {
+    throttle.recordSmallCall('quiet', nowMs)
+    nowMs += throttle.reservePause('bulk', nowMs)
+    workedMs += 0.5
+  }
+  t.ok(workedMs > 6600 && workedMs < 6800, `${workedMs}`)
+})
