@@ -36,6 +36,7 @@ export { isDiskFull, NodeFileSystem } from './node-file-system.js'
 export type { RunJob } from './read-scheduler.js'
 export type {
   Cacheable,
+  JobControl,
   JobFile,
   JobKind,
   ReadJob,

@@ -56,8 +56,13 @@ export interface ReadJob<Input, Output extends TaskOutput> {
   readonly files: readonly JobFile[]
   /** Set to keep the job out of the workers, for example because cloning its input would cost more than the job itself. */
   readonly staysInProcess?: boolean
-  /** For a job that may pause. `pause` is used in process, and `isCancelled` is polled while the job runs in a worker. */
-  readonly control?: { pause(): Promise<void>; isCancelled(): boolean }
+  readonly control?: JobControl | undefined
+}
+
+/** For a job that may pause. `pause` is used in process, and `isCancelled` is polled while the job runs in a worker. */
+export interface JobControl {
+  pause(): Promise<void>
+  isCancelled(): boolean
 }
 
 /** The kinds of job. They queue separately, so that a short job does not wait for a backlog of long ones. */

@@ -87,15 +87,19 @@ t.test('a cursor gets written blocks from the worker, and the newest events from
   t.same(await segments.jobs.range(ENCODING, 10, 13), { bytes: bytesOf([10, 11, 12]), nextToken: 13 })
 })
 
-t.test('one job reads positions in several segments, up to the tail and the size limit', async t => {
-  const { points, bytesOf, pool } = await stored(t)
-  const tokens = [0, 1, 500, 700, 1300, 1800]
-  t.same(await points([...tokens, EVENTS - 1]), { bytes: bytesOf(tokens), nextToken: 1801 })
-  t.equal(pool.counts.completed, 1)
-  t.equal(points([EVENTS - 1]), undefined)
-  t.same((await points(tokens, 10_000))?.bytes, bytesOf([0, 1, 500]))
-  t.equal((await points(tokens, 999))?.bytes.length, 0)
-})
+t.test(
+  'one job reads positions in several segments, up to the unwritten events and the size limit',
+  async t => {
+    const { points, bytesOf, pool, model, segments } = await stored(t)
+    model.append(segments, [1000])
+    const tokens = [0, 1, 500, 700, 1300, 1800, EVENTS - 1]
+    t.same(await points([...tokens, EVENTS]), { bytes: bytesOf(tokens), nextToken: EVENTS })
+    t.equal(pool.counts.completed, 1)
+    t.equal(points([EVENTS - 1]), undefined)
+    t.same((await points(tokens, 10_000))?.bytes, bytesOf([0, 1, 500]))
+    t.equal((await points(tokens, 999))?.bytes.length, 0)
+  }
+)
 
 t.test('a job opens at most 16 segments, and only one while all files in the cache are in use', async t => {
   const { points, hold, cache } = await stored(t, 20_000, 16)

@@ -79,9 +79,15 @@ export class JobReader {
     locations: EventLocations,
     bytesMax: number
   ): Promise<Output | undefined> | undefined {
-    if (this.#group(locations, 1).segments.length === 0) return undefined
+    const first = this.#readableSegment(locations.segmentTokens[0]!)
+    // A read that starts in the tail needs no job. One that starts earlier also takes later events from the file, to be done in one batch.
+    if (
+      first === undefined ||
+      locations.positions[0]! >= (this.source.tail.firstPosition(first) ?? Number.POSITIVE_INFINITY)
+    )
+      return undefined
     return this.#schedule(locations.tokens.length, async run => {
-      const { segments, groupEnds, dataEnds } = this.#group(locations, locations.tokens.length)
+      const { segments, groupEnds, dataEnds } = this.#group(locations)
       if (segments.length === 0) return undefined
       const positions = locations.positions.slice(0, groupEnds.at(-1))
       for (const [i, segment] of segments.entries()) {
@@ -97,21 +103,21 @@ export class JobReader {
     })
   }
 
-  /** Groups up to `countMax` leading locations by segment, as far as one job can read them. */
-  #group({ segmentTokens, positions }: EventLocations, countMax: number) {
-    const { tail, blocks } = this.source
+  /** Groups the leading locations by segment, as far as one job can read them. */
+  #group({ segmentTokens, positions }: EventLocations) {
+    const { blocks } = this.source
     const segments: Segment[] = []
     const groupEnds: number[] = []
     const dataEnds: number[] = []
     const segmentsMax = blocks.cache.files.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
-    for (let i = 0; i < countMax && segments.length < segmentsMax; ) {
+    for (let i = 0; i < positions.length && segments.length < segmentsMax; ) {
       const segment = this.#readableSegment(segmentTokens[i]!)
       if (segment === undefined || segment === segments.at(-1)) break
-      // Later events may not have been written yet. A rewritten segment is never in the tail, but its positions have to be translated.
-      const dataEnd = tail.firstPosition(segment) ?? segment.dataLength
+      const dataEnd = Math.min(segment.written, segment.dataLength)
+      // A rewritten segment has been written in full, but its positions are yet to be translated.
       const isInFile = (at: number) => segment.version > 0 || positions[at]! < dataEnd
       const first = i
-      while (i < countMax && segmentTokens[i]! < segment.nextToken && isInFile(i)) i++
+      while (i < positions.length && segmentTokens[i]! < segment.nextToken && isInFile(i)) i++
       if (i === first) break
       segments.push(segment)
       groupEnds.push(i)

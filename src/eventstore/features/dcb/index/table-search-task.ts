@@ -10,8 +10,8 @@ export interface TableSearchInput extends SearchRange {
   readonly criteria: Criteria
   /** `cacheId`, `seed` and `nextToken` of each file's table, in token order. No other table in the range has a match. */
   readonly tables: readonly number[]
-  /** If set, the search gives up once it has cost this much (see `WorkCost`). Otherwise it pauses between time slices. */
-  readonly costMax?: number
+  /** Whether to pause between time slices. Otherwise the search gives up after about half a millisecond of work. */
+  readonly mayPause: boolean
 }
 
 export interface TableSearchOutput {
@@ -22,15 +22,16 @@ export interface TableSearchOutput {
   readonly searched: number
 }
 
-export const NUMBERS_PER_TABLE = 3
+const NUMBERS_PER_TABLE = 3
 const SLICE_COST = 2500
+const UNPAUSED_COST_MAX = 10_000
 const GAVE_UP = new Error('the search has exceeded its cost')
 
 /** Searches SSTables for the first `limit` matches. */
 export const tableSearchTask: ReadTask<TableSearchInput, TableSearchOutput> = {
   name: 'tags',
-  async run({ criteria, tables, from, to, limit, costMax }, context) {
-    let budget = costMax ?? SLICE_COST
+  async run({ criteria, tables, from, to, limit, mayPause }, context) {
+    let budget = mayPause ? SLICE_COST : UNPAUSED_COST_MAX
     const slicer = {
       spend(cost: number) {
         budget -= cost
@@ -38,7 +39,7 @@ export const tableSearchTask: ReadTask<TableSearchInput, TableSearchOutput> = {
       },
       pause() {
         budget = SLICE_COST
-        return costMax === undefined ? context.pause() : Promise.reject(GAVE_UP)
+        return mayPause ? context.pause() : Promise.reject(GAVE_UP)
       }
     }
     const matches: number[] = []

@@ -51,7 +51,7 @@ export class TermBloomFilter {
   }
 
   mayContain(term: Term): boolean {
-    return this.bits.length === 0 || hasAllBits(this.bits, bloomHashes(term))
+    return this.bits.length === 0 || hasAllBits(this.bits, hashesOf(term))
   }
 
   encode(seed: number): Buffer[] {
@@ -61,4 +61,12 @@ export class TermBloomFilter {
     header.writeUInt32BE(this.bits.length, LENGTH_OFFSET)
     return [header, this.bits]
   }
+}
+
+let lastHashed = { term: '', hashes: bloomHashes('') }
+
+/** Most searches have one term, and test it against the filter of each table in turn. */
+function hashesOf(term: Term) {
+  if (term !== lastHashed.term) lastHashed = { term, hashes: bloomHashes(term) }
+  return lastHashed.hashes
 }

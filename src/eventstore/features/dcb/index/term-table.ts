@@ -13,12 +13,12 @@ const SLOTS_MIN = 16
 export class TermTable {
   size = 0
   #bytes = Buffer.alloc(0)
+  #words = new DataView(this.#bytes.buffer)
   /** Term `id` is `#bytes[#offsets[id], #offsets[id + 1])`. */
   #offsets = new Uint32Array(SLOTS_MIN)
   /** Open addressing with linear probing. Each slot has two numbers: `id + 1`, or 0 if it is empty, and the hash. At most half are in use. */
   #slots = new Int32Array(SLOTS_MIN)
-  readonly #left = { bytes: this.#bytes, start: 0, end: 0 }
-  readonly #right = { bytes: this.#bytes, start: 0, end: 0 }
+  readonly #term = { bytes: this.#bytes, start: 0, end: 0 }
 
   /** Returns the id of a term, or -1 if it is absent. */
   find(term: TermBytes): number {
@@ -38,7 +38,8 @@ export class TermTable {
   }
 
   /** Returns the term with this id. The object is reused by the next call of any method. */
-  get(id: number, term = this.#left): TermBytes {
+  get(id: number): TermBytes {
+    const term = this.#term
     term.bytes = this.#bytes
     term.start = this.#offsets[id]!
     term.end = this.#offsets[id + 1]!
@@ -76,12 +77,26 @@ export class TermTable {
         merge.right = right
         return false
       }
-      const isLeft =
-        right === end ||
-        (left < middle && compareTerms(this.get(source[left]!), this.get(source[right]!, this.#right)) < 0)
+      const isLeft = right === end || (left < middle && this.#precedes(source[left]!, source[right]!))
       target[at] = isLeft ? source[left++]! : source[right++]!
     }
     return true
+  }
+
+  /** Compares two distinct terms four bytes at a time, because most share a long prefix with their neighbours. */
+  #precedes(a: number, b: number): boolean {
+    const words = this.#words
+    let left = this.#offsets[a]!
+    let right = this.#offsets[b]!
+    const leftEnd = this.#offsets[a + 1]!
+    const rightEnd = this.#offsets[b + 1]!
+    while (left + 4 <= leftEnd && right + 4 <= rightEnd && words.getInt32(left) === words.getInt32(right)) {
+      left += 4
+      right += 4
+    }
+    for (const bytes = this.#bytes; left < leftEnd && right < rightEnd; left++, right++)
+      if (bytes[left] !== bytes[right]) return bytes[left]! < bytes[right]!
+    return left === leftEnd
   }
 
   /** Returns the slot that holds the term, or else the empty slot in which it belongs. */
@@ -90,8 +105,7 @@ export class TermTable {
     const mask = slots.length - 2
     for (let slot = (hash << 1) & mask; ; slot = (slot + 2) & mask) {
       if (slots[slot] === 0) return slot
-      if (slots[slot + 1] === hash && compareTerms(this.get(slots[slot]! - 1, this.#right), term) === 0)
-        return slot
+      if (slots[slot + 1] === hash && compareTerms(this.get(slots[slot]! - 1), term) === 0) return slot
     }
   }
 
@@ -101,6 +115,7 @@ export class TermTable {
       const larger = Buffer.allocUnsafeSlow(2 * (at + end - start))
       larger.set(this.#bytes)
       this.#bytes = larger
+      this.#words = new DataView(larger.buffer)
     }
     for (let i = start; i < end; i++) this.#bytes[at++] = bytes[i]!
     this.#offsets = withCapacity(this.#offsets, ++this.size + 1)
