@@ -36,7 +36,6 @@ import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
 import { TRANSFORMATION_BINDINGS } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
-const FLUSH_DELAY_MS = 20
 /** Resolved here, because this is the only module of the plugin whose path is the same in the bundle. */
 const READ_WORKER = new URL('./read-workers/worker-main.js', import.meta.url)
 const EVENT_STORE = {
@@ -115,7 +114,6 @@ function optionsOf(settings: Settings): EventStoreOptions {
       filterBytesMax: settings.number('myelin.event.aggregate-filter-size')
     },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
-    flushDelayMs: FLUSH_DELAY_MS,
     limits: readAppendLimits(settings),
     tags: readDcbOptions(settings),
     tracker: {

@@ -29,11 +29,6 @@ export interface CoreOptions {
   readonly index?: IndexMemoryOptions
   /** The apply loop waits for the disk when more than this many applied bytes have not been written yet. */
   readonly unwrittenBytesMax: number
-  /**
-   * How long small transactions are collected before one write copies them to their segment. They are durable in the journal, and readers
-   * find them in memory. Default: 0, which writes after each batch of entries.
-   */
-  readonly flushDelayMs?: number
   readonly limits: AppendLimits
   readonly tracker: EventTrackerOptions
   /** Length of the window for latency metrics (axoniq.axonserver.metrics-interval). */

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { segmentFileName } from '../../../src/storage/index.js'
 import { Event, ScheduleEventRequest } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { call } from '../../plugins/rest/http-client.js'
@@ -174,10 +175,11 @@ t.test('a role changes in one step, and a member that still stores events keeps 
     t.equal(await nodes.append('p2', 'three'), '', role)
   }
   await become('PASSIVE_BACKUP')
-  await until('the first file exists', () => existsSync(files) && readdirSync(files).length > 0)
+  const segment = join(files, segmentFileName(0, '.events'))
+  await until('the first segment exists', () => existsSync(segment))
   // This file may still be replaced by one from the leader. `lastToken` returns only once the node has caught up.
   await nodes.client('b2', 'three').lastToken()
-  const idOf = () => statSync(join(files, readdirSync(files)[0]!)).ino
+  const idOf = () => statSync(segment).ino
   const before = idOf()
   for (const role of ['ACTIVE_BACKUP', 'PRIMARY', 'PASSIVE_BACKUP']) await become(role)
   t.equal(idOf(), before, 'the file was not replaced')

@@ -1,15 +1,12 @@
-import { sleep, type Timer } from '../../../kernel/index.js'
+import { sleep } from '../../../kernel/index.js'
 import { type EventSegments, StorageFullError } from '../../../storage/index.js'
 import type { ContextOptions } from '../event-store-options.js'
 
 const FULL_DISK_RETRY_MS = 500
-/** Less data than this may wait for `CoreOptions.flushDelayMs`. */
-const DELAYED_BYTES_MAX = 48 * 1024
 
 /** Writes applied transactions to the segment files, and applies backpressure to the log when the disk cannot keep up. */
 export class SegmentFlusher {
   #flushing: Promise<void> | undefined
-  #delay: Timer | undefined
   #isDiskFull = false
   #isClosed = false
 
@@ -28,7 +25,6 @@ export class SegmentFlusher {
    * report I/O errors themselves.
    */
   #run(): Promise<void> {
-    this.#cancelDelay()
     this.#flushing ??= this.segments
       .flush()
       .then(() => this.#setDiskFull(false))
@@ -43,20 +39,14 @@ export class SegmentFlusher {
 
   /** Called after each batch of applied entries. If it returns a promise, the next batch waits for it. */
   endBatch(): Promise<void> | undefined {
-    const { clock, flushDelayMs = 0, unwrittenBytesMax } = this.options
-    if (flushDelayMs > 0 && this.segments.unwrittenBytes < Math.min(DELAYED_BYTES_MAX, unwrittenBytesMax)) {
-      this.#delay ??= clock.after(flushDelayMs, () => void this.#run())
-      return undefined
-    }
     const flushing = this.#run()
-    return this.segments.unwrittenBytes > unwrittenBytesMax
+    return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())
       : undefined
   }
 
   close(): Promise<void> {
     this.#isClosed = true
-    this.#cancelDelay()
     return this.segments.close()
   }
 
@@ -73,11 +63,6 @@ export class SegmentFlusher {
     }
     // The context is about to be closed, or is still replaying its log. Stop applying entries, so that memory does not fill up.
     if (this.segments.failure !== undefined) throw this.segments.failure
-  }
-
-  #cancelDelay(): void {
-    this.#delay?.cancel()
-    this.#delay = undefined
   }
 
   #setDiskFull(isFull: boolean): void {

@@ -108,7 +108,6 @@ export class Server {
         tailBytesMax: KiB,
         readCacheBytesMax: 8 * KiB,
         unwrittenBytesMax: 1024 * KiB,
-        flushDelayMs: 20,
         limits: { eventsMax: 1000, transactionBytesMax: 1024 * KiB },
         tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
