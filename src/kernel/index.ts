@@ -11,7 +11,13 @@ export {
   stripIpv6Brackets
 } from './address.js'
 export type { Owner } from './admission/account.js'
-export { Admission, AdmissionControl, NO_CONTEXT, unlimitedReservation } from './admission/admission.js'
+export {
+  Admission,
+  AdmissionControl,
+  NO_CONTEXT,
+  SERVER_OWNER,
+  unlimitedReservation
+} from './admission/admission.js'
 export type { Loan } from './admission/loan.js'
 export { UNAUTHENTICATED } from './admission/policy.js'
 export type { Reservation } from './admission/reservation.js'

@@ -113,7 +113,8 @@ t.test('a stalled reader uses only its share of memory', async t => {
   const stalled = connect(t, server.grpcPort)
   for (let i = 0; i < 300; i++) request(stalled, path, APPLICATION).end(frame(readRequest))
   await assertMetric(t, 'myelin.admission.waiting', count => count > 200)
-  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 25 * MIB && bytes < 33 * MIB)
+  // A client may use half of what the read worker leaves of the 64 MB.
+  await assertMetric(t, 'myelin.admission.memory', bytes => bytes > 19 * MIB && bytes < 25 * MIB)
   const { messages } = await exchange(connect(t, server.grpcPort), path, [readRequest], APPLICATION)
   t.same(
     messages.map(({ length }) => Math.floor(length / 1000)),

@@ -7,6 +7,7 @@ import {
   gauge,
   type Logger,
   type Measurement,
+  SERVER_OWNER,
   type Settings
 } from '../../../src/kernel/index.js'
 import { WorkerPool } from './worker-pool.js'
@@ -19,7 +20,6 @@ const CACHE_BYTES = 2 * 1024 * 1024
 const MEMORY_FRACTION = 1 / 4
 /** All workers together use at most about this many threads of the thread pool. */
 const POOL_READS_MAX = 8
-const OWNER = { context: '<read workers>', caller: '', client: '' }
 
 interface ReadWorkerDeps {
   readonly settings: Settings
@@ -48,7 +48,7 @@ export function createReadWorkers(
       execArgv: [],
       resourceLimits: { maxYoungGenerationSizeMb: 4 }
     })
-  const memory = admission.memory.reserve(OWNER)
+  const memory = admission.memory.reserve(SERVER_OWNER)
   return new WorkerPool({ spawn, workersMax, memory, workerBytes: WORKER_BYTES, clock, log })
 }
 

@@ -7,6 +7,7 @@ import { lruCache } from '../lru-cache.js'
 import { counter, gauge } from '../measurements.js'
 import type { Measurement, MetricsSource } from '../observability.js'
 import type { Settings } from '../settings.js'
+import type { Owner } from './account.js'
 import type { ResourceOptions } from './policy.js'
 import type { Reservation } from './reservation.js'
 import { type OverloadListener, SharedResource } from './shared-resource.js'
@@ -33,6 +34,8 @@ interface Overload {
 const MEMORY_PROPERTY = 'myelin.admission.memory-max'
 /** Stands for all usage outside a context in metrics and logs, because the names of such accounts contain the names of callers. */
 export const NO_CONTEXT = '<none>'
+/** The owner of memory that the server needs in order to serve clients, but holds for none in particular. It reduces what they may use. */
+export const SERVER_OWNER: Owner = { context: '<server>', caller: '', client: '' }
 const OVERLOADS_MAX = 1000
 const REPORTED_MS = 30_000
 const LOG_INTERVAL_MS = 60_000
@@ -91,7 +94,7 @@ export class AdmissionControl implements MetricsSource, HealthCheck {
     yield gauge(
       'myelin.admission.memory',
       'Memory held on behalf of all clients',
-      this.memory.used,
+      this.memory.used - (this.memory.node.children.get(SERVER_OWNER.context)?.used ?? 0),
       {},
       'bytes'
     )

@@ -23,11 +23,11 @@ for (const workers of [2, 0])
       await server.stop()
       await server.remove()
     })
-    const metric = async (name: string) => {
+    const metric = async (name: string, label = '') => {
       const lines = (await (await fetch(`${server.url}/actuator/prometheus`)).text()).split('\n')
       return Number(
         lines
-          .find(line => line.startsWith(name))!
+          .find(line => line.startsWith(name) && line.includes(label))!
           .split(' ')
           .at(-1)
       )
@@ -47,6 +47,7 @@ for (const workers of [2, 0])
     await replay()
     t.equal((await metric('myelin_read_workers_jobs_total')) > 0, workers > 0)
     t.equal((await metric('myelin_read_jobs_in_process_total')) > inProcess, workers === 0)
-    t.equal((await metric('myelin_admission_memory_bytes')) >= 16 * MIB, workers > 0)
+    t.equal((await metric('myelin_admission_used', 'resource="memory"')) >= 16 * MIB, workers > 0)
+    t.ok((await metric('myelin_admission_memory_bytes')) < 16 * MIB, 'no client holds that memory')
     t.equal(await server.stop(), 0)
   })
