@@ -123,8 +123,9 @@ export class Progress {
    */
   maybeDecreaseTo(rejected: Index, hint: Index): boolean {
     if (this.state === ProgressState.snapshot) return false
+    // The peer has acknowledged this index, so probing again at once could only repeat the exchange, without pause.
+    if (rejected <= this.match) return false
     if (this.state === ProgressState.replicate) {
-      if (rejected <= this.match) return false
       this.next = this.match + 1
     } else {
       if (this.next - 1 !== rejected) return false

@@ -104,7 +104,7 @@ t.test('while a peer is probed, only the response to the latest probe counts', a
       [0, 10, 10, 9, false, 10],
       [0, 10, 9, 9, true, 9],
       [0, 2, 1, 1, true, 1],
-      [0, 1, 0, 0, true, 1],
+      [4, 5, 4, 3, false, 5],
       [0, 10, 9, 2, true, 3],
       [0, 10, 9, 0, true, 1],
       [4, 10, 9, 2, true, 5]

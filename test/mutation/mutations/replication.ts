@@ -134,7 +134,7 @@ export const REPLICATION = [
       '',
       'snapshot-on-join'
     ],
-    ['a stale rejection is processed while replicating', 'rejected <= this.match', 'false', 'progress'],
+    ['a rejection of an acknowledged index is processed', 'rejected <= this.match', 'false', 'progress'],
     ['a stale rejection is processed while probing', 'this.next - 1 !== rejected', 'false', 'progress'],
     [
       'a rejection is processed while a snapshot is in flight',

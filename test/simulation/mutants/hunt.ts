@@ -17,15 +17,17 @@ export interface HuntOptions {
   readonly without?: readonly Fault[]
 }
 
-/** Runs seeds in order, starting at 1, until one catches the mutant. */
+/** Runs up to `seeds` seeds in order, until one catches the mutant. Seeds that lack the fault class that the mutant needs are skipped. */
 export async function hunt(mutant: Mutant, { seeds, steps, without = [] }: HuntOptions): Promise<HuntResult> {
-  const { profile, storage } = mutant
-  for (let seed = 1; seed <= seeds; seed++) {
+  const { profile, storage, requiredFault } = mutant
+  for (let seed = 1, runs = 0; runs < seeds; seed++) {
+    if (requiredFault !== undefined && !drawConfig({ seed, steps, profile }).faults[requiredFault]) continue
+    runs++
     const { failure } = await runNode(drawConfig({ seed, steps, profile, without }), {
       storage,
       hooks: mutant.hooks()
     })
-    if (failure !== undefined) return { foundBySeed: seed, seeds: seed, message: firstLine(failure) }
+    if (failure !== undefined) return { foundBySeed: seed, seeds: runs, message: firstLine(failure) }
   }
   return { foundBySeed: undefined, seeds, message: 'every run passed' }
 }

@@ -2,6 +2,7 @@ import type { Logger } from '../../../src/kernel/index.js'
 import { CrashedError } from '../../../src/storage/testing.js'
 import type { SimulationConfig } from '../world/config.js'
 import type { RunResult } from '../world/run-result.js'
+import { demand } from '../world/violation.js'
 import type { NodeHooks } from './hooks.js'
 import { drawNodeConfig, STEP_MS, type Storage } from './node-config.js'
 import { NodeLiveness } from './node-liveness.js'
@@ -9,6 +10,8 @@ import { NodeNemesis } from './node-nemesis.js'
 import { NodeWorld } from './node-world.js'
 
 const NUDGE_STEPS = 15
+/** Far more than any correct run needs. Without a bound, nodes that answer each other in a loop would make a run last for hours. */
+const STEP_ACTIONS_MAX = 50_000
 
 export interface NodeRunOptions {
   readonly storage?: Storage
@@ -64,7 +67,9 @@ async function settle(world: NodeWorld): Promise<void> {
 }
 
 async function runUntil(world: NodeWorld, time: number): Promise<void> {
+  let actions = 0
   for (let run = world.clock.next(time); run !== undefined; run = world.clock.next(time)) {
+    demand(++actions <= STEP_ACTIONS_MAX, 'liveness', () => `a step has over ${STEP_ACTIONS_MAX} actions`)
     run()
     await drain(world)
   }
