@@ -13,8 +13,10 @@ import {
 /** The size of the store that workloads read from. */
 export const STORED_EVENTS = 100_000
 export const EVENTS_PER_ENTITY = 10
-/** A workload with few operations in flight first runs with this many, because V8 optimizes code only after many calls. */
-const WARM_UP_IN_FLIGHT = 32
+/** V8 optimizes code only after thousands of calls. Until then, Myelin needs up to four times as much CPU time. */
+const WARM_UP_OPERATIONS = 12_000
+/** To reach that number, a slow workload may warm up for this many times the scheduled length. */
+const WARM_UP_PERIODS_MAX = 16
 /** Entities that workloads create are numbered above those that `fill` creates. */
 let nextEntity = 100_000_000
 let nextCommandType = 0
@@ -197,7 +199,7 @@ export async function openLoad(system: Endpoint, workload: Workload): Promise<Op
   while (clients.length < (workload.connections ?? nodes.length))
     await connect(nodes[clients.length % nodes.length]!)
   const operations = Array.from(
-    { length: Math.max(inFlight, WARM_UP_IN_FLIGHT) },
+    { length: inFlight },
     (_, loop) => workload.loop(clients[loop % clients.length]!, { storedEvents: stored() ?? 0, commandType })!
   )
   if (needs === 'handler') {
@@ -229,8 +231,7 @@ export async function compareSides(
       const load = await openLoad(system, workload)
       if (load === undefined) continue
       loads.set(name, load)
-      if (load.inFlight < WARM_UP_IN_FLIGHT && load.events === undefined)
-        await closedLoop({ ...load, inFlight: WARM_UP_IN_FLIGHT }, run.schedule(defaults).warmUpSeconds / 2)
+      await warmUp(load, run.schedule(defaults).warmUpSeconds)
     }
     const subjects = [...loads].map(([name, load]) => ({
       name,
@@ -240,6 +241,12 @@ export async function compareSides(
   } finally {
     for (const load of loads.values()) await load.close()
   }
+}
+
+async function warmUp(load: Load, periodSeconds: number): Promise<void> {
+  let operations = 0
+  for (let period = 0; period < WARM_UP_PERIODS_MAX && operations < WARM_UP_OPERATIONS; period++)
+    operations += (await closedLoop(load, periodSeconds)).perSecond! * periodSeconds
 }
 
 /** Like `compareSides`, with the same workload on every system. */

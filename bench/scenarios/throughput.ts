@@ -64,9 +64,7 @@ async function compareWithPeers(
   const starts = [() => Myelin.start({ nodes, contexts: ['default'] }), ...installed(run, peers, nodes)]
   await withSystems<System, void>(starts, async systems => {
     for (const [workload, targets = {}] of cases) {
-      // Three nodes share the cores while they compile the append path, which the first case starts.
-      const warmUpSeconds = nodes > 1 && workload === cases[0]![0] ? 10 : 2
-      const [myelin, ...others] = await compareSystems(run, systems, workload, { warmUpSeconds })
+      const [myelin, ...others] = await compareSystems(run, systems, workload)
       for (const peer of others.filter(({ name }) => name in targets))
         run.atLeast(`rate relative to ${peer.name}`, ratioOf(myelin!, peer, 'perSecond'), targets[peer.name]!)
     }
@@ -81,7 +79,9 @@ async function compareWithPeers(
 export async function lastRelease(run: Run): Promise<void> {
   const versions = [{ name: LAST_RELEASE, checkout: lastReleaseServer() }, {}]
   const plain = [
+    'source-1',
     'source-32',
+    'aggregate-1',
     'aggregate-32',
     'replay',
     'classic-replay',

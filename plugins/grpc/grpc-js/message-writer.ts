@@ -1,7 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Reservation } from '../../../src/kernel/index.js'
-
-const PREFIX_BYTES = 5
+import { MESSAGE_PREFIX_BYTES } from '../../../src/wire/grpc/index.js'
 
 export interface WriterOptions {
   /** Unsent bytes are charged to this. */
@@ -30,10 +29,10 @@ export class MessageWriter {
 
   write(message: Buffer): boolean {
     const { memory, bufferedBytesMax } = this.options
-    memory.charge(message.length + PREFIX_BYTES)
+    memory.charge(message.length + MESSAGE_PREFIX_BYTES)
     if (this.#batch.length === 0) process.nextTick(flush, this)
     this.#batch.push(message)
-    this.#batchBytes += message.length + PREFIX_BYTES
+    this.#batchBytes += message.length + MESSAGE_PREFIX_BYTES
     if (this.unsentBytes < bufferedBytesMax && memory.fits(0)) return true
     this.#isBackpressured = true
     return false

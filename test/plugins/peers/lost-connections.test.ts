@@ -1,12 +1,22 @@
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { PeerConnection } from '../../../plugins/peers/sockets/peer-connection.js'
 import { ReconnectingConnection } from '../../../plugins/peers/sockets/reconnecting-connection.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { encodePing, encodeWelcome, Lane, lengthPrefix } from '../../../src/peers/index.js'
 import { TcpProxy } from './tcp-proxy.js'
 import { type Addresses, append, heartbeat, startNode, until, vote } from './transports.js'
+
+type Node = Awaited<ReturnType<typeof startNode>>
+
+async function connectThroughProxy(t: Test, a: Node, b: Node, addresses: Addresses): Promise<TcpProxy> {
+  const proxy = await TcpProxy.start(t, b.network.port)
+  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
+  a.transport.send('b', [vote(1, 1)])
+  await until('connected', () => a.transport.peers[0]?.connected === true)
+  return proxy
+}
 
 t.test('reports a process exit once, and delivers messages after the restart', async t => {
   const addresses: Addresses = new Map()
@@ -48,10 +58,7 @@ t.test('repeats the report of an exit after the last message from that process',
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)
-  const proxy = await TcpProxy.start(t, b.network.port)
-  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-  a.transport.send('b', [vote(1, 1)])
-  await until('connected', () => a.transport.peers[0]?.connected === true)
+  const proxy = await connectThroughProxy(t, a, b, addresses)
   proxy.stopListening()
   proxy.breakAll()
   await until('the exit is reported', () => a.recorder.ends.length === 1)
@@ -69,10 +76,7 @@ t.test(
     const addresses: Addresses = new Map()
     const a = await startNode(t, 'a', addresses)
     const b = await startNode(t, 'b', addresses, { messageBytesMax: 2 * 1024 * 1024 })
-    const proxy = await TcpProxy.start(t, b.network.port)
-    addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-    a.transport.send('b', [vote(1, 1)])
-    await until('connected', () => a.transport.peers[0]?.connected === true)
+    const proxy = await connectThroughProxy(t, a, b, addresses)
     proxy.stopListening()
     let attempts = 0
     const resolve = addresses.get.bind(addresses)
@@ -92,10 +96,7 @@ t.test('reports an exit for a node that restarted between two connection attempt
   const a = await startNode(t, 'a', addresses)
   const first = await startNode(t, 'b', addresses)
   const second = await startNode(t, 'b', addresses)
-  const proxy = await TcpProxy.start(t, first.network.port)
-  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-  a.transport.send('b', [vote(1, 1)])
-  await until('connected', () => a.transport.peers[0]?.connected === true)
+  const proxy = await connectThroughProxy(t, a, first, addresses)
   proxy.target = second.network.port
   proxy.breakAll()
   await until('connected to the restarted node', () => a.transport.peers[0]!.connects === 4)
@@ -107,10 +108,7 @@ t.test('reconnects immediately after a connection reset, without reporting an ex
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)
-  const proxy = await TcpProxy.start(t, b.network.port)
-  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-  a.transport.send('b', [vote(1, 1)])
-  await until('connected', () => a.transport.peers[0]?.connected === true)
+  const proxy = await connectThroughProxy(t, a, b, addresses)
   const start = Date.now()
   proxy.breakAll()
   await until(
@@ -129,10 +127,7 @@ t.test('detects a black-holed connection and replaces it once the network recove
   const times = { keepAliveMs: 50, keepAliveTimeoutMs: 150, connectTimeoutMs: 200, retryMsMax: 100 }
   const a = await startNode(t, 'a', addresses, times)
   const b = await startNode(t, 'b', addresses)
-  const proxy = await TcpProxy.start(t, b.network.port)
-  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-  a.transport.send('b', [vote(1, 1)])
-  await until('connected', () => a.transport.peers[0]?.connected === true)
+  const proxy = await connectThroughProxy(t, a, b, addresses)
   await sleep(400)
   t.equal(a.transport.peers[0]!.losses, 0, 'a responsive connection is left alone')
   const start = Date.now()

@@ -1,5 +1,11 @@
 import type { Reservation } from '../../../kernel/index.js'
-import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from '../../grpc/index.js'
+import {
+  type CallMetadata,
+  type GrpcMethod,
+  MESSAGE_PREFIX_BYTES,
+  type MessageBatch,
+  type OversizeReader
+} from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
@@ -16,8 +22,8 @@ export interface CallOwner {
   onCallEnded(call: GrpcCall): void
 }
 
-/** The five-byte message prefix. All calls can share this buffer because a stream copies it on write. */
-const PREFIX = Buffer.alloc(5)
+/** The message prefix. All calls can share this buffer because a stream copies it on write. */
+const PREFIX = Buffer.alloc(MESSAGE_PREFIX_BYTES)
 const NO_PREFIX = Buffer.alloc(0)
 
 /** One gRPC call on an HTTP/2 stream. */

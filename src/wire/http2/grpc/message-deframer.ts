@@ -1,7 +1,7 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
 import { type Reservation, TickBudget } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
-import type { OversizeReader } from '../../grpc/index.js'
+import { MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { retainableSlice } from '../../retainable-slice.js'
 import { GrpcStatusError } from './grpc-status-error.js'
@@ -20,7 +20,6 @@ export interface DeframerOptions {
   readonly messageBytesMax: number
 }
 
-const PREFIX_BYTES = 5
 const COMPRESSED_FLAG = 1
 /** Small chunks are coalesced up to this size, because each Buffer object has hundreds of bytes of overhead. */
 const JOINED_BYTES_MAX = 8 * 1024
@@ -43,7 +42,7 @@ export class MessageDeframer {
   #bufferedBytes = 0
   /** Number of buffered bytes that are charged to `memory`. */
   #countedBytes = 0
-  #neededBytes = PREFIX_BYTES
+  #neededBytes = MESSAGE_PREFIX_BYTES
   #isPaused = false
   /** Whether the next message is compressed, and waits for a later event loop iteration. */
   #isDeferred = false
@@ -222,23 +221,23 @@ export class MessageDeframer {
   #deframe(bytes: Buffer, from: number, to: number): number {
     let offset = from
     if (this.#oversize !== undefined) offset = this.#passOversize(bytes, offset, to)
-    else this.#neededBytes = PREFIX_BYTES
-    while (!this.#isPaused && !this.#isDone && to - offset >= PREFIX_BYTES) {
+    else this.#neededBytes = MESSAGE_PREFIX_BYTES
+    while (!this.#isPaused && !this.#isDone && to - offset >= MESSAGE_PREFIX_BYTES) {
       const length = bytes.readUInt32BE(offset + 1)
       if (length > this.#messageBytesMax) {
         offset = this.#beginOversize(bytes, offset, to)
         continue
       }
-      const end = offset + PREFIX_BYTES + length
+      const end = offset + MESSAGE_PREFIX_BYTES + length
       if (end > to) {
-        this.#neededBytes = PREFIX_BYTES + length
+        this.#neededBytes = MESSAGE_PREFIX_BYTES + length
         return offset
       }
       if (bytes[offset] === COMPRESSED_FLAG && decompression.isExhausted) {
         this.#defer()
         return offset
       }
-      this.#emit(bytes[offset]!, bytes.subarray(offset + PREFIX_BYTES, end))
+      this.#emit(bytes[offset]!, bytes.subarray(offset + MESSAGE_PREFIX_BYTES, end))
       offset = end
     }
     return offset
@@ -254,7 +253,7 @@ export class MessageDeframer {
       return from
     }
     this.#oversize = { reader, remainingBytes }
-    return this.#passOversize(bytes, from + PREFIX_BYTES, to)
+    return this.#passOversize(bytes, from + MESSAGE_PREFIX_BYTES, to)
   }
 
   #passOversize(bytes: Buffer, from: number, to: number): number {
@@ -262,7 +261,7 @@ export class MessageDeframer {
     const end = Math.min(to, from + oversize.remainingBytes)
     oversize.reader.push(bytes.subarray(from, end))
     oversize.remainingBytes -= end - from
-    this.#neededBytes = oversize.remainingBytes > 0 ? 1 : PREFIX_BYTES
+    this.#neededBytes = oversize.remainingBytes > 0 ? 1 : MESSAGE_PREFIX_BYTES
     if (oversize.remainingBytes > 0) return end
     this.#oversize = undefined
     oversize.reader.end()

@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
@@ -113,22 +114,35 @@ export class RemedyFollower {
   }
 
   /**
-   * Repairs a context from a disk that was set aside during quorum-loss recovery and may have the events intact, as the manual suggests.
+   * Repairs a context from a disk that was set aside during quorum-loss recovery, or from the quarantine of a former member, as the manual
+   * suggests.
    */
-  async #repairFromOldDisk({ serving: server, disks }: Machine, context: string): Promise<void> {
+  async #repairFromOldDisk({ serving: server, disks, world }: Machine, context: string): Promise<void> {
     const record = server?.metadata.find(context)
-    if (record === undefined || this.#setAside.length === 0) return
-    const { events } = pick(this.console.random, this.#setAside)
-    const directory = `${EVENTS_DIRECTORY}/${record.directory}`
+    if (record === undefined) return
+    const quarantined = `${EVENTS_DIRECTORY}/_quarantine/${record.directory}.member-`
+    const sources = [
+      ...this.#setAside.map(({ events }) => ({
+        events,
+        directory: `${EVENTS_DIRECTORY}/${record.directory}`
+      })),
+      ...world.machines.flatMap(({ disks: { events } }) =>
+        events.paths
+          .filter(path => path.startsWith(quarantined) && path.endsWith('.events'))
+          .map(path => ({ events, directory: posix.dirname(path) }))
+      )
+    ]
+    if (sources.length === 0) return
+    const { events, directory } = pick(this.console.random, sources)
     const paths = events.paths.filter(path => path.startsWith(`${directory}/`))
     const copyOf = (path: string) => path.replace(directory, '/import')
-    for (const path of paths) disks.events.put(copyOf(path), events.contentOf(path))
+    for (const path of paths) disks.control.put(copyOf(path), events.contentOf(path))
     await this.console.send(
       `repair ${context} from an old disk`,
       ({ cluster }) => cluster.repair.repair(context, '/import'),
       server
     )
-    for (const path of paths) disks.events.put(copyOf(path), undefined)
+    for (const path of paths) disks.control.put(copyOf(path), undefined)
   }
 
   /**
