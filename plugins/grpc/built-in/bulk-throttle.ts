@@ -2,9 +2,16 @@
 const ACTIVE_MS = 1000
 /** About as long as a small append takes, including its fsync. */
 const PAUSE_MS = 3
-/** Pauses take at most this fraction of the time, so bulk input keeps the rest however many small calls there are. */
+/** Pauses take at most this fraction of the time. */
 const PAUSED_FRACTION = 1 / 3
 const CREDIT_MS_MAX = 10
+/**
+ * Small calls lose their priority while their input takes more than this fraction of the time. Bulk input gets one short slice per event loop
+ * iteration, so a flood that makes the iterations long would starve it.
+ */
+const SMALL_CALLS_FRACTION = 1 / 5
+/** How far a burst of small calls may exceed that fraction. The excess is remembered up to twice this amount. */
+const EXCESS_MS_MAX = 10
 
 interface SmallCall {
   context: string | undefined
@@ -25,16 +32,26 @@ export class BulkThrottle {
   #pausedUntilMs = Number.NEGATIVE_INFINITY
   #creditMs = CREDIT_MS_MAX
   #creditedAtMs = Number.NEGATIVE_INFINITY
+  /** The context of the latest bulk input, which must not be able to end the priority of others with small calls of its own. */
+  #bulkContext: string | undefined
+  #excessMs = 0
+  #excessAtMs = 0
 
-  recordSmallCall(context: string, nowMs: number): void {
+  /** Records a small call, whose input took `tookMs` to process. */
+  recordSmallCall(context: string, nowMs: number, tookMs = 0): void {
+    if (context !== this.#bulkContext) {
+      this.#excessMs = Math.min(2 * EXCESS_MS_MAX, this.#excessMsAt(nowMs) + tookMs)
+      this.#excessAtMs = nowMs
+    }
     if (context !== this.#latest.context) [this.#latest, this.#other] = [this.#other, this.#latest]
     this.#latest.context = context
     this.#latest.atMs = nowMs
   }
 
-  /** Returns whether another context is active, so that this one's bulk input must be processed in short slices. */
+  /** Returns whether another context has priority, so that this one's bulk input must be processed in short slices. */
   isContended(context: string, nowMs: number): boolean {
-    return nowMs - this.#lastSmallCallMs(context) < ACTIVE_MS
+    this.#bulkContext = context
+    return nowMs - this.#lastSmallCallMs(context) < ACTIVE_MS && this.#excessMsAt(nowMs) <= EXCESS_MS_MAX
   }
 
   /** Returns how many milliseconds this context's bulk input must wait now. Concurrent callers share one pause. */
@@ -52,6 +69,10 @@ export class BulkThrottle {
       this.#pausedUntilMs = fromMs + addedMs
     }
     return Math.max(0, Math.round(this.#pausedUntilMs - nowMs))
+  }
+
+  #excessMsAt(nowMs: number): number {
+    return Math.max(0, this.#excessMs - (nowMs - this.#excessAtMs) * SMALL_CALLS_FRACTION)
   }
 
   #lastSmallCallMs(exceptContext: string): number {

@@ -8,6 +8,8 @@ export interface Flushable {
  * the same connection, those messages are sent in a single write.
  */
 export class FlushScheduler {
+  /** Counts the event loop iterations that had output. */
+  rounds = 0
   #waiting: Flushable[] = []
 
   add(connection: Flushable): void {
@@ -18,6 +20,7 @@ export class FlushScheduler {
   readonly #flush = (): void => {
     const waiting = this.#waiting
     this.#waiting = []
+    this.rounds++
     for (const connection of waiting) connection.flush()
   }
 }

@@ -23,8 +23,11 @@ export interface SocketConnectionOptions extends GrpcOptions {
 const CLOSING_MS = 1000
 /** Unauthenticated input is processed in slices of this size. The first slice is never throttled, so that a client can authenticate. */
 const SLICE_BYTES = 2048
-/** A chunk of this size means that more input is waiting. Unless the socket is paused, Node.js reads up to 32 of them at once. */
-const FULL_CHUNK_BYTES = 16 * 1024
+/**
+ * Input is bulk once this much of it arrives between two flushes. More is then waiting, and unless the socket is paused, Node.js reads up to
+ * 2 MiB at once. It is a little less than a full TLS record, whose exact size depends on the client.
+ */
+const BULK_BYTES = 15 * 1024
 /** The time slice for bulk input while another context is making small calls. */
 const CONTENDED_SLICE_MS = 0.25
 
@@ -38,6 +41,8 @@ export class SocketConnection implements ByteSink {
   #outputMemory: Reservation | undefined
   #endedMs: number | undefined
   #unauthenticatedBytes = 0
+  /** The input since the last flush. A chunk alone says little, because under TLS the client chooses its size. */
+  readonly #burst = { round: 0, bytes: 0 }
   /** Processes the input that `#putBack` has returned to the socket. `read` delivers it at once, within the current turn. */
   readonly #resumeReading = () => {
     this.#input.hold(0)
@@ -102,17 +107,28 @@ export class SocketConnection implements ByteSink {
     const { http2 } = this.#grpc
     const { allowanceMs } = readBudget
     const { lastStreamId } = http2
-    const isFull = chunk.length >= FULL_CHUNK_BYTES
-    if (allowanceMs === 0 || (isFull && bulkThrottle.isContended(this.#context, nowMs())))
+    const isBulk = this.#addToBurst(chunk) >= BULK_BYTES
+    const startMs = nowMs()
+    if (allowanceMs === 0 || (isBulk && bulkThrottle.isContended(this.#context, startMs)))
       http2.enqueue(chunk)
-    else if (this.#receive(chunk, allowanceMs) && !(isFull && readBudget.isExhausted)) {
-      if (!isFull && http2.lastStreamId !== lastStreamId) bulkThrottle.recordSmallCall(this.#context, nowMs())
+    else if (this.#receive(chunk, allowanceMs) && !(isBulk && readBudget.isExhausted)) {
+      if (isBulk || http2.lastStreamId === lastStreamId) return
+      const endMs = nowMs()
+      bulkThrottle.recordSmallCall(this.#context, endMs, endMs - startMs)
       return
     }
     this.socket.pause()
     this.#input.hold(chunk.buffer.byteLength)
     this.#isWaitingForTurn = true
-    this.#awaitTurn(isFull)
+    this.#awaitTurn(isBulk)
+  }
+
+  #addToBurst(chunk: Buffer): number {
+    const burst = this.#burst
+    const { rounds } = this.options.flushScheduler
+    burst.bytes = (burst.round === rounds ? burst.bytes : 0) + chunk.length
+    burst.round = rounds
+    return burst.bytes
   }
 
   #awaitTurn(isBulk: boolean): void {

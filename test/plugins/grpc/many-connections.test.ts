@@ -103,6 +103,44 @@ t.test('bulk input pauses after a small call in another context, but not in its 
   await eventually(() => served.includes('/second'), 'the bulk input continues')
 })
 
+// TLS delivers one record per chunk, and the sender chooses their size. Java's hold 16,367 bytes.
+for (const chunkBytes of [16_367, 512])
+  t.test(`bulk input also pauses if it arrives in chunks of ${chunkBytes} bytes`, async t => {
+    const { clock, served, open } = start(t, { callMs: 0 })
+    const [[bulk], [quiet]] = [await open('noisy', 1), await open('quiet', 1)]
+    quiet!.push(call('/quiet'))
+    const input = Buffer.concat([FILLER, call('/bulk')])
+    for (let at = 0; at < input.length; at += chunkBytes) bulk!.push(input.subarray(at, at + chunkBytes))
+    for (let i = 0; i < 5; i++) await setImmediate()
+    t.same(served, ['/quiet'])
+    clock.advance(3)
+    await eventually(() => served.includes('/bulk'), 'the bulk input continues')
+  })
+
+t.test('small calls do not add up to bulk input over time', async t => {
+  const { served, open } = start(t, { callMs: 0 })
+  const [[steady], [quiet]] = [await open('steady', 1), await open('quiet', 1)]
+  quiet!.push(call('/quiet'))
+  for (let i = 0; i < 10; i++) {
+    steady!.push(Buffer.concat([call('/steady', 2 * i + 1), frame(0xfa, 0, 0, Buffer.alloc(4000))]))
+    await setImmediate()
+  }
+  t.equal(served.length, 11)
+})
+
+t.test('a flood of small calls does not starve the bulk input of another context', async t => {
+  const { clock, served, open } = start(t, { callMs: 0.5 })
+  const [[bulk], flood] = [await open('bulk', 1), await open('flood', 16)]
+  for (let id = 1; id < 2000; id += 2) bulk!.push(Buffer.concat([call('/bulk', id), FILLER]))
+  for (let id = 1; id < 80; id += 2) {
+    for (const socket of flood) socket.push(call('/flood', id))
+    await setImmediate()
+    clock.advance(0)
+  }
+  const share = served.filter(path => path === '/bulk').length / served.length
+  t.ok(share > 1 / 3, `bulk input had ${share} of the time`)
+})
+
 t.test('output that a socket does not accept is charged, and can be evicted', async t => {
   const { clock, memory, open } = start(t, { memoryBytesMax: MIB })
   const stuck = await open('noisy', 900, false)
