@@ -51,6 +51,20 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   t.same([...(await fixture.streams.list())], [])
 })
 
+t.test('a stream that is catching up gives way to live streams', async t => {
+  const fixture = await StreamFixture.open()
+  await fixture.append(1000)
+  await fixture.streams.create('live', streamProperties({ initialPosition: 999 }))
+  const clients = [await fixture.connect({ permits: 0 }), await fixture.connect({ id: 'live', permits: 0 })]
+  const order: number[] = []
+  for (const [i, client] of clients.entries()) {
+    client.call.write = () => order.push(i) > 0
+    client.request(0, 1)
+  }
+  await runPendingWork()
+  t.same(order, [1, 0])
+})
+
 t.test('a segment is reassigned when its client releases it, or after a timeout', async t => {
   const fixture = await StreamFixture.open({ segments: 4 })
   const first = await fixture.connect()

@@ -110,11 +110,12 @@ export class EventFeed {
       { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
     )
     if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
-    await this.#queueSend(() => this.#distribute(run, hashes))
+    const isReplay = this.deps.store.lastToken() - run.firstToken >= EVENTS_PER_ROUND
+    await this.#queueSend(() => this.#distribute(run, hashes), isReplay)
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
-  #queueSend(send: () => void): Promise<void> {
+  #queueSend(send: () => void, isReplay: boolean): Promise<void> {
     return new Promise((resolve, reject) =>
       this.deps.store.options.tail.scheduler.add(() => {
         try {
@@ -123,7 +124,7 @@ export class EventFeed {
         } catch (error) {
           reject(error)
         }
-      })
+      }, isReplay)
     )
   }
 
