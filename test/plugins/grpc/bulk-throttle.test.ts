@@ -15,15 +15,18 @@ t.test('only the small calls of another context slow down bulk input, and only f
   t.same([throttle.isContended('bulk', 1099), throttle.isContended('bulk', 1100)], [true, false])
 })
 
-t.test('small calls lose their priority while they take much time, but not for those of the bulk context', async t => {
-  const throttle = new BulkThrottle()
-  throttle.recordSmallCall('quiet', 0, 1)
-  t.ok(throttle.isContended('bulk', 0))
-  throttle.recordSmallCall('bulk', 100, 100)
-  t.ok(throttle.isContended('bulk', 100))
-  throttle.recordSmallCall('flood', 200, 100)
-  t.same([throttle.isContended('bulk', 200), throttle.isContended('bulk', 251)], [false, true])
-})
+t.test(
+  'small calls lose their priority while they take much time, but not for those of the bulk context',
+  async t => {
+    const throttle = new BulkThrottle()
+    throttle.recordSmallCall('quiet', 0, 1)
+    t.ok(throttle.isContended('bulk', 0))
+    throttle.recordSmallCall('bulk', 100, 100)
+    t.ok(throttle.isContended('bulk', 100))
+    throttle.recordSmallCall('flood', 200, 100)
+    t.same([throttle.isContended('bulk', 200), throttle.isContended('bulk', 251)], [false, true])
+  }
+)
 
 t.test('pauses take at most a third of the time', async t => {
   const throttle = new BulkThrottle()
