@@ -132,6 +132,7 @@ export const SLOW_FILES = [
   'test/plugins/encryption/wrong-secret.test.ts',
   'test/plugins/eventstore/list-events.test.ts',
   'test/plugins/eventstore/read-memory.test.ts',
+  'test/plugins/eventstore/read-workers/changing-files.test.ts',
   'test/plugins/eventstore/scheduler-service.test.ts',
   'test/plugins/grpc/hostile.test.ts',
   'test/plugins/grpc/over-grpc-js.test.ts',
