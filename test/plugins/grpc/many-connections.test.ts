@@ -103,7 +103,7 @@ t.test('bulk input pauses after a small call in another context, but not in its 
   await eventually(() => served.includes('/second'), 'the bulk input continues')
 })
 
-// TLS delivers one record per chunk, and the sender chooses their size. Java's hold 16,367 bytes.
+// TLS delivers one record per chunk, and the sender chooses their size.
 for (const chunkBytes of [16_367, 512])
   t.test(`bulk input also pauses if it arrives in chunks of ${chunkBytes} bytes`, async t => {
     const { clock, served, open } = start(t, { callMs: 0 })

@@ -175,15 +175,19 @@ t.test('a worker never returns a corrupt event, and the cursor then reports wher
   t.match(pool.counts, { completed: 0, died: 0 })
 })
 
-t.test('a read of a hundred events does not wait for the queue of replays in its context', async t => {
-  const { segments, points, hold } = await stored(t)
-  let replayed = 0
-  const replay = async () => {
-    await segments.jobs.range(ENCODING, 0, 1000)
-    replayed++
+t.test(
+  'short reads and readers near the tail do not wait for the queue of replays in their context',
+  async t => {
+    const { segments, points, hold } = await stored(t)
+    let replayed = 0
+    const replay = async () => {
+      await segments.jobs.range(ENCODING, 0, 1000)
+      replayed++
+    }
+    const finish = await hold(() => Promise.all(Array.from({ length: 100 }, replay)))
+    const reading = points(range(0, 100))!.then(() => replayed)
+    const following = segments.jobs.range(ENCODING, segments.nextToken - 400, EVENTS)!.then(() => replayed)
+    await finish()
+    for (const before of [await reading, await following]) t.ok(before < 10, `${before} replays came first`)
   }
-  const finish = await hold(() => Promise.all(Array.from({ length: 100 }, replay)))
-  const reading = points(range(0, 100))!.then(() => replayed)
-  await finish()
-  t.ok((await reading) < 10, `${await reading} replays came first`)
-})
+)

@@ -1,5 +1,5 @@
 import type { RunJob } from '../../read-scheduler.js'
-import type { TaskOutput } from '../../read-task.js'
+import type { JobKind, TaskOutput } from '../../read-task.js'
 import { BLOCK_BYTES } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
@@ -28,7 +28,7 @@ const RANGE_BYTES_MAX = 2.5 * BLOCK_BYTES
 const SEGMENTS_PER_JOB_MAX = 16
 /** A job that reads more events than this is a bulk job. */
 const SHORT_JOB_EVENTS_MAX = 64
-/** From this many events, a read is probably a replay with criteria. A command may be waiting for a smaller one. */
+/** A reader with this many events ahead of it is probably a replay. One with fewer may be a command handler or a live stream. */
 const REPLAY_EVENTS_MIN = 512
 
 /**
@@ -54,7 +54,7 @@ export class JobReader {
     const { tail, segments, blocks } = this.source
     const find = () => (fromToken < tail.firstToken ? this.#readableSegment(fromToken) : undefined)
     if (find() === undefined) return undefined
-    return this.#schedule(Number.POSITIVE_INFINITY, async run => {
+    return this.#schedule('bulk', tail.firstToken - fromToken, async run => {
       const segment = find()
       if (segment === undefined || fromToken < segments.firstToken) return undefined
       const index = await blocks.index(segment)
@@ -86,7 +86,8 @@ export class JobReader {
       locations.positions[0]! >= (this.source.tail.firstPosition(first) ?? Number.POSITIVE_INFINITY)
     )
       return undefined
-    return this.#schedule(locations.tokens.length, async run => {
+    const { length } = locations.tokens
+    return this.#schedule(length > SHORT_JOB_EVENTS_MAX ? 'bulk' : 'short', length, async run => {
       const { segments, groupEnds, dataEnds } = this.#group(locations)
       if (segments.length === 0) return undefined
       const positions = locations.positions.slice(0, groupEnds.at(-1))
@@ -135,11 +136,11 @@ export class JobReader {
   }
 
   #schedule<Output>(
-    events: number,
+    kind: JobKind,
+    remainingEvents: number,
     prepare: (run: RunJob) => Promise<Output | undefined>
   ): Promise<Output | undefined> {
-    const kind = events > SHORT_JOB_EVENTS_MAX ? 'bulk' : 'short'
-    const owner = events >= REPLAY_EVENTS_MIN ? this.#owners.replays : this.#owners.others
+    const owner = remainingEvents >= REPLAY_EVENTS_MIN ? this.#owners.replays : this.#owners.others
     return this.source.blocks.cache.scheduler.schedule(kind, owner, prepare).catch(() => undefined)
   }
 
