@@ -7,7 +7,7 @@ import type { History } from '../processes/history.js'
 const EVENTS_PER_APPEND_MAX = 3
 /** Entities and replays have a bounded length, so that an operation is as much work at the end of a run as at its start. */
 const ENTITY_EVENTS_MAX = 20
-const REPLAY_EVENTS = 200
+const REPLAY_EVENTS = 100
 const PAYLOAD = Buffer.alloc(200, 'x')
 
 /** An aggregate, or the events with one tag. Each event's id is a number that is unique within the context. */
@@ -121,9 +121,13 @@ export class ContextLoad {
     const count = Math.min(REPLAY_EVENTS, this.#acknowledged)
     const from = random.below(this.#acknowledged - count + 1)
     const values: number[] = []
-    history.streamed({ from, values })
-    for await (const { id } of caller.events.stream({ from, signal }))
-      if (values.push(Number(id)) >= count) break
+    try {
+      for await (const { id } of caller.events.stream({ from, signal }))
+        if (values.push(Number(id)) >= count) break
+    } finally {
+      // The history has the live stream, so a replay that matches it need not be kept in memory.
+      if (values.some((value, i) => value !== this.#streamed[from + i])) history.streamed({ from, values })
+    }
   }
 
   async send(kind: 'command' | 'query', signal: AbortSignal): Promise<void> {

@@ -2,23 +2,26 @@ import t from 'tap'
 import { evaluate, type Interval, quantile } from './evaluation.js'
 
 const MiB = 2 ** 20
+const LOAD = { succeeded: 495, failed: 5, p99Ms: { append: 10, read: 5, replay: 50, message: 2 } }
 const STEADY: Interval = {
-  succeeded: 990,
-  failed: 10,
-  p99Ms: { append: 10, read: 5, replay: 50, message: 2 },
-  usage: { a: { residentBytes: 100 * MiB, descriptors: 100 } }
+  recovery: LOAD,
+  steady: LOAD,
+  usage: { a: { residentBytes: 100 * MiB, descriptors: 100 } },
+  counters: {}
 }
 
+const taking = (p99Ms: Partial<typeof LOAD.p99Ms>) => ({ ...LOAD, p99Ms: { ...LOAD.p99Ms, ...p99Ms } })
 const endingWith = (last: Partial<Interval>) => evaluate([STEADY, STEADY, { ...STEADY, ...last }])
 const using = (mebibytes: number, descriptors: number) => ({
   usage: { a: { residentBytes: mebibytes * MiB, descriptors } }
 })
 
 t.test('memory, descriptors and each p99 may grow by 20 %, and no more', async t => {
-  t.same(endingWith({ ...using(120, 120), p99Ms: { ...STEADY.p99Ms, read: 6 } }), [])
+  t.same(endingWith({ ...using(120, 120), steady: taking({ read: 6 }) }), [])
   t.same(endingWith(using(121, 50)), ['a MiB went from 100 to 121'])
   t.same(endingWith(using(50, 121)), ['a fds went from 100 to 121'])
-  t.same(endingWith({ p99Ms: { ...STEADY.p99Ms, read: 6.1 } }), ['read p99 ms went from 5 to 6.1'])
+  t.same(endingWith({ steady: taking({ read: 6.1 }) }), ['read p99 went from 5 to 6.1'])
+  t.same(endingWith({ recovery: taking({ read: 500 }) }), [])
 })
 
 t.test('the last interval is compared with the second', async t => {
@@ -28,18 +31,23 @@ t.test('the last interval is compared with the second', async t => {
 })
 
 t.test('a run fails if more than 1 % of the operations of any interval fail', async t => {
-  t.same(evaluate([{ ...STEADY, failed: 11 }, STEADY, STEADY]), [
+  t.same(evaluate([{ ...STEADY, recovery: { ...LOAD, failed: 6 } }, STEADY, STEADY]), [
     '11 of 1001 operations failed in interval 1'
   ])
 })
 
 t.test('a run without measurements does not pass', async t => {
   t.equal(evaluate([STEADY, STEADY]).length, 1)
-  t.equal(endingWith({ succeeded: 0, failed: 0 }).length, 1)
+  const nothing = { ...LOAD, succeeded: 0, failed: 0 }
+  t.equal(endingWith({ recovery: nothing, steady: nothing }).length, 1)
   t.equal(endingWith({ usage: {} }).length, 2)
-  t.same(endingWith({ p99Ms: { ...STEADY.p99Ms, append: quantile([], 0.99) } }), [
-    'append p99 ms went from 10 to NaN'
-  ])
+  t.same(endingWith({ steady: taking({ append: quantile([], 0.99) }) }), ['append p99 went from 10 to NaN'])
+})
+
+t.test('a run fails if background work has stopped', async t => {
+  const counting = (backups: number) => ({ ...STEADY, counters: { backups } })
+  t.same(evaluate([1, 2, 3].map(counting)), [])
+  t.same(evaluate([1, 2, 2].map(counting)), ['there were no backups after interval 2'])
 })
 
 t.test('a quantile is the value at its nearest rank', async t => {

@@ -7,15 +7,25 @@ export interface NodeUsage {
   readonly descriptors: number
 }
 
-/** What was measured in one interval of a soak test. */
-export interface Interval {
+/** What the clients have seen in a period. */
+export interface LoadStats {
   readonly succeeded: number
   /** Operations that failed, or were not started because too many were in flight. */
   readonly failed: number
   /** NaN for a kind of which no operation succeeded. */
   readonly p99Ms: Readonly<Record<Kind, number>>
+}
+
+/** What was measured in one interval of a soak test. */
+export interface Interval {
+  /** The first half, in which a node is killed and restarted. Its p99 is that of a few seconds around these events, and is not compared. */
+  readonly recovery: LoadStats
+  /** The second half. */
+  readonly steady: LoadStats
   /** By node name, near the end of the interval. */
   readonly usage: Readonly<Record<string, NodeUsage>>
+  /** By name, counts of work that must go on beside the load. They count from the start of the run. */
+  readonly counters: Readonly<Record<string, number>>
 }
 
 /** The first interval is for warming up, and the second is the baseline. By default, it ends after ten minutes. */
@@ -30,24 +40,29 @@ export function evaluate(intervals: readonly Interval[]): string[] {
   const last = intervals.slice(BASELINE_INDEX + 1).at(-1)
   if (baseline === undefined || last === undefined)
     return ['the run ended before there was an interval to compare']
-  const overloaded = intervals.flatMap(({ succeeded, failed }, i) =>
-    failed / (succeeded + failed) <= FAILED_SHARE_MAX
+  const overloaded = intervals.flatMap(({ recovery, steady }, i) => {
+    const failed = recovery.failed + steady.failed
+    const total = failed + recovery.succeeded + steady.succeeded
+    return failed / total <= FAILED_SHARE_MAX
       ? []
-      : [`${failed} of ${succeeded + failed} operations failed in interval ${i + 1}`]
+      : [`${failed} of ${total} operations failed in interval ${i + 1}`]
+  })
+  const idle = Object.entries(baseline.counters).flatMap(([name, before]) =>
+    last.counters[name]! > before ? [] : [`there were no ${name} after interval ${BASELINE_INDEX + 1}`]
   )
-  const final = statsOf(last)
-  const grown = [...statsOf(baseline)].flatMap(([name, before]) => {
+  const final = statsOf(last.steady, last.usage)
+  const grown = [...statsOf(baseline.steady, baseline.usage)].flatMap(([name, before]) => {
     const after = final.get(name) ?? Number.NaN
     return after <= before * GROWTH_MAX ? [] : [`${name} went from ${format(before)} to ${format(after)}`]
   })
-  return [...overloaded, ...grown]
+  return [...overloaded, ...idle, ...grown]
 }
 
 /** Returns the figures that must not grow, by name. */
-export function statsOf({ p99Ms, usage }: Interval): Map<string, number> {
+export function statsOf({ p99Ms }: LoadStats, usage: Interval['usage']): Map<string, number> {
   const nodes = Object.entries(usage)
   return new Map([
-    ...KINDS.map(kind => [`${kind} p99 ms`, p99Ms[kind]] as const),
+    ...KINDS.map(kind => [`${kind} p99`, p99Ms[kind]] as const),
     ...nodes.map(([node, { residentBytes }]) => [`${node} MiB`, residentBytes / 2 ** 20] as const),
     ...nodes.map(([node, { descriptors }]) => [`${node} fds`, descriptors] as const)
   ])

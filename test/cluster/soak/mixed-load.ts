@@ -4,7 +4,7 @@ import { until } from '../../support/cluster-processes.js'
 import type { ContextHistories } from '../processes/context-histories.js'
 import { type ManyContexts, NODES } from '../processes/many-contexts.js'
 import { ContextLoad } from './context-load.js'
-import { type Interval, KINDS, type Kind, quantile } from './evaluation.js'
+import { KINDS, type Kind, type LoadStats, quantile } from './evaluation.js'
 
 const DEADLINE_MS = 30_000
 const IN_FLIGHT_MAX = 2000
@@ -15,13 +15,14 @@ type Operation = readonly [
   run: (load: ContextLoad, signal: AbortSignal) => Promise<void>
 ]
 
+/** Each kind has at least a fifth of the operations, because a p99 of few samples is mostly noise. */
 const OPERATIONS: readonly Operation[] = [
-  ['append', 8, (load, signal) => load.append(signal)],
+  ['append', 7, (load, signal) => load.append(signal)],
   ['read', 4, (load, signal) => load.readEntity(signal)],
   ['read', 1, (load, signal) => load.readHead(signal)],
-  ['replay', 1, (load, signal) => load.replay(signal)],
-  ['message', 3, (load, signal) => load.send('command', signal)],
-  ['message', 3, (load, signal) => load.send('query', signal)]
+  ['replay', 4, (load, signal) => load.replay(signal)],
+  ['message', 2, (load, signal) => load.send('command', signal)],
+  ['message', 2, (load, signal) => load.send('query', signal)]
 ]
 const WEIGHTED = OPERATIONS.flatMap(operation => new Array<Operation>(operation[1]).fill(operation))
 
@@ -69,7 +70,7 @@ export class MixedLoad {
   }
 
   /** Returns the measurements since the previous call. Throws if a response was wrong. */
-  takeMeasurements(): Omit<Interval, 'usage'> {
+  takeMeasurements(): LoadStats {
     if (this.#fatal !== undefined) throw this.#fatal
     const samples = this.#samples
     const failed = this.#failed
@@ -80,7 +81,7 @@ export class MixedLoad {
         samples.flatMap(one => (one.kind === kind ? one.latencyMs : [])),
         0.99
       )
-    const p99Ms = Object.fromEntries(KINDS.map(kind => [kind, p99Of(kind)])) as Interval['p99Ms']
+    const p99Ms = Object.fromEntries(KINDS.map(kind => [kind, p99Of(kind)])) as LoadStats['p99Ms']
     return { succeeded: samples.length, failed, p99Ms }
   }
 

@@ -1,12 +1,19 @@
+import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { tuneGarbageCollection } from '../../../src/cli/garbage-collection.js'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
-import { BASELINE_INDEX, evaluate, format, type Interval, statsOf } from './evaluation.js'
+import { BASELINE_INDEX, evaluate, format, type Interval, type LoadStats, statsOf } from './evaluation.js'
 import { MixedLoad } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
 
 const READ_DEADLINE_MS = 600_000
+const LAG_RESOLUTION_MS = 10
 const LOG_TAIL_CHARACTERS = 4000
+/** The fractions of an interval for which the killed node stays down, and over which memory and descriptors are sampled. */
+const DOWN_FRACTION = 0.1
+const SAMPLING_FRACTION = 0.2
 
 const { values } = parseArgs({
   options: {
@@ -14,7 +21,7 @@ const { values } = parseArgs({
     /** The time between two kills. */
     'interval-seconds': { type: 'string', default: '300' },
     /** Operations per second, over all contexts. */
-    rate: { type: 'string', default: '200' }
+    rate: { type: 'string', default: '100' }
   }
 })
 const intervalMs = Number(values['interval-seconds']) * 1000
@@ -31,54 +38,68 @@ if (!(count >= 4 && count % 2 === 0 && rate > 0)) {
 // `process.exit` runs the exit handlers, which kill the servers.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
+// The history grows in this process, so frequent full collections would make the latencies grow with it.
+tuneGarbageCollection()
+const clientLag = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS })
+clientLag.enable()
+
 const cluster = new SoakCluster(intervalMs)
+const intervals: Interval[] = []
 try {
-  const failures = await soak()
-  for (const failure of failures) console.log(`FAILED: ${failure}`)
-  if (failures.length === 0)
-    console.log(`PASSED: interval ${count} is within 20 % of interval ${BASELINE_INDEX + 1}`)
-  process.exitCode = failures.length === 0 ? 0 : 1
+  await soak()
 } catch (error) {
   for (const node of NODES)
     console.error(`--- ${node}\n${cluster.nodes.server(node)?.output.slice(-LOG_TAIL_CHARACTERS)}`)
-  console.error('FAILED:', error)
-  process.exitCode = 1
-} finally {
-  await cluster.nodes.remove()
-  // Open connections to killed processes must not keep this process alive.
-  process.exit()
+  console.error(error)
+  cluster.failures.push(String(error))
 }
+const failures = [...cluster.failures, ...evaluate(intervals)]
+for (const failure of failures) console.log(`FAILED: ${failure}`)
+if (failures.length === 0) {
+  console.log(`PASSED: interval ${count} is within 20 % of interval ${BASELINE_INDEX + 1}`)
+  await cluster.nodes.remove()
+} else
+  console.log(`The data is kept in ${NODES.map(node => cluster.nodes.server(node)?.directory).join(' ')}`)
+// Open connections must not keep this process alive.
+process.exit(failures.length === 0 ? 0 : 1)
 
-/** Runs the soak test, and returns the reasons why it has failed. Throws if the history or the files are wrong. */
-async function soak(): Promise<string[]> {
+/** Runs the load, fills `intervals`, and checks the data. Throws if a response or the history is wrong. */
+async function soak(): Promise<void> {
   const histories = new ContextHistories(cluster)
   const load = new MixedLoad(cluster, histories)
   await cluster.form()
   await load.start(rate)
-  const intervals: Interval[] = []
-  for (let index = 0; index < count; index++) {
-    const usage = await cluster.runInterval(index)
-    intervals.push({ ...load.takeMeasurements(), usage })
-    printRow(intervals)
-  }
+  console.log(`Started ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
+  for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
   await load.finish()
   console.log(`Failed operations: ${JSON.stringify(Object.fromEntries(load.errors))}`)
   const events = await histories.check(NODES, READ_DEADLINE_MS)
   console.log(`All nodes have the same ${events} events, which are consistent with every response`)
+  console.log('Scrubbing all nodes and verifying the last backup')
   await cluster.checkFiles()
-  console.log(`All files and the last of ${cluster.backups} backups are intact`)
-  return evaluate(intervals)
 }
 
-/** Prints the last interval, below the headings if it is the first. */
-function printRow(intervals: readonly Interval[]): void {
-  const last = intervals.at(-1)!
-  const cells = [
-    ['interval', intervals.length] as const,
-    ['succeeded', last.succeeded] as const,
-    ['failed', last.failed] as const,
-    ...statsOf(last)
+async function runInterval(index: number, load: MixedLoad): Promise<Interval> {
+  await Promise.all([cluster.disrupt(index, DOWN_FRACTION * intervalMs), delay(intervalMs / 2)])
+  const recovery = load.takeMeasurements()
+  print(`${index + 1} recovery`, recovery)
+  await delay((0.5 - SAMPLING_FRACTION) * intervalMs)
+  const { usage, counters } = await cluster.measure(SAMPLING_FRACTION * intervalMs)
+  const steady = load.takeMeasurements()
+  print(`${index + 1} steady`, steady, usage, counters)
+  return { recovery, steady, usage, counters }
+}
+
+function print(period: string, load: LoadStats, usage = {}, counters: Interval['counters'] = {}): void {
+  const { succeeded, failed } = load
+  const lagMs = clientLag.percentile(99) / 1e6 - LAG_RESOLUTION_MS
+  clientLag.reset()
+  const figures = [
+    ...Object.entries({ succeeded, failed, 'client lag': lagMs }),
+    ...statsOf(load, usage),
+    ...Object.entries(counters)
   ]
-  if (intervals.length === 1) console.log(cells.map(([heading]) => heading).join('  '))
-  console.log(cells.map(([heading, figure]) => format(figure).padStart(heading.length)).join('  '))
+  console.log(
+    `${period.padEnd(11)}  ${figures.map(([name, figure]) => `${name} ${format(figure)}`).join(', ')}`
+  )
 }

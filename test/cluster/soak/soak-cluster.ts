@@ -7,19 +7,16 @@ import { type Interval, quantile } from './evaluation.js'
 const CONTEXTS = 20
 /** The first node is never killed, so that a leak has the whole run to show. It also takes the backups. */
 const [SURVIVOR, ...VICTIMS] = NODES
-/** The fractions of an interval for which the killed node stays down, and over which memory and descriptors are sampled. */
-const DOWN_FRACTION = 0.1
-const SAMPLING_FRACTION = 0.2
 const SAMPLES = 9
 
 /** The cluster of the soak test, and what an operator and bad luck do to it. Every second context is a DCB context. */
 export class SoakCluster extends ManyContexts {
-  /** The number of backups that have been started. */
-  backups = 0
-  #backup: ReturnType<typeof runMyelin> | undefined
-  #isBackingUp = false
+  /** What has gone wrong without ending the run. */
+  readonly failures: string[] = []
+  #backups = 0
+  #backup: Promise<void> | undefined
 
-  constructor(private readonly intervalMs: number) {
+  constructor(intervalMs: number) {
     super(CONTEXTS, {
       isDcb: index => index % 2 === 1,
       propertiesOf: node => ({
@@ -27,60 +24,75 @@ export class SoakCluster extends ManyContexts {
         // Clients must be back on their preferred nodes before the descriptors are counted.
         'axoniq.axonserver.cluster.rebalance-interval': '1',
         'axoniq.axonserver.cluster.balancing-rate': '1000',
-        'axoniq.axonserver.event.segment-size': '256KB',
+        // The caches, including that of 128 open segments, must be full at the baseline, or filling them would count as a leak.
+        // Small caches also send the reads to the files, and thus to the read workers.
+        'axoniq.axonserver.event.segment-size': '64KB',
+        'myelin.event.tail-cache-size': '64KB',
+        'myelin.event.read-cache-size': '4MB',
+        'myelin.event.index-cache-size': '1MB',
         'myelin.scrub.interval': String(intervalMs)
       })
     })
   }
 
-  /** Kills and restarts a node, starts a backup, and measures the nodes. Takes one interval. */
-  async runInterval(index: number): Promise<Interval['usage']> {
-    const samplingMs = performance.now() + (1 - SAMPLING_FRACTION) * this.intervalMs
+  /** Kills the node whose turn it is, restarts it after `downMs`, and starts a backup. */
+  async disrupt(index: number, downMs: number): Promise<void> {
     const victim = VICTIMS[index % VICTIMS.length]!
     await this.nodes.kill(victim)
-    await delay(DOWN_FRACTION * this.intervalMs)
+    await delay(downMs)
     await this.start(victim)
     await this.ready(victim)
     // A backup is throttled on a busy node, so it may outlast the interval.
-    if (!this.#isBackingUp) await this.#startBackup()
-    await delay(Math.max(0, samplingMs - performance.now()))
-    return Object.fromEntries(await Promise.all(NODES.map(async node => [node, await this.#sample(node)])))
+    this.#backup ??= this.#backUp().finally(() => {
+      this.#backup = undefined
+    })
   }
 
-  /** Throws unless scrubbing has run in the background, and all stored data and the last backup are intact. */
-  async checkFiles(): Promise<void> {
-    await this.#checkBackup()
-    if (!((await this.#metric(SURVIVOR, 'myelin.scrub.bytes')) > 0))
-      throw new Error(`${SURVIVOR} has not scrubbed anything`)
-    for (const node of NODES) check(`the scrub of ${node}`, await this.nodes.run(node, 'scrub'))
-    const backup = join(this.nodes.server(SURVIVOR).directory, `soak/${this.backups}`)
-    check('verifying the backup', await runMyelin(['backup', 'verify', backup]))
-  }
-
-  async #startBackup(): Promise<void> {
-    await this.#checkBackup()
-    this.#isBackingUp = true
-    this.#backup = this.nodes
-      .run(SURVIVOR, 'backup', 'create', `soak/${++this.backups}`, '--keep', '2')
-      .finally(() => {
-        this.#isBackingUp = false
-      })
-  }
-
-  async #checkBackup(): Promise<void> {
-    if (this.#backup !== undefined) check(`backup ${this.backups}`, await this.#backup)
-  }
-
-  /** Returns medians, because a single sample depends on when the garbage was last collected. */
-  async #sample(node: string): Promise<Interval['usage'][string]> {
-    const bytes: number[] = []
-    const descriptors: number[] = []
-    for (let i = 0; i < SAMPLES; i++) {
-      await delay((SAMPLING_FRACTION * this.intervalMs) / SAMPLES)
-      bytes.push(await this.#metric(node, 'myelin.process.resident'))
-      descriptors.push(await this.#metric(node, 'process.files.open'))
+  /** Samples the nodes for `durationMs`. Returns medians, because a single sample depends on when the garbage was last collected. */
+  async measure(durationMs: number): Promise<Pick<Interval, 'usage' | 'counters'>> {
+    const median = async (node: string, metric: string) => {
+      const samples: number[] = []
+      for (let i = 0; i < SAMPLES; i++) {
+        await delay(durationMs / SAMPLES)
+        samples.push(await this.#metric(node, metric))
+      }
+      return quantile(samples, 0.5)
     }
-    return { residentBytes: quantile(bytes, 0.5), descriptors: quantile(descriptors, 0.5) }
+    const usageOf = async (node: string) => {
+      const [residentBytes, descriptors] = await Promise.all([
+        median(node, 'myelin.process.resident'),
+        median(node, 'process.files.open')
+      ])
+      return [node, { residentBytes, descriptors }] as const
+    }
+    return {
+      usage: Object.fromEntries(await Promise.all(NODES.map(usageOf))),
+      counters: {
+        backups: this.#backups,
+        scrubs: await this.#metric(SURVIVOR, 'myelin.scrub.passes'),
+        'worker jobs': await this.#metric(SURVIVOR, 'myelin.read.workers.jobs')
+      }
+    }
+  }
+
+  /** Adds to `failures` unless all stored data and the last backup are intact. */
+  async checkFiles(): Promise<void> {
+    await this.#backup
+    for (const node of NODES) await this.#succeeds(`the scrub of ${node}`, this.nodes.run(node, 'scrub'))
+    const backup = join(this.nodes.server(SURVIVOR).directory, `soak/${this.#backups}`)
+    await this.#succeeds('verifying the last backup', runMyelin(['backup', 'verify', backup]))
+  }
+
+  async #backUp(): Promise<void> {
+    const number = this.#backups + 1
+    const command = this.nodes.run(SURVIVOR, 'backup', 'create', `soak/${number}`, '--keep', '2')
+    await this.#succeeds(`backup ${number}`, command)
+    this.#backups = number
+  }
+
+  async #succeeds(what: string, command: ReturnType<typeof runMyelin>): Promise<void> {
+    const { exitCode, output, errors } = await command
+    if (exitCode !== 0) this.failures.push(`${what} exited with code ${exitCode}: ${output}${errors}`)
   }
 
   async #metric(node: string, name: string): Promise<number> {
@@ -88,8 +100,4 @@ export class SoakCluster extends ManyContexts {
     if (!response.ok) throw new Error(`${node} does not report ${name}: HTTP status ${response.status}`)
     return ((await response.json()) as { measurements: { value: number }[] }).measurements[0]!.value
   }
-}
-
-function check(what: string, { exitCode, output, errors }: Awaited<ReturnType<typeof runMyelin>>): void {
-  if (exitCode !== 0) throw new Error(`${what} failed with exit code ${exitCode}: ${output}${errors}`)
 }
