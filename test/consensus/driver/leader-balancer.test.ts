@@ -114,6 +114,41 @@ t.test('leadership is not transferred to a node that has just disconnected', asy
   t.same([leadsOf(cluster), cluster.a.consensus.metrics.transfersFailed], [[1, 0, 1], 0])
 })
 
+/** Each fault makes c unfit to lead for a short time. */
+const FAULTS: Record<string, (cluster: TestCluster) => Promise<void>> = {
+  async 'keeps restarting'(cluster) {
+    cluster.crash(cluster.c)
+    for (const name of ['a', 'b']) cluster.network.receiver(name).unreachable('c', undefined)
+    await cluster.restart(cluster.c)
+  },
+  async 'keeps going silent'(cluster) {
+    cluster.network.isolate('c')
+    await cluster.advance(3000)
+    cluster.network.heal()
+  },
+  async 'keeps running out of disk space'(cluster) {
+    const setFull = (cannotWrite: boolean) => {
+      for (const machine of cluster.c.machines.values()) Object.assign(machine, { cannotWrite })
+    }
+    setFull(true)
+    await cluster.advance(500)
+    setFull(false)
+  }
+}
+
+for (const [name, fault] of Object.entries(FAULTS)) {
+  t.test(`a node that ${name} takes no group from a healthy leader until it is stable`, async t => {
+    const cluster = await ledBy('aab')
+    for (let round = 0; round < 5; round++) {
+      await fault(cluster)
+      await cluster.advance(3500)
+    }
+    t.same([leadsOf(cluster), transfersOf(cluster)], [[2, 1, 0], 0])
+    await cluster.advance(4000)
+    t.same([leadsOf(cluster), transfersOf(cluster)], [[1, 1, 1], 1])
+  })
+}
+
 t.test('leadership is not transferred to a node that reports no count, as release 0.3.0 does', async t => {
   const cluster = await ledBy('aaa')
   cluster.network.filter = (from, _to, { message }) => {

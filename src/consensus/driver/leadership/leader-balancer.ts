@@ -18,7 +18,7 @@ const DIFFERENCE_MIN = 2
 
 export interface BalanceableGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'failure'>
-  readonly peers: Pick<GroupPeers, 'reportOf' | 'canTakeOver'>
+  readonly peers: Pick<GroupPeers, 'reportOf' | 'canTakeOver' | 'isStable'>
   readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
   readonly pinner: Pick<LeaderPinner, 'current'>
   readonly leadership: Pick<Leadership, 'startTransfer'>
@@ -99,8 +99,9 @@ function isMovable(
 }
 
 /**
- * Returns the possible leadership transfers for a group. A target must be a connected voter, have a working disk, and not be far behind. A
- * target with a lower priority than this node is excluded, because it would transfer leadership straight back.
+ * Returns the possible leadership transfers for a group. A target must be a voter that is not far behind. It must be stable, because a
+ * flapping node leads the fewest groups whenever it returns. A target with a lower priority than this node is excluded, because it would
+ * transfer leadership straight back.
  */
 function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica
@@ -112,7 +113,7 @@ function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[]
       const progress = tracker.progress.get(id)
       const keepsUp =
         progress?.state === ProgressState.replicate && progress.match + applyLagMax >= log.committed
-      return isVoter && priority >= own && keepsUp && group.peers.canTakeOver(id)
+      return isVoter && priority >= own && keepsUp && group.peers.isStable(id)
     })
     .map(({ node }) => ({ group, node }))
 }

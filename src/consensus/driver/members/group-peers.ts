@@ -27,6 +27,8 @@ export class GroupPeers {
   /** Node names learned from senders that are not in the membership yet. This is how a new member can respond to the leader. */
   readonly #learned = new Map<MemberId, string>()
   readonly #reports = new Map<MemberId, PeerReport>()
+  /** When each member's current run of reports began. A lost connection, a gap or a stalled disk ends the run. */
+  readonly #healthySinceMs = new Map<MemberId, number>()
 
   constructor(private readonly deps: GroupPeersDeps) {}
 
@@ -65,6 +67,9 @@ export class GroupPeers {
     { applied, featureVersionMax, isDiskStalled, ledGroups }: HeartbeatReport,
     isQuiescent = false
   ): void {
+    if (isDiskStalled) this.#healthySinceMs.delete(id)
+    else if (!this.#healthySinceMs.has(id) || !this.#hasRecentReport(id))
+      this.#healthySinceMs.set(id, this.deps.now())
     this.#reports.set(id, {
       applied,
       featureVersionMax,
@@ -75,21 +80,30 @@ export class GroupPeers {
     })
   }
 
+  noteUnreachable(id: MemberId): void {
+    this.#healthySinceMs.delete(id)
+  }
+
   reportOf(id: MemberId): PeerReport | undefined {
     return this.#reports.get(id)
   }
 
   /** Returns whether the member has responded recently. The core's `recentActive` is not enough, because each quorum check resets it. */
   isActive(id: MemberId): boolean {
-    if (this.deps.replica.core.raft.tracker.progress.get(id)?.recentActive === true) return true
-    const { now, timing } = this.deps
-    const lastContactMs = this.#reports.get(id)?.lastContactMs
-    return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
+    const progress = this.deps.replica.core.raft.tracker.progress.get(id)
+    return progress?.recentActive === true || this.#hasRecentReport(id)
   }
 
   /** Returns whether the member can take over as leader. A member with a stalled disk cannot, because it could not store its own vote. */
   canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
+  }
+
+  /** Returns whether the member has been able to take over, without interruption, for at least `preferPauseMs`. */
+  isStable(id: MemberId): boolean {
+    const sinceMs = this.#healthySinceMs.get(id)
+    if (sinceMs === undefined || !this.#hasRecentReport(id)) return false
+    return this.#reports.get(id)!.lastContactMs - sinceMs >= this.deps.timing.preferPauseMs
   }
 
   /** Returns the index up to which every active member has stored the log, capped at `indexMax`. A follower returns `indexMax`. */
@@ -107,7 +121,15 @@ export class GroupPeers {
     const { members } = this.deps.replica.membership
     for (const { id } of members) this.#learned.delete(id)
     for (const id of this.#reports.keys()) {
-      if (!members.some(member => member.id === id)) this.#reports.delete(id)
+      if (members.some(member => member.id === id)) continue
+      this.#reports.delete(id)
+      this.#healthySinceMs.delete(id)
     }
+  }
+
+  #hasRecentReport(id: MemberId): boolean {
+    const { now, timing } = this.deps
+    const lastContactMs = this.#reports.get(id)?.lastContactMs
+    return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
   }
 }

@@ -12,7 +12,7 @@ import type { ObservedGroups } from './observed-groups.js'
 
 export interface ReceivingGroup {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'failure' | 'isLeader' | 'withCore'>
-  readonly peers: Pick<GroupPeers, 'learn' | 'idsOn' | 'leaderNode'>
+  readonly peers: Pick<GroupPeers, 'learn' | 'idsOn' | 'leaderNode' | 'noteUnreachable'>
   readonly inbox: Pick<Inbox, 'receive' | 'discardFrom'>
   readonly succession: ScheduledSuccession
   readonly stateReceiver: Pick<SnapshotReceiver, 'receive'>
@@ -51,8 +51,11 @@ export class InboundRouter implements TransportReceiver {
     for (const [id, { components }] of this.groups) {
       if (group !== undefined && id !== group) continue
       const { replica, peers } = components
-      for (const peer of peers.idsOn(node))
-        if (peer !== replica.membership.self) replica.withCore(core => core.reportUnreachable(peer))
+      for (const peer of peers.idsOn(node)) {
+        if (peer === replica.membership.self) continue
+        peers.noteUnreachable(peer)
+        replica.withCore(core => core.reportUnreachable(peer))
+      }
     }
   }
 
