@@ -23,7 +23,7 @@ const COUNTERS: readonly (readonly [keyof ConsensusMetrics, string, string])[] =
   [
     'failoversExpired',
     'failovers.expired',
-    'Failovers that started no election in time, and were left to the election timeout'
+    'Failovers that elected no leader in time, and were left to the election timeout'
   ],
   ['transfersStarted', 'transfers', 'Leadership transfers started by this node'],
   ['transfersFailed', 'transfers.failed', 'Failed leadership transfers'],

@@ -131,6 +131,27 @@ t.test('an election on a slow disk is not interrupted', async t => {
   t.equal(first.status.term, term + 1)
 })
 
+t.test('a busy node does not restart an election whose votes are still on their way', async t => {
+  const { cluster, term, first, second } = await start()
+  kill(cluster)
+  cluster.network.filter = (_from, _to, { message }) => {
+    if (message.type === MessageType.vote) second.log.hold()
+    return true
+  }
+  await cluster.settle()
+  // A blocked event loop makes up for missed ticks, but not for missed rounds.
+  for (let stall = 0; stall < 10; stall++) {
+    const frozen = [first, second].map(node => cluster.freeze(node))
+    cluster.clock.advance(500)
+    for (const { thaw } of frozen) thaw()
+    await cluster.settle()
+  }
+  second.log.release()
+  await cluster.settle()
+  t.equal(cluster.leader, first)
+  t.equal(first.status.term, term + 1)
+})
+
 t.test('a queued message of the dead leader does not delay the failover', async t => {
   const { cluster, first, second } = await start()
   const last = cluster.network.sent.findLast(({ from, to }) => from === 'a' && to === second.name)!

@@ -47,7 +47,7 @@ export class Group {
   tick(nowMs: number): void {
     const { replica, proposer, reader, state, stepper, succession } = this.components
     if (replica.failure !== undefined) return
-    // On a busy node, election timeouts would overtake the queued successions, and start their campaigns all at once.
+    // On a busy node, election timeouts would start the queued campaigns all at once, and restart elections that are merely slow.
     if (!succession.isRunning) stepper.tick()
     state.checkProgress(nowMs)
     proposer.expire(nowMs)

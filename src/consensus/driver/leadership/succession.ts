@@ -40,13 +40,16 @@ export class Succession {
 
   constructor(private readonly deps: SuccessionDeps) {}
 
+  /** Whether the group is still waiting for its new leader. This includes the election. */
   get isRunning(): boolean {
-    return this.#current() !== undefined
+    const { failure, hasLeader } = this.deps.replica
+    return this.#vacancy !== undefined && failure === undefined && !hasLeader
   }
 
-  /** The number of rounds since this member's campaign became due. Negative if it is not due yet. */
+  /** The number of rounds since this member's campaign became due. Negative if it is not due. */
   get overdueRounds(): number {
-    return this.#vacancy === undefined ? -1 : this.#vacancy.round - this.#vacancy.dueRound
+    const vacancy = this.#current()
+    return vacancy === undefined ? -1 : vacancy.round - vacancy.dueRound
   }
 
   /** Forgets the leader, so that this member grants pre-votes. Returns whether this member is one of the successors. */
@@ -64,12 +67,9 @@ export class Succession {
     return true
   }
 
-  /**
-   * Starts the next round. The succession has `ended` once there is a leader or a new term. It therefore never interrupts an election, and
-   * causes at most one.
-   */
+  /** Starts the next round. The succession has `ended` once there is a leader, and has `expired` if there is none after `roundsMax`. */
   nextRound(): 'running' | 'ended' | 'expired' {
-    const vacancy = this.#current()
+    const vacancy = this.isRunning ? this.#vacancy : undefined
     if (vacancy !== undefined && ++vacancy.round < vacancy.roundsMax) return 'running'
     this.#vacancy = undefined
     return vacancy === undefined ? 'ended' : 'expired'
@@ -99,10 +99,9 @@ export class Succession {
     return false
   }
 
+  /** Returns the vacancy until there is a new term. A succession therefore never interrupts an election, and causes at most one. */
   #current(): Vacancy | undefined {
-    if (this.#vacancy === undefined) return undefined
-    const { failure, hasLeader, core } = this.deps.replica
-    const isVacant = failure === undefined && !hasLeader && core.raft.term === this.#vacancy.term
+    const isVacant = this.isRunning && this.deps.replica.core.raft.term === this.#vacancy?.term
     return isVacant ? this.#vacancy : undefined
   }
 }
