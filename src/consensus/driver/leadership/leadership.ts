@@ -121,16 +121,15 @@ export class Leadership {
   }
 
   #bestTarget(): MemberId {
-    const { replica } = this.deps
     const target = this.findTarget()
     if (target !== undefined) return target
-    throw new MembershipError('AXONIQ-2100', `replication group ${replica.group} has no other active primary`)
+    throw new MembershipError('AXONIQ-2100', 'This replication group has no other active primary')
   }
 
   #namedTarget(node: string): MemberId {
     const { replica, peers } = this.deps
     const member = replica.membership.members.find(candidate => candidate.node === node)
-    const group = `replication group ${replica.group}`
+    const group = 'this replication group'
     if (member === undefined) throw new MembershipError('AXONIQ-2307', `${node} is not a member of ${group}`)
     if (!replica.core.raft.tracker.config.voters.has(member.id))
       throw new MembershipError(
