@@ -15,7 +15,7 @@ export interface Overrides extends Partial<Schedule> {
   readonly events?: number
 }
 
-const DEFAULT_SCHEDULE: Schedule = { rounds: 5, seconds: 0.5, warmUpSeconds: 1.5 }
+const DEFAULT_SCHEDULE: Schedule = { rounds: 7, seconds: 0.5, warmUpSeconds: 1.5 }
 
 /** One execution of a benchmark. It prints and collects the results, and checks them against limits. */
 export class Run {

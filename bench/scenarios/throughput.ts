@@ -99,7 +99,7 @@ export async function lastRelease(run: Run): Promise<void> {
     await withSystems(
       versions.map(version => () => Myelin.start({ ...version, tls })),
       async systems => {
-        for (const name of names) await compareSystems(run, systems, WORKLOADS[name])
+        for (const name of names) await compareSystems(run, systems, WORKLOADS[name], { warmUpSeconds: 2.5 })
       }
     )
 }

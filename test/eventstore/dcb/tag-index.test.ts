@@ -184,3 +184,26 @@ t.test('a conversion whose index fails to open can be retried', async t => {
   await eventStore.convertContext(store.options)
   t.equal((await untilIndexIdle(store)).unindexedEvents, 0)
 })
+
+t.test('the Bloom filters decide a condition on a new tag, but never hide an old event', async t => {
+  const { store } = await Member.open(dcbDisk(undefined, LARGE))
+  await fill(store, 2000)
+  t.ok((await untilIndexIdle(store)).tables > 2)
+  const state = store.state.stateOf(dcbFeature)
+  const isDecided = (from: number, tokens: number[]) => {
+    const request = sourceRequest({ from, criteria: tokens.map(token => ({ tags: [ownTag(token)] })) })
+    return state.isDefinitelyMet(store.feature(dcbFeature).reads.decodeSelection(request), {
+      head: 0,
+      tagChanges: 0
+    })
+  }
+  t.ok(isDecided(0, [2000]))
+  t.ok(isDecided(1500, [3]), 'the tables before the marker do not count')
+  const stored = Array.from({ length: 2000 }, (_, token) => token)
+  t.same(
+    stored.filter(token => isDecided(0, [token]) || isDecided(token, [2000, token])),
+    []
+  )
+  const many = stored.slice(0, 200).map(token => 2000 + token)
+  t.notOk(isDecided(0, many), 'large criteria are left to a search, which can pause')
+})

@@ -11,7 +11,7 @@ import {
 import { appendSlicer, passCost } from '../../../core/append/append-slicer.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
-import { type Criteria, matchesCriteria } from '../../../core/tags/criteria.js'
+import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
 import type { IndexTable, Page, SearchRange } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
@@ -22,6 +22,8 @@ import { TableSearcher } from './table-searcher.js'
 const IMMUTABLE_MEMTABLES_MAX = 2
 const TABLES_PER_COMPACTION = 8
 const TABLE_BYTES_MAX = 1024 * 1024 * 1024
+/** `rulesOut` cannot pause, so it gives up on criteria that would need more lookups than this. */
+const QUICK_LOOKUPS_MAX = 512
 const EVENTS_PER_STEP = 256
 const BYTES_PER_STEP = 128 * 1024
 
@@ -129,16 +131,24 @@ export class TagIndex {
   }
 
   /**
-   * Returns true if the active memtable proves that no event at or after `from` matches. This decides most append conditions without a
-   * search. If it returns false, a search is needed.
+   * Returns true if the memtables and the Bloom filters prove that no event at or after `from` matches. This decides most append conditions
+   * without a search, including those that create an entity. If it returns false, a search is needed.
    */
   rulesOut(criteria: Criteria, from: number): boolean {
     const active = this.#active
-    return (
-      from >= Math.max(active.firstToken, this.staleNamesBefore) &&
-      this.#unindexed === 0 &&
-      !matchesCriteria(criteria, term => active.has(term, from))
-    )
+    if (from < this.staleNamesBefore || this.#unindexed > 0) return false
+    if (matchesCriteria(criteria, term => active.has(term, from))) return false
+    if (from >= active.firstToken) return true
+    const older = [...this.#tables, ...this.#immutable]
+    // Only the tombstones know about deleted events.
+    if (from < this.segments.firstToken || older.length * termCount(criteria) > QUICK_LOOKUPS_MAX)
+      return false
+    let ruledOutFrom = active.firstToken
+    for (const source of older.reverse()) {
+      if (source.nextToken < ruledOutFrom || matchesCriteria(criteria, term => source.mayContain(term))) break
+      ruledOutFrom = source.firstToken
+    }
+    return ruledOutFrom <= from
   }
 
   eventsStored(record: TransactionRecord, at: RecordLocation): void {
