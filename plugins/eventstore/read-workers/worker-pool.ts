@@ -1,6 +1,7 @@
 import type { Worker } from 'node:worker_threads'
 import { type Clock, type Logger, type Reservation, reasonOf, type Timer } from '../../../src/kernel/index.js'
 import type { JobKind, ReadJob, ReadWorkers, TaskOutput } from '../../../src/storage/index.js'
+import { BatchCollector } from './batch-collector.js'
 import type { JobMessage, WorkerReply, WorkerRequest } from './protocol.js'
 
 export interface WorkerPoolOptions {
@@ -46,6 +47,7 @@ export class WorkerPool implements ReadWorkers {
   readonly workersMax: number
   readonly counts = { started: 0, died: 0, completed: 0, failed: 0 }
   readonly #slots: WorkerSlot[] = []
+  readonly #collector = new BatchCollector()
   #lastId = 0
   #idleCheck: Timer | undefined
   #startsPausedUntilMs = Number.NEGATIVE_INFINITY
@@ -147,6 +149,7 @@ export class WorkerPool implements ReadWorkers {
       // Cloning turns a Buffer into a Uint8Array.
       if (output?.bytes)
         output.bytes = Buffer.from(output.bytes.buffer, output.bytes.byteOffset, output.bytes.length)
+      this.#collector.received(output?.bytes?.length ?? 0)
       if (output === undefined) this.counts.failed++
       else this.counts.completed++
       job.settle(output)

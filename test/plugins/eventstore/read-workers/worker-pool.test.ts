@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { COLLECTED_BYTES } from '../../../../plugins/eventstore/read-workers/batch-collector.js'
 import { IDLE_CHECK_MS, RESTART_DELAY_MS } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
 import type { JobKind } from '../../../../src/storage/index.js'
 import { type JobFile, NodeFileSystem, ReadCache, type ReadWorkers } from '../../../../src/storage/index.js'
@@ -184,4 +186,22 @@ t.test('each kind of job has its own limit, and the owners of waiting jobs take 
   for (const resolve of finish.splice(0)) resolve()
   await setImmediate()
   t.same(started, ['bulk 1', 'bulk 2'])
+})
+
+t.test('the buffers that workers hand over are freed by collections of the young generation', async t => {
+  const { pool, warmUp } = testPool(t)
+  await warmUp()
+  const forcedKinds: number[] = []
+  const observer = new PerformanceObserver(list => {
+    for (const entry of list.getEntries()) {
+      const { kind, flags } = (entry as unknown as { detail: { kind: number; flags: number } }).detail
+      if (flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED) forcedKinds.push(kind)
+    }
+  })
+  observer.observe({ entryTypes: ['gc'] })
+  t.teardown(() => observer.disconnect())
+  const job = { task: stepTask, input: { readBytes: CONTENT.length }, files: [await openFile(t)] }
+  for (let bytes = 0; bytes < 2.5 * COLLECTED_BYTES; bytes += CONTENT.length) await pool.run(job, 'bulk', 0)
+  await until('the collections are reported', () => forcedKinds.length >= 2)
+  t.same(forcedKinds, [constants.NODE_PERFORMANCE_GC_MINOR, constants.NODE_PERFORMANCE_GC_MINOR])
 })
