@@ -8,7 +8,8 @@ const EVENTS_PER_APPEND_MAX = 3
 /** Entities and replays have a bounded length, so that an operation is as much work at the end of a run as at its start. */
 const ENTITY_EVENTS_MAX = 20
 const REPLAY_EVENTS = 100
-const PAYLOAD = Buffer.alloc(200, 'x')
+/** At the default rate, this fills more segments before the baseline than a node keeps open. */
+const PAYLOAD = Buffer.alloc(1000, 'x')
 
 /** An aggregate, or the events with one tag. Each event's id is a number that is unique within the context. */
 interface Entity {

@@ -24,10 +24,11 @@ t.test('memory, descriptors and each p99 may grow by 20 %, and no more', async t
   t.same(endingWith({ recovery: taking({ read: 500 }) }), [])
 })
 
-t.test('the last interval is compared with the second', async t => {
+t.test('the last interval is compared with the second, and memory by the peak of two intervals', async t => {
   const [low, high] = [using(10, 10), using(500, 500)].map(usage => ({ ...STEADY, ...usage }))
-  t.same(evaluate([low!, STEADY, high!, STEADY]), [])
-  t.equal(evaluate([high!, low!, STEADY, STEADY]).length, 2)
+  t.same(evaluate([low!, STEADY, high!, STEADY, STEADY]), [])
+  t.same(evaluate([STEADY, low!, STEADY, STEADY]), ['a fds went from 10 to 100'])
+  t.same(evaluate([STEADY, STEADY, high!, STEADY]), ['a MiB went from 100 to 500'])
 })
 
 t.test('a run fails if more than 1 % of the operations of any interval fail', async t => {

@@ -3,7 +3,9 @@ export const KINDS = ['append', 'read', 'replay', 'message'] as const
 export type Kind = (typeof KINDS)[number]
 
 export interface NodeUsage {
+  /** The peak over the whole interval. */
   readonly residentBytes: number
+  /** The median near the end of the interval. */
   readonly descriptors: number
 }
 
@@ -22,7 +24,7 @@ export interface Interval {
   readonly recovery: LoadStats
   /** The second half. */
   readonly steady: LoadStats
-  /** By node name, near the end of the interval. */
+  /** By node name. */
   readonly usage: Readonly<Record<string, NodeUsage>>
   /** By name, counts of work that must go on beside the load. They count from the start of the run. */
   readonly counters: Readonly<Record<string, number>>
@@ -50,12 +52,21 @@ export function evaluate(intervals: readonly Interval[]): string[] {
   const idle = Object.entries(baseline.counters).flatMap(([name, before]) =>
     last.counters[name]! > before ? [] : [`there were no ${name} after interval ${BASELINE_INDEX + 1}`]
   )
-  const final = statsOf(last.steady, last.usage)
-  const grown = [...statsOf(baseline.steady, baseline.usage)].flatMap(([name, before]) => {
+  const final = comparedStats(intervals.at(-2)!, last)
+  const grown = [...comparedStats(intervals[BASELINE_INDEX - 1]!, baseline)].flatMap(([name, before]) => {
     const after = final.get(name) ?? Number.NaN
     return after <= before * GROWTH_MAX ? [] : [`${name} went from ${format(before)} to ${format(after)}`]
   })
   return [...overloaded, ...idle, ...grown]
+}
+
+/** Memory rises and falls by 20 % between full collections, which can be minutes apart. It is therefore the peak of two intervals. */
+function comparedStats(previous: Interval, { steady, usage }: Interval): Map<string, number> {
+  const peaks = Object.entries(usage).map(([node, own]) => {
+    const residentBytes = Math.max(own.residentBytes, previous.usage[node]?.residentBytes ?? Number.NaN)
+    return [node, { ...own, residentBytes }] as const
+  })
+  return statsOf(steady, Object.fromEntries(peaks))
 }
 
 /** Returns the figures that must not grow, by name. */

@@ -11,7 +11,7 @@ import { SoakCluster } from './soak-cluster.js'
 const READ_DEADLINE_MS = 600_000
 const LAG_RESOLUTION_MS = 10
 const LOG_TAIL_CHARACTERS = 4000
-/** The fractions of an interval for which the killed node stays down, and over which memory and descriptors are sampled. */
+/** The fractions of an interval for which the killed node stays down, and over which descriptors are counted. */
 const DOWN_FRACTION = 0.1
 const SAMPLING_FRACTION = 0.2
 
@@ -69,6 +69,7 @@ async function soak(): Promise<void> {
   const load = new MixedLoad(cluster, histories)
   await cluster.form()
   await load.start(rate)
+  cluster.watchMemory()
   console.log(`Started ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
   for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
   await load.finish()

@@ -7,12 +7,14 @@ import { type Interval, quantile } from './evaluation.js'
 const CONTEXTS = 20
 /** The first node is never killed, so that a leak has the whole run to show. It also takes the backups. */
 const [SURVIVOR, ...VICTIMS] = NODES
-const SAMPLES = 9
+const DESCRIPTOR_SAMPLES = 9
+const MEMORY_SAMPLE_MS = 2000
 
 /** The cluster of the soak test, and what an operator and bad luck do to it. Every second context is a DCB context. */
 export class SoakCluster extends ManyContexts {
   /** What has gone wrong without ending the run. */
   readonly failures: string[] = []
+  readonly #peakBytes = new Map<string, number>()
   #backups = 0
   #backup: Promise<void> | undefined
 
@@ -35,6 +37,15 @@ export class SoakCluster extends ManyContexts {
     })
   }
 
+  /** Samples the memory of the nodes from now on. A node that is down has no sample. */
+  watchMemory(): void {
+    const sample = async (node: string) => {
+      const bytes = await this.#metric(node, 'myelin.process.resident').catch(() => undefined)
+      if (bytes !== undefined) this.#peakBytes.set(node, Math.max(bytes, this.#peakBytes.get(node) ?? 0))
+    }
+    setInterval(() => NODES.map(sample), MEMORY_SAMPLE_MS).unref()
+  }
+
   /** Kills the node whose turn it is, restarts it after `downMs`, and starts a backup. */
   async disrupt(index: number, downMs: number): Promise<void> {
     const victim = VICTIMS[index % VICTIMS.length]!
@@ -48,22 +59,17 @@ export class SoakCluster extends ManyContexts {
     })
   }
 
-  /** Samples the nodes for `durationMs`. Returns medians, because a single sample depends on when the garbage was last collected. */
+  /** Returns the peak memory of each node since the previous call, and the median of its descriptors over `durationMs`. */
   async measure(durationMs: number): Promise<Pick<Interval, 'usage' | 'counters'>> {
-    const median = async (node: string, metric: string) => {
-      const samples: number[] = []
-      for (let i = 0; i < SAMPLES; i++) {
-        await delay(durationMs / SAMPLES)
-        samples.push(await this.#metric(node, metric))
-      }
-      return quantile(samples, 0.5)
-    }
     const usageOf = async (node: string) => {
-      const [residentBytes, descriptors] = await Promise.all([
-        median(node, 'myelin.process.resident'),
-        median(node, 'process.files.open')
-      ])
-      return [node, { residentBytes, descriptors }] as const
+      const samples: number[] = []
+      for (let i = 0; i < DESCRIPTOR_SAMPLES; i++) {
+        await delay(durationMs / DESCRIPTOR_SAMPLES)
+        samples.push(await this.#metric(node, 'process.files.open'))
+      }
+      const residentBytes = this.#peakBytes.get(node) ?? Number.NaN
+      this.#peakBytes.delete(node)
+      return [node, { residentBytes, descriptors: quantile(samples, 0.5) }] as const
     }
     return {
       usage: Object.fromEntries(await Promise.all(NODES.map(usageOf))),
