@@ -48,7 +48,7 @@ export class BulkThrottle {
     this.#latest.atMs = nowMs
   }
 
-  /** Returns whether another context has priority, so that this one's bulk input must be processed in short slices. */
+  /** Records that this context has bulk input. Returns whether another one has priority, so that the input must get short slices. */
   isContended(context: string, nowMs: number): boolean {
     this.#bulkContext = context
     return nowMs - this.#lastSmallCallMs(context) < ACTIVE_MS && this.#excessMsAt(nowMs) <= EXCESS_MS_MAX

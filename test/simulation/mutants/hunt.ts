@@ -1,6 +1,7 @@
 import { runNode } from '../node/run-node.js'
 import { drawConfig } from '../world/config.js'
 import type { Fault } from '../world/faults.js'
+import { PROFILE_SETTINGS } from '../world/profiles.js'
 import type { Mutant } from './mutant.js'
 
 export interface HuntResult {
@@ -20,6 +21,8 @@ export interface HuntOptions {
 /** Runs up to `seeds` seeds in order, until one catches the mutant. Seeds that lack the fault class that the mutant needs are skipped. */
 export async function hunt(mutant: Mutant, { seeds, steps, without = [] }: HuntOptions): Promise<HuntResult> {
   const { profile, storage, requiredFault } = mutant
+  if (requiredFault !== undefined && PROFILE_SETTINGS[profile].never.includes(requiredFault))
+    throw new Error(`${mutant.name} needs the fault ${requiredFault}, which the profile ${profile} never has`)
   for (let seed = 1, runs = 0; runs < seeds; seed++) {
     if (requiredFault !== undefined && !drawConfig({ seed, steps, profile }).faults[requiredFault]) continue
     runs++

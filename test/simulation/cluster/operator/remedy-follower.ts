@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
+import { QUARANTINE_DIRECTORY } from '../../../../src/eventstore/core/removal/quarantine.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
@@ -120,7 +121,7 @@ export class RemedyFollower {
   async #repairFromOldDisk({ serving: server, disks, world }: Machine, context: string): Promise<void> {
     const record = server?.metadata.find(context)
     if (record === undefined) return
-    const quarantined = `${EVENTS_DIRECTORY}/_quarantine/${record.directory}.member-`
+    const quarantined = `${EVENTS_DIRECTORY}/${QUARANTINE_DIRECTORY}/${record.directory}.member-`
     const sources = [
       ...this.#setAside.map(({ events }) => ({
         events,
