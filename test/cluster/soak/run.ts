@@ -69,7 +69,6 @@ async function soak(): Promise<void> {
   const load = new MixedLoad(cluster, histories)
   await cluster.form()
   await load.start(rate)
-  cluster.watchMemory()
   console.log(`Started ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
   for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
   await load.finish()

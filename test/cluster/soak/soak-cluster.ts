@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { runMyelin } from '../../support/cluster-processes.js'
@@ -8,13 +9,13 @@ const CONTEXTS = 20
 /** The first node is never killed, so that a leak has the whole run to show. It also takes the backups. */
 const [SURVIVOR, ...VICTIMS] = NODES
 const DESCRIPTOR_SAMPLES = 9
-const MEMORY_SAMPLE_MS = 2000
+/** Writing this to `clear_refs` resets the peak resident set size. See proc_pid_clear_refs(5). */
+const RESET_PEAK = '5'
 
 /** The cluster of the soak test, and what an operator and bad luck do to it. Every second context is a DCB context. */
 export class SoakCluster extends ManyContexts {
   /** What has gone wrong without ending the run. */
   readonly failures: string[] = []
-  readonly #peakBytes = new Map<string, number>()
   #backups = 0
   #backup: Promise<void> | undefined
 
@@ -37,15 +38,6 @@ export class SoakCluster extends ManyContexts {
     })
   }
 
-  /** Samples the memory of the nodes from now on. A node that is down has no sample. */
-  watchMemory(): void {
-    const sample = async (node: string) => {
-      const bytes = await this.#metric(node, 'myelin.process.resident').catch(() => undefined)
-      if (bytes !== undefined) this.#peakBytes.set(node, Math.max(bytes, this.#peakBytes.get(node) ?? 0))
-    }
-    setInterval(() => NODES.map(sample), MEMORY_SAMPLE_MS).unref()
-  }
-
   /** Kills the node whose turn it is, restarts it after `downMs`, and starts a backup. */
   async disrupt(index: number, downMs: number): Promise<void> {
     const victim = VICTIMS[index % VICTIMS.length]!
@@ -59,16 +51,20 @@ export class SoakCluster extends ManyContexts {
     })
   }
 
-  /** Returns the peak memory of each node since the previous call, and the median of its descriptors over `durationMs`. */
+  /**
+   * Returns the peak memory of each node since the previous call, and the median of its descriptors over `durationMs`. Both come from the
+   * kernel: polling the metrics of the nodes would cost them enough time to dominate the p99.
+   */
   async measure(durationMs: number): Promise<Pick<Interval, 'usage' | 'counters'>> {
     const usageOf = async (node: string) => {
+      const proc = `/proc/${this.nodes.server(node).pid}`
       const samples: number[] = []
       for (let i = 0; i < DESCRIPTOR_SAMPLES; i++) {
         await delay(durationMs / DESCRIPTOR_SAMPLES)
-        samples.push(await this.#metric(node, 'process.files.open'))
+        samples.push(readdirSync(`${proc}/fd`).length)
       }
-      const residentBytes = this.#peakBytes.get(node) ?? Number.NaN
-      this.#peakBytes.delete(node)
+      const residentBytes = 1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`${proc}/status`, 'utf8'))![1])
+      writeFileSync(`${proc}/clear_refs`, RESET_PEAK)
       return [node, { residentBytes, descriptors: quantile(samples, 0.5) }] as const
     }
     return {
