@@ -3,11 +3,13 @@ import { SeededRandom } from '../../../src/storage/testing.js'
 import { until } from '../../support/cluster-processes.js'
 import type { ContextHistories } from '../processes/context-histories.js'
 import { type ManyContexts, NODES } from '../processes/many-contexts.js'
+import { ClientPauses } from './client-pauses.js'
 import { ContextLoad } from './context-load.js'
 import { KINDS, type Kind, type LoadStats, quantile } from './evaluation.js'
 
 const DEADLINE_MS = 30_000
 const IN_FLIGHT_MAX = 2000
+const BURST_MAX = 2
 
 type Operation = readonly [
   Kind,
@@ -34,7 +36,8 @@ export class MixedLoad {
   readonly #clients: Client[] = []
   readonly #loads: ContextLoad[] = []
   readonly #streams = new AbortController()
-  #samples: { readonly kind: Kind; readonly latencyMs: number }[] = []
+  readonly #pauses = new ClientPauses()
+  #samples: { readonly kind: Kind; readonly startMs: number; readonly latencyMs: number }[] = []
   #failed = 0
   #inFlight = 0
   #timer: NodeJS.Timeout | undefined
@@ -65,6 +68,8 @@ export class MixedLoad {
     let started = 0
     this.#timer = setInterval(() => {
       const due = ((performance.now() - startMs) / 1000) * operationsPerSecond
+      // Catching up after a pause of this process would send a burst.
+      started = Math.max(started, due - BURST_MAX)
       for (; started < due; started++) void this.#runOne()
     }, 1000 / operationsPerSecond)
   }
@@ -76,9 +81,10 @@ export class MixedLoad {
     const failed = this.#failed
     this.#samples = []
     this.#failed = 0
+    const undisturbed = this.#pauses.exclude(samples)
     const p99Of = (kind: Kind) =>
       quantile(
-        samples.flatMap(one => (one.kind === kind ? one.latencyMs : [])),
+        undisturbed.flatMap(one => (one.kind === kind ? one.latencyMs : [])),
         0.99
       )
     const p99Ms = Object.fromEntries(KINDS.map(kind => [kind, p99Of(kind)])) as LoadStats['p99Ms']
@@ -113,7 +119,7 @@ export class MixedLoad {
     this.#inFlight++
     try {
       await run(load, deadline.signal)
-      this.#samples.push({ kind, latencyMs: performance.now() - startMs })
+      this.#samples.push({ kind, startMs, latencyMs: performance.now() - startMs })
     } catch (error) {
       if (error instanceof MyelinError) this.#countFailure(`${kind} ${error.code}`)
       else if (error === deadline.signal.reason) this.#countFailure(`${kind} timeout`)

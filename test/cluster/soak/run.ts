@@ -1,7 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { tuneGarbageCollection } from '../../../src/cli/garbage-collection.js'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
 import { BASELINE_INDEX, evaluate, format, type Interval, type LoadStats, statsOf } from './evaluation.js'
@@ -38,8 +37,6 @@ if (!(count >= 4 && count % 2 === 0 && rate > 0)) {
 // `process.exit` runs the exit handlers, which kill the servers.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-// The history grows in this process, so frequent full collections would make the latencies grow with it.
-tuneGarbageCollection()
 const clientLag = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS })
 clientLag.enable()
 
