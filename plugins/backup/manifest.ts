@@ -65,15 +65,19 @@ export function contextFiles({ segments, keys }: ContextManifest): BackupFile[] 
 
 /** Writes and fsyncs both copies of the manifest. The caller must fsync the directory. */
 export async function writeManifest(fs: FileSystem, directory: string, manifest: Manifest): Promise<void> {
-  const json = `${JSON.stringify(manifest, undefined, 1)}\n`
-  for (const name of MANIFEST_FILES)
-    await writeFile(fs, join(directory, name), [Buffer.from(`${sha256Of(json)}\n${json}`)])
+  const json = Buffer.from(`${JSON.stringify(manifest, undefined, 1)}\n`)
+  const checksum = Buffer.from(`${sha256Of(json)}\n`)
+  for (const name of MANIFEST_FILES) await writeFile(fs, join(directory, name), [checksum, json])
 }
 
-/** Reads one copy of the manifest, and returns its unvalidated JSON or a description of the problem. Rejects if it cannot be read. */
-export async function readManifest(fs: FileSystem, path: string): Promise<{ json: unknown } | string> {
+/** Reads one copy of the manifest, and returns its bytes or a description of the problem. Rejects if it cannot be read. */
+export async function readManifestFile(fs: FileSystem, path: string): Promise<Buffer | string> {
   if ((await sizeOf(fs, path)) > MANIFEST_BYTES_MAX) return `is larger than ${MANIFEST_BYTES_MAX} bytes`
-  const bytes = await readFile(fs, path)
+  return readFile(fs, path)
+}
+
+/** Returns the unvalidated JSON of a manifest file, or a description of the problem. */
+export function parseManifestFile(bytes: Buffer): { json: unknown } | string {
   const json = bytes.subarray(bytes.indexOf('\n') + 1)
   const firstLine = bytes.toString('latin1', 0, bytes.length - json.length)
   if (firstLine !== `${sha256Of(json)}\n`) return 'does not match its checksum'

@@ -18,7 +18,8 @@ import {
   INCOMPLETE_FILE,
   MANIFEST_FILES,
   type Manifest,
-  readManifest
+  parseManifestFile,
+  readManifestFile
 } from './manifest.js'
 import { validateManifest } from './validate-manifest.js'
 
@@ -39,17 +40,22 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
     throw new Error(
       `The backup in ${directory} is incomplete. Run myelin backup create again to resume it, or use another backup`
     )
-  const intact: Manifest[] = []
+  const intact: { readonly bytes: Buffer; readonly manifest: Manifest }[] = []
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
     const path = join(directory, name)
-    const read = await checkFileType(fs, directory, name)
-      .then(problem => problem ?? readManifest(fs, path))
+    const bytes = await checkFileType(fs, directory, name)
+      .then(problem => problem ?? readManifestFile(fs, path))
       .catch(error => unreadable(fs, path, error))
-    if (typeof read === 'string') problems.push(`${name} ${read}`)
-    else intact.push(await validateManifest(read.json, directory))
+    if (typeof bytes === 'string') problems.push(`${name} ${bytes}`)
+    // Parsing takes time and memory for each event file, and an identical copy would add nothing.
+    else if (!intact[0]?.bytes.equals(bytes)) {
+      const parsed = parseManifestFile(bytes)
+      if (typeof parsed === 'string') problems.push(`${name} ${parsed}`)
+      else intact.push({ bytes, manifest: await validateManifest(parsed.json, directory) })
+    }
   }
-  const [manifest, copy = manifest] = intact
+  const [manifest, copy = manifest] = intact.map(file => file.manifest)
   if (manifest === undefined)
     throw new Error(
       `${directory} is not a usable backup: ${problems.join(', and ')}. Specify another directory`

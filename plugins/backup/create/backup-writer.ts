@@ -37,7 +37,7 @@ import {
   writeManifest
 } from '../manifest.js'
 import { verifyBackupFile } from '../verify.js'
-import { listEarlierBackups, markIncomplete, readIncompleteOwner } from './earlier-backups.js'
+import { markIncomplete, readEarlierBackups, readIncompleteOwner } from './earlier-backups.js'
 import type { PinnedNodeState } from './node-state.js'
 
 export interface BackupWriterOptions {
@@ -57,13 +57,20 @@ export interface BackupWriterOptions {
   readonly progress: { writtenBytes: number; reusedBytes: number }
 }
 
+/** A segment file in an earlier backup. */
+interface EarlierFile {
+  readonly directory: string
+  readonly takenAtMs: number
+  readonly file: SegmentFile
+}
+
 /** Thrown if the node cannot supply a segment, in which case the context is skipped. Any other error aborts the backup. */
 class SourceError extends Error {}
 
 /** Writes the pinned state of a node to a backup directory. */
 export class BackupWriter {
   /** The newest copy of each segment file in earlier backups, by relative path. */
-  readonly #earlier = new Map<string, { readonly directory: string; readonly file: SegmentFile }>()
+  readonly #earlier = new Map<string, EarlierFile>()
 
   constructor(private readonly options: BackupWriterOptions) {}
 
@@ -85,6 +92,7 @@ export class BackupWriter {
         gaps.set(context, { context, cause: 'unreadable', detail: error.message })
       }
     }
+    this.#earlier.clear()
     await this.#keepOnly(
       CONTEXTS_DIRECTORY,
       contexts.map(({ group }) => this.#contextDirectory(group))
@@ -128,13 +136,19 @@ export class BackupWriter {
       await fs.createDirectory(join(directory, this.#contextDirectory(group)))
   }
 
-  /** Indexes the segment files of all earlier backups. The newest backup alone is not enough, because it may lack a context. */
+  /**
+   * Indexes the segment files of all earlier backups. The newest backup alone is not enough, because it may lack a context. Only one
+   * manifest is in memory at a time, however many backups there are.
+   */
   async #findEarlier(): Promise<void> {
     const { fs, directory, state } = this.options
-    const { complete } = await listEarlierBackups(fs, directory, state.owner)
-    for (const { directory, manifest } of complete.toReversed())
-      for (const file of manifest.contexts.flatMap(({ segments }) => segments))
-        this.#earlier.set(file.path, { directory, file })
+    for await (const backup of readEarlierBackups(fs, directory, state.owner)) {
+      if (backup.manifest === undefined) continue
+      const { takenAtMs, contexts } = backup.manifest
+      for (const file of contexts.flatMap(({ segments }) => segments))
+        if (takenAtMs > (this.#earlier.get(file.path)?.takenAtMs ?? Number.NEGATIVE_INFINITY))
+          this.#earlier.set(file.path, { directory: backup.directory, takenAtMs, file })
+    }
   }
 
   async #writeKeys(): Promise<ReadonlyMap<number, BackupFile[]>> {

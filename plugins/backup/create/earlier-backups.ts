@@ -9,32 +9,23 @@ export interface Backup {
   readonly manifest: Manifest
 }
 
-export interface EarlierBackups {
-  /** Complete backups, newest first. */
-  readonly complete: readonly Backup[]
-  /** Directories of backups whose creation or removal was interrupted. */
-  readonly interrupted: readonly string[]
-}
-
 /**
- * Lists the backups that belong to `owner` and have the same parent as `directory`. The path `directory` must contain no symbolic links.
- * Skips entries that are symbolic links or cannot be read as backups.
+ * Yields the backups that belong to `owner` and have the same parent as `directory`, in no particular order. A backup whose creation or
+ * removal was interrupted has no manifest. The path `directory` must contain no symbolic links. Skips entries that are symbolic links or
+ * cannot be read as backups.
  */
-export async function listEarlierBackups(
+export async function* readEarlierBackups(
   fs: FileSystem,
   directory: string,
   owner: string
-): Promise<EarlierBackups> {
-  const complete: Backup[] = []
-  const interrupted: string[] = []
+): AsyncGenerator<{ readonly directory: string; readonly manifest?: Manifest }> {
   for (const name of await fs.list(dirname(directory))) {
     const other = join(dirname(directory), name)
     if (other === directory || (await hasSymbolicLink(fs, other))) continue
     const manifest = (await openBackup(fs, other).catch(() => undefined))?.manifest
-    if (manifest?.owner === owner) complete.push({ directory: other, manifest })
-    else if ((await readIncompleteOwner(fs, other)) === owner) interrupted.push(other)
+    if (manifest?.owner === owner) yield { directory: other, manifest }
+    else if ((await readIncompleteOwner(fs, other)) === owner) yield { directory: other }
   }
-  return { complete: complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs), interrupted }
 }
 
 /** Returns the owner of an incomplete backup, or an empty string for any other directory. */

@@ -7,7 +7,7 @@ import type { BackupReport, RetainedBackup } from '../backup-status.js'
 import { readChunks, sha256OfChunks, type ThrottleHook, throttleChunks } from '../files.js'
 import { CONTEXTS_DIRECTORY, type ContextManifest, type SegmentFile } from '../manifest.js'
 import { verifyContextFiles } from '../verify.js'
-import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
+import { type Backup, readEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
   type ContextInBackup,
   type PruneChecks,
@@ -28,8 +28,12 @@ export async function prune(
   pause: ThrottleHook
 ): Promise<PruneResult> {
   const { owner } = created.manifest
-  const { complete, interrupted } = await listEarlierBackups(fs, created.directory, owner)
-  const backups = [created, ...complete]
+  const complete: Backup[] = []
+  const interrupted: string[] = []
+  for await (const { directory, manifest } of readEarlierBackups(fs, created.directory, owner))
+    if (manifest === undefined) interrupted.push(directory)
+    else complete.push({ directory, manifest })
+  const backups = [created, ...complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs)]
   const checks = new FileReplicaChecks(fs, created, pause)
   const plan = await planPruning(backups, policy, checks)
   const remaining = backups.filter(backup => !plan.remove.includes(backup))
