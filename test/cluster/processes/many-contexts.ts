@@ -17,7 +17,7 @@ export class ManyContexts {
 
   constructor(
     count: number,
-    private readonly options: Pick<ServerProcessOptions, 'checkout'> & {
+    private readonly options: Pick<ServerProcessOptions, 'checkout' | 'env'> & {
       readonly nodes?: readonly string[]
       readonly propertiesOf?: (node: string) => Readonly<Record<string, string>>
       /** Returns whether the context with this index is a DCB context. By default, none is. */

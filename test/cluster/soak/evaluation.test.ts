@@ -6,14 +6,14 @@ const LOAD = { succeeded: 495, failed: 5, p99Ms: { append: 10, read: 5, replay: 
 const STEADY: Interval = {
   recovery: LOAD,
   steady: LOAD,
-  usage: { a: { residentBytes: 100 * MiB, descriptors: 100 } },
+  usage: { a: { pid: 1, residentBytes: 100 * MiB, descriptors: 100 } },
   counters: {}
 }
 
 const taking = (p99Ms: Partial<typeof LOAD.p99Ms>) => ({ ...LOAD, p99Ms: { ...LOAD.p99Ms, ...p99Ms } })
 const endingWith = (last: Partial<Interval>) => evaluate([STEADY, STEADY, { ...STEADY, ...last }])
-const using = (mebibytes: number, descriptors: number) => ({
-  usage: { a: { residentBytes: mebibytes * MiB, descriptors } }
+const using = (mebibytes: number, descriptors: number, pid = 1) => ({
+  usage: { a: { pid, residentBytes: mebibytes * MiB, descriptors } }
 })
 
 t.test('memory, descriptors and each p99 may grow by 20 %, and no more', async t => {
@@ -31,6 +31,11 @@ t.test('the last interval is compared with the second, and memory by the peak of
   t.same(evaluate([STEADY, STEADY, high!, STEADY]), ['a MiB went from 100 to 500'])
 })
 
+t.test('the memory of a restarted node is that of its current process', async t => {
+  const [old, restarted] = [using(500, 100, 2), using(121, 100, 3)].map(usage => ({ ...STEADY, ...usage }))
+  t.same(evaluate([STEADY, STEADY, old!, restarted!]), ['a MiB went from 100 to 121'])
+})
+
 t.test('a run fails if more than 1 % of the operations of any interval fail', async t => {
   t.same(evaluate([{ ...STEADY, recovery: { ...LOAD, failed: 6 } }, STEADY, STEADY]), [
     '11 of 1001 operations failed in interval 1'
@@ -40,7 +45,7 @@ t.test('a run fails if more than 1 % of the operations of any interval fail', as
 t.test('a run without measurements does not pass', async t => {
   t.equal(evaluate([STEADY, STEADY]).length, 1)
   const nothing = { ...LOAD, succeeded: 0, failed: 0 }
-  t.equal(endingWith({ recovery: nothing, steady: nothing }).length, 1)
+  t.equal(endingWith({ recovery: nothing, steady: nothing }).length, 2)
   t.equal(endingWith({ usage: {} }).length, 2)
   t.same(endingWith({ steady: taking({ append: quantile([], 0.99) }) }), ['append p99 went from 10 to NaN'])
 })
@@ -49,6 +54,13 @@ t.test('a run fails if background work has stopped', async t => {
   const counting = (backups: number) => ({ ...STEADY, counters: { backups } })
   t.same(evaluate([1, 2, 3].map(counting)), [])
   t.same(evaluate([1, 2, 2].map(counting)), ['there were no backups after interval 2'])
+})
+
+t.test('a run fails if the client has not kept up its rate', async t => {
+  t.same(endingWith({ steady: { ...LOAD, succeeded: 413, failed: 0 } }), [])
+  t.same(endingWith({ steady: { ...LOAD, succeeded: 412, failed: 0 } }), [
+    'the load fell from 495 to 412 operations'
+  ])
 })
 
 t.test('a quantile is the value at its nearest rank', async t => {

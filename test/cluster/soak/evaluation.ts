@@ -3,6 +3,7 @@ export const KINDS = ['append', 'read', 'replay', 'message'] as const
 export type Kind = (typeof KINDS)[number]
 
 export interface NodeUsage {
+  readonly pid: number
   /** The peak over the whole interval. */
   readonly residentBytes: number
   /** The median near the end of the interval. */
@@ -52,18 +53,28 @@ export function evaluate(intervals: readonly Interval[]): string[] {
   const idle = Object.entries(baseline.counters).flatMap(([name, before]) =>
     last.counters[name]! > before ? [] : [`there were no ${name} after interval ${BASELINE_INDEX + 1}`]
   )
+  // A client that lags skips operations, and a lighter load would hide growth.
+  const [initialLoad, finalLoad] = [baseline.steady.succeeded, last.steady.succeeded]
+  const lightened =
+    finalLoad * GROWTH_MAX >= initialLoad
+      ? []
+      : [`the load fell from ${initialLoad} to ${finalLoad} operations`]
   const final = comparedStats(intervals.at(-2)!, last)
   const grown = [...comparedStats(intervals[BASELINE_INDEX - 1]!, baseline)].flatMap(([name, before]) => {
     const after = final.get(name) ?? Number.NaN
     return after <= before * GROWTH_MAX ? [] : [`${name} went from ${format(before)} to ${format(after)}`]
   })
-  return [...overloaded, ...idle, ...grown]
+  return [...overloaded, ...idle, ...lightened, ...grown]
 }
 
-/** Memory rises and falls by 20 % between full collections, which can be minutes apart. It is therefore the peak of two intervals. */
+/**
+ * Memory rises and falls by 20 % between full collections, which can be minutes apart. It is therefore the peak of two intervals, unless
+ * the node was restarted in the second one. The process before that restart is older at the end of a run than at the baseline.
+ */
 function comparedStats(previous: Interval, { steady, usage }: Interval): Map<string, number> {
   const peaks = Object.entries(usage).map(([node, own]) => {
-    const residentBytes = Math.max(own.residentBytes, previous.usage[node]?.residentBytes ?? Number.NaN)
+    const earlier = previous.usage[node]
+    const residentBytes = Math.max(own.residentBytes, earlier?.pid === own.pid ? earlier.residentBytes : 0)
     return [node, { ...own, residentBytes }] as const
   })
   return statsOf(steady, Object.fromEntries(peaks))

@@ -22,6 +22,9 @@ export class SoakCluster extends ManyContexts {
   constructor(intervalMs: number) {
     super(CONTEXTS, {
       isDcb: index => index % 2 === 1,
+      // Node.js 24 lets the young generation grow to 128 MiB, in steps of up to 64 MiB that can come at any time. This is the limit of
+      // Node.js 20, which a node reaches within a minute.
+      env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --max-semi-space-size=16` },
       propertiesOf: node => ({
         'axoniq.axonserver.tags.node': node,
         // Clients must be back on their preferred nodes before the descriptors are counted.
@@ -57,7 +60,8 @@ export class SoakCluster extends ManyContexts {
    */
   async measure(durationMs: number): Promise<Pick<Interval, 'usage' | 'counters'>> {
     const usageOf = async (node: string) => {
-      const proc = `/proc/${this.nodes.server(node).pid}`
+      const { pid } = this.nodes.server(node)
+      const proc = `/proc/${pid}`
       const samples: number[] = []
       for (let i = 0; i < DESCRIPTOR_SAMPLES; i++) {
         await delay(durationMs / DESCRIPTOR_SAMPLES)
@@ -65,7 +69,7 @@ export class SoakCluster extends ManyContexts {
       }
       const residentBytes = 1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`${proc}/status`, 'utf8'))![1])
       writeFileSync(`${proc}/clear_refs`, RESET_PEAK)
-      return [node, { residentBytes, descriptors: quantile(samples, 0.5) }] as const
+      return [node, { pid, residentBytes, descriptors: quantile(samples, 0.5) }] as const
     }
     return {
       usage: Object.fromEntries(await Promise.all(NODES.map(usageOf))),
