@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { writeFile } from '../../../plugins/backup/files.js'
+import { openBackup } from '../../../plugins/backup/verify.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { readFile } from '../../../src/storage/index.js'
 import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
@@ -32,6 +33,15 @@ t.test('removes backups whose content is in later ones, even after a transformat
   await transform(tiered.store('a'), new Map([0, 24].map(n => [n, event('long', n, 1000 + n, 'new')])))
   t.same((await create('4')).warnings, [])
   t.same(await volume.directories, ['4'])
+})
+
+t.test('reuses the newest copy of each file, however the earlier backups are named', async t => {
+  const { tiered, volume, create } = await withBackups(t)
+  await tiered.fill(25)
+  await create('1b', {})
+  const { contexts } = (await openBackup(volume.fs, '/backups/1b')).manifest
+  const bytes = contexts.flatMap(({ segments }) => segments).reduce((sum, file) => sum + file.bytes, 0)
+  t.equal((await create('3', {})).reusedBytes, bytes)
 })
 
 t.test('a backup is complete even if pruning fails, and the older ones remain', async t => {
