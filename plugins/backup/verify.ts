@@ -48,7 +48,7 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
       .then(problem => problem ?? readManifestFile(fs, path))
       .catch(error => unreadable(fs, path, error))
     if (typeof bytes === 'string') problems.push(`${name} ${bytes}`)
-    // Parsing takes time and memory for each event file, and an identical copy would add nothing.
+    // Skip a copy that is identical to the first, because a large manifest is expensive to parse.
     else if (!intact[0]?.bytes.equals(bytes)) {
       const parsed = parseManifestFile(bytes)
       if (typeof parsed === 'string') problems.push(`${name} ${parsed}`)

@@ -47,6 +47,7 @@ t.test('a run without measurements does not pass', async t => {
   const nothing = { ...LOAD, succeeded: 0, failed: 0 }
   t.equal(endingWith({ recovery: nothing, steady: nothing }).length, 2)
   t.equal(endingWith({ usage: {} }).length, 2)
+  t.same(evaluate([STEADY, STEADY, { ...STEADY, usage: {} }, STEADY]), ['a MiB went from 100 to NaN'])
   t.same(endingWith({ steady: taking({ append: quantile([], 0.99) }) }), ['append p99 went from 10 to NaN'])
 })
 

@@ -73,8 +73,8 @@ export function evaluate(intervals: readonly Interval[]): string[] {
  */
 function comparedStats(previous: Interval, { steady, usage }: Interval): Map<string, number> {
   const peaks = Object.entries(usage).map(([node, own]) => {
-    const earlier = previous.usage[node]
-    const residentBytes = Math.max(own.residentBytes, earlier?.pid === own.pid ? earlier.residentBytes : 0)
+    const earlier = previous.usage[node] ?? { pid: own.pid, residentBytes: Number.NaN }
+    const residentBytes = Math.max(own.residentBytes, earlier.pid === own.pid ? earlier.residentBytes : 0)
     return [node, { ...own, residentBytes }] as const
   })
   return statsOf(steady, Object.fromEntries(peaks))
