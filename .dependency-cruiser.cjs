@@ -22,6 +22,8 @@ const clusterLayers = [
   'recovery',
   'health'
 ]
+// The commands connect to a server as applications do.
+const CLI_GRPC = '^src/cli/commands/admin/grpc-connection\\.ts$'
 module.exports = {
   forbidden: [
     {
@@ -60,7 +62,7 @@ module.exports = {
       name: 'client-core-is-independent-of-grpc',
       comment: 'the server imports src/client/index.ts, and supplies a Channel of its own',
       severity: 'error',
-      from: { path: '^(src|plugins)/', pathNot: '^src/client/(grpc/|entry\\.ts$)' },
+      from: { path: '^(src|plugins)/', pathNot: ['^src/client/(grpc/|entry\\.ts$)', CLI_GRPC] },
       to: { path: '^src/client/(grpc/|entry\\.ts$)' }
     },
     forbid(
@@ -198,7 +200,7 @@ module.exports = {
       name: 'import-areas-through-their-index',
       severity: 'error',
       // The dashboard page compiles state.ts without Node's type definitions, which the index files need.
-      from: { path: '^(src|plugins)/([^/]+)/', pathNot: '^plugins/dashboard/state\\.ts$' },
+      from: { path: '^(src|plugins)/([^/]+)/', pathNot: ['^plugins/dashboard/state\\.ts$', CLI_GRPC] },
       to: {
         path: '^src/([^/]+)/.+',
         pathNot: [

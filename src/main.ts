@@ -9,6 +9,7 @@ import {
   restrictFilePermissions,
   runCommandLine,
   type StartRequest,
+  StatusLine,
   type StopRequest,
   tuneGarbageCollection,
   warnIfDataIsWorldReadable,
@@ -22,6 +23,7 @@ import { readProduct } from './kernel/product.js'
 
 const print = (text: string) => write(process.stdout, text)
 const printError = (text: string) => write(process.stderr, text)
+const statusLine = new StatusLine(text => process.stderr.write(text), process.stderr)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -31,11 +33,14 @@ export async function main(argv: readonly string[]): Promise<void> {
     print,
     printChunks: chunks => printChunks(chunks, process.stdout),
     printError,
+    showStatus: status => statusLine.show(status),
+    interruption: () => listenForStop().signal,
     startServer,
     checkServer,
     commands: [certsCommand, ...backupCommands(prepareQuietKernel)],
     findCommands
   })
+  statusLine.clear()
 }
 
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {
@@ -105,6 +110,7 @@ const startMs = performance.now()
 
 /** Writes to a standard stream and ignores EPIPE, which occurs if the reader exits early, as in `myelin contexts | head -1`. */
 function write(stream: NodeJS.WriteStream, text: string): void {
+  statusLine.clear()
   stream.write(text, (error?: NodeJS.ErrnoException | null) => {
     // The callback runs before the `error` event, which would crash the process without a listener.
     if (error?.code === 'EPIPE') stream.once('error', () => {})

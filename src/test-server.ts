@@ -192,6 +192,8 @@ async function runCommand(
     startServer: unsupported,
     checkServer: unsupported,
     commands: [],
+    showStatus: () => {},
+    interruption: () => new AbortController().signal,
     findCommands: async () => findPluginCommands(inputs)
   }
   const exitCode = await runCommandLine([...args, ...connection], environment)

@@ -1,6 +1,14 @@
 import type { AdminClient } from './commands/admin/admin-client.js'
 import type { OptionDefinition, ParsedArguments } from './options.js'
 
+/** What a long-running command needs from the process. */
+export interface Terminal {
+  /** Shows a line of progress on standard error, in place of the previous one. */
+  showStatus(status: string): void
+  /** Returns a signal that the first SIGINT or SIGTERM aborts, instead of ending the process. A second one ends it. */
+  interruption(): AbortSignal
+}
+
 /** A `myelin` subcommand. A plugin adds one as the default export of a file listed under `myelin.commands` in `package.json`. */
 export interface CliCommand {
   /** A one-line summary for the list of commands. */
@@ -16,12 +24,13 @@ export interface CliCommand {
   readonly failureCode?: number
   /**
    * Runs the command and resolves with its standard output. The result may be nothing, a string, a stream of chunks, or a string with an
-   * exit code. `server` sends HTTP requests, and `warn` writes a line to standard error.
+   * exit code. `server` calls the server, `warn` writes a line to standard error, and `terminal` is for long-running work.
    */
   run(
     args: ParsedArguments,
     server: AdminClient,
-    warn: (text: string) => void
+    warn: (text: string) => void,
+    terminal: Terminal
   ): Promise<
     string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number } | undefined
   >

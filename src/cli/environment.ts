@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { PluginCommandEntry } from '../kernel/index.js'
-import type { NamedCommand } from './cli-command.js'
+import type { NamedCommand, Terminal } from './cli-command.js'
 
 export interface StartRequest {
   /** The properties from the command line. */
@@ -15,7 +15,7 @@ export interface ConfigCheckResult {
 }
 
 /** Everything that commands need from the process. Only `main` accesses the process directly. */
-export interface CliEnvironment {
+export interface CliEnvironment extends Terminal {
   readonly version: string
   print(text: string): void
   printChunks(chunks: AsyncIterable<string>): Promise<void>

@@ -18,6 +18,7 @@ export { tuneGarbageCollection } from './garbage-collection.js'
 export type { ParsedArguments } from './options.js'
 export { PidFile } from './pid-file.js'
 export { printChunks } from './print-chunks.js'
+export { StatusLine } from './status-line.js'
 export { listenForStop, type StopRequest } from './stop-request.js'
 export { exitOnUnexpectedErrors } from './unexpected-errors.js'
 

@@ -31,7 +31,10 @@ function start(name: string, operands: string[], options: Record<string, unknown
     }
   } as unknown as AdminClient
   const { run } = COMMANDS.find(command => command.name === name)!
-  const result = run(new ParsedArguments(options, operands), client, text => warnings.push(text))
+  const result = run(new ParsedArguments(options, operands), client, text => warnings.push(text), {
+    showStatus: () => {},
+    interruption: () => new AbortController().signal
+  })
   return { result, changes, warnings }
 }
 

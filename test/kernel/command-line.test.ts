@@ -40,6 +40,8 @@ async function run(...argv: string[]): Promise<Outcome> {
       return { text: 'checked\n', exitCode: 1 }
     },
     commands: [],
+    showStatus: () => {},
+    interruption: () => new AbortController().signal,
     findCommands: async () => []
   })
   return outcome

@@ -22,4 +22,6 @@ export interface ConnectOptions extends ClientOptions, Abortable {
 export interface TlsOptions extends SecureContextOptions {
   /** The name to expect in each node's certificate, instead of its host name. */
   readonly servername?: string | undefined
+  /** Set to false to accept any certificate, which exposes the connection to a man in the middle. */
+  readonly rejectUnauthorized?: boolean | undefined
 }

@@ -83,7 +83,9 @@ function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
   if ((tls.cert === undefined) !== (tls.key === undefined))
     throw new TypeError('tls.cert and tls.key must be given together')
   try {
-    return credentials.createFromSecureContext(createSecureContext(tls))
+    return credentials.createFromSecureContext(createSecureContext(tls), {
+      rejectUnauthorized: tls.rejectUnauthorized !== false
+    })
   } catch (cause) {
     throw new TypeError(`tls is not valid: ${reasonOf(cause)}`, { cause })
   }

@@ -2,13 +2,18 @@ import type { IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import { text as readText } from 'node:stream/consumers'
 import { createParser } from 'eventsource-parser'
+import type { LocalNodeJson } from '../../../api/index.js'
+import type { Client } from '../../../client/index.js'
 import { lookupHost } from '../../../kernel/index.js'
 import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
+import { connectGrpc } from './grpc-connection.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
 export interface AdminClientOptions {
   /** The server's base URL, including its context path if it has one. */
   readonly server: string
+  /** The server's gRPC address as `host:port`. Defaults to the host of `server`, with the port that the node reports. */
+  readonly grpcAddress?: string | undefined
   readonly tls: ClientTls
   readonly token: string | undefined
   /** The file from which `token` was read, if the user did not supply it. */
@@ -73,6 +78,14 @@ export class AdminClient {
   /** Whether the user requested JSON output (`-o json`). */
   get isJson(): boolean {
     return this.options.isJson
+  }
+
+  /** Connects to a context over gRPC, with the same certificates and token. The caller must close the client. */
+  async connect(context: string): Promise<Client> {
+    const { server, grpcAddress, tls, token } = this.options
+    const { grpcPort, ssl } = await this.get<LocalNodeJson>('/v1/public/me')
+    const address = grpcAddress ?? `${new URL(server).hostname}:${grpcPort}`
+    return connectGrpc({ servers: [address], token, tls: ssl && tls }, context)
   }
 
   /** Fetches a list. Returns the raw JSON with `-o json`, and otherwise the entries as formatted by `show`. */

@@ -58,7 +58,7 @@ export function addCommand(
     const args = new ParsedArguments(byLongName(subcommand), subcommand.args)
     try {
       const warn = (text: string) => environment.printError(`${text}\n`)
-      const result = await command.run(args, await createClient(args, warn), warn)
+      const result = await command.run(args, await createClient(args, warn), warn, environment)
       if (typeof result !== 'object') {
         if (result) environment.print(result)
       } else if ('exitCode' in result) {
@@ -94,6 +94,7 @@ async function createClient(args: ParsedArguments, warn: (text: string) => void)
   }
   return new AdminClient({
     server,
+    grpcAddress: args.text('grpc'),
     warn,
     tls: tlsOptions(args),
     token: await resolveAccessToken(args.text('access-token'), new URL(server)),

@@ -1,0 +1,23 @@
+import type { Client } from '../../../client/index.js'
+import type { OptionDefinition } from '../../options.js'
+import type { ClientTls } from './tls-options.js'
+
+/** For commands that call `AdminClient.connect`. */
+export const GRPC_OPTION: OptionDefinition = {
+  flags: '--grpc <host:port>',
+  variable: 'MYELIN_GRPC',
+  description: "the server's gRPC address, if it is not on the host of -S or its port is mapped"
+}
+
+export interface GrpcEndpoint {
+  /** The nodes to try, as `host` or `host:port`. */
+  readonly servers: readonly string[]
+  readonly token: string | undefined
+  readonly tls: ClientTls | false
+}
+
+/** Connects `myelin/client` to a context. It is loaded on demand, because grpc-js would slow down the start of every other command. */
+export async function connectGrpc(endpoint: GrpcEndpoint, context: string): Promise<Client> {
+  const { connect } = await import('../../../client/entry.js')
+  return connect({ ...endpoint, context, name: 'myelin-cli', onError: () => {} })
+}

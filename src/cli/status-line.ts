@@ -1,0 +1,33 @@
+/** Without a terminal, each status is a line of its own, so they are spaced to keep a log readable. */
+const LOG_INTERVAL_MS = 5_000
+const ERASE_LINE = '\r\x1b[K'
+
+/** Shows a status that each later one replaces. On a terminal it is one line, which must be cleared before other output. */
+export class StatusLine {
+  #isShown = false
+  #loggedAtMs: number
+
+  constructor(
+    private readonly write: (text: string) => void,
+    private readonly stream: { readonly isTTY?: boolean; readonly columns?: number },
+    private readonly nowMs: () => number = () => performance.now()
+  ) {
+    this.#loggedAtMs = nowMs()
+  }
+
+  show(status: string): void {
+    if (this.stream.isTTY) {
+      // A line that wraps could not be erased.
+      this.write(ERASE_LINE + status.slice(0, (this.stream.columns || 80) - 1))
+      this.#isShown = true
+    } else if (this.nowMs() - this.#loggedAtMs >= LOG_INTERVAL_MS) {
+      this.write(`${status}\n`)
+      this.#loggedAtMs = this.nowMs()
+    }
+  }
+
+  clear(): void {
+    if (this.#isShown) this.write(ERASE_LINE)
+    this.#isShown = false
+  }
+}
