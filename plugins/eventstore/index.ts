@@ -27,6 +27,7 @@ import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/st
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
+import { importService } from './import-service.js'
 import { eventStoreMetrics } from './metrics.js'
 import { createReadWorkers, readWorkerMeasurements } from './read-workers/index.js'
 import { WorkerPool } from './read-workers/worker-pool.js'
@@ -63,6 +64,7 @@ export default definePlugin({
     contribute(MetricsSource, WorkerPool, pool => ({ measurements: () => readWorkerMeasurements(pool) })),
     provide(EventStoreToken, EVENT_STORE, createEventStore),
     contributeService(eventService),
+    contributeService(importService),
     contributeService(schedulerService),
     ...DCB_BINDINGS,
     ...STREAM_BINDINGS,

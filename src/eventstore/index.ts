@@ -1,6 +1,6 @@
 export { assembleEventStore, builtInSchema, type EventStoreOptions } from './assemble.js'
 export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
-export { type AppendLimits, checkTransactionSize } from './core/append/append-limits.js'
+export { type AppendLimits, checkTransactionSize, tooManyEventsError } from './core/append/append-limits.js'
 export { checkDeliverableSize } from './core/append/deliverable-size.js'
 export { asDcbEvent } from './core/append/event-views.js'
 export { inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'

@@ -18,11 +18,15 @@ export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export { type EventContent, readEventContent, readPayload, readTagText } from './event-content.js'
 export {
   type AggregateKey,
+  ClassicTag,
+  DcbTag,
   encodeAggregateFields,
   encodeKeyValuePair,
   isValidAggregateType,
+  PayloadTag,
   readAggregateKey,
   readPayloadType,
+  TaggedTag,
   taggedAggregateKeys,
   toClassicEvent,
   toDcbEvent
@@ -80,11 +84,17 @@ export {
   scanEventPayloadType
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
-export { FieldReader, peekEnvelopeField, peekField, readEmbeddedMessage } from './scan/field-reader.js'
-export { copyRange } from './scan/field-writer.js'
+export {
+  FieldReader,
+  peekEnvelopeField,
+  peekField,
+  readEmbeddedMessage,
+  readRepeated
+} from './scan/field-reader.js'
+export { copyRange, FieldWriter } from './scan/field-writer.js'
 export { LastFields } from './scan/last-fields.js'
 export { MessageOutline } from './scan/message-outline.js'
-export type { MetaDataText } from './scan/meta-data-scan.js'
+export { type MetaDataText, VALUE_TAGS } from './scan/meta-data-scan.js'
 export {
   type ScannedCommand,
   type ScannedQuery,
@@ -125,7 +135,7 @@ export {
   validateMessage,
   validateMessageWithLists
 } from './scan/validation.js'
-export { varintSize, writeVarint } from './scan/varint.js'
+export { varintSize, writeBigVarint, writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
 export { findTlsEnablingProperty, type PortTls, resolvePortTls, Tls, type TlsPort } from './tls.js'

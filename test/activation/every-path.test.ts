@@ -107,7 +107,8 @@ for (const context of Object.keys(clients)) await server.activate('stages', {}, 
 
 t.test('a classic context', async () => {
   const client = clients.default
-  await call(client, rpcs.EventStore.AppendEvent, [event(0), event(1)])
+  await call(client, rpcs.EventStore.AppendEvent, [event(0)])
+  await call(client, rpcs.EventImport.AppendAt, [{ firstToken: 1, event: [event(1)] }])
   await call(client, rpcs.EventStore.AppendSnapshot, [event(0)])
   await call(client, rpcs.EventScheduler.ScheduleEvent, [{ instant: 0, event: event(0, '') }])
   await call(client, rpcs.EventScheduler.RescheduleEvent, [{ instant: 0, event: event(1, '') }])
@@ -165,7 +166,10 @@ t.test('every rpc that carries events or snapshots has been tested', async t => 
   )
   t.same(
     paths.filter(
-      path => /\.grpc\.(event|streams)\./.test(path) && !covered.has(path) && !WITHOUT_CONTENT.test(path)
+      path =>
+        /\.grpc\.(event|streams)\.|^\/myelin\./.test(path) &&
+        !covered.has(path) &&
+        !WITHOUT_CONTENT.test(path)
     ),
     []
   )

@@ -99,6 +99,17 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     },
     accepted: /"warnings":\[\]/,
     refused: /Nothing was changed.*(older version|may run another version)/
+  },
+  {
+    name: 'importing events',
+    since: '0.4.0',
+    async attempt(server, round) {
+      const context = `imported-${round}`
+      await createContext(server, context)
+      return call(server, context, '/myelin.EventImport/AppendAt').then(() => 'accepted', String)
+    },
+    accepted: /^accepted$/,
+    refused: /Import cannot be used.*older version|UNIMPLEMENTED/
   }
 ]
 

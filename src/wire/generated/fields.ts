@@ -126,6 +126,8 @@ export const messageFields = {
   'event.dcb.Tag': '1 key bytes, 2 value bytes',
   'event.dcb.TaggedEvent': '1 event event.dcb.Event, 2 tag event.dcb.Tag repeated',
   'event.dcb.TagsAndNamesCriterion': '1 name string repeated, 2 tag event.dcb.Tag repeated',
+  'myelin.AppendAtRequest': '1 first_token varint64, 2 event event.Event repeated',
+  'myelin.AppendAtResponse': '',
   'event.ApplyTransformationRequest': '1 transformation_id event.TransformationId, 2 last_sequence varint64',
   'event.CancelScheduledEventRequest': '1 token string',
   'event.ColumnsResponse': '1 column string repeated',

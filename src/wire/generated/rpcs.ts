@@ -5,6 +5,7 @@ import * as command from './command.js'
 import * as common from './common.js'
 import * as control from './control.js'
 import * as dcb from './dcb.js'
+import * as eventImport from './event-import.js'
 import * as event from './event.js'
 import * as googleProtobufEmpty from './google/protobuf/empty.js'
 import * as license from './license.js'
@@ -114,6 +115,9 @@ export const rpcs = {
   },
   SnapshottedDcbEventStore: {
     Source: rpc('/io.axoniq.axonserver.grpc.event.dcb.SnapshottedDcbEventStore/Source', false, dcb.SnapshottedSourceRequest, dcb.SnapshottedSourceEventsResponse)
+  },
+  EventImport: {
+    AppendAt: rpc('/myelin.EventImport/AppendAt', false, eventImport.AppendAtRequest, eventImport.AppendAtResponse)
   },
   EventScheduler: {
     ScheduleEvent: rpc('/io.axoniq.axonserver.grpc.event.EventScheduler/ScheduleEvent', false, event.ScheduleEventRequest, event.ScheduleToken),

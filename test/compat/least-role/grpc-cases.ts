@@ -1,7 +1,7 @@
 /**
  * One call per line, in the order in which they run: the least role (see `HTTP_CASES`), the method, and the request in protobuf's JSON
- * form. `$token` and `$id` stand for those members of the latest response that had one. A call ending in `...` stays open, and succeeds
- * with its first response. DCB methods run in a DCB context.
+ * form. `$token` and `$id` stand for those members of the latest response that had one, and `$head` for the token after it.
+ * A call ending in `...` stays open, and succeeds with its first response. DCB methods run in a DCB context.
  */
 export const GRPC_CASES = `
 ANY control.PlatformService/GetPlatformServer {"clientId":"c","componentName":"c"}
@@ -21,6 +21,7 @@ READ_EVENTS event.EventStore/ReadHighestSequenceNr {"aggregateId":"g"}
 READ_EVENTS|READ event.EventStore/QueryEvents {"query":"limit(1)","numberOfPermits":10} ...
 READ_EVENTS|READ event.EventStore/GetFirstToken {}
 READ_EVENTS|READ event.EventStore/GetLastToken {}
+PUBLISH_EVENTS myelin.EventImport/AppendAt {"firstToken":"$head","event":[{"payload":{}}]}
 READ_EVENTS|READ event.EventStore/GetTokenAt {}
 PUBLISH_EVENTS|WRITE event.EventScheduler/ScheduleEvent {"instant":9e12,"event":{"payload":{}}}
 PUBLISH_EVENTS|WRITE event.EventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"payload":{}}}
@@ -90,3 +91,8 @@ ANY admin.ContextAdminService/SubscribeContextUpdates {} ...
 ADMIN admin.ContextAdminService/DeleteContext {"name":"c"}
 ADMIN admin.ReplicationGroupAdminService/DeleteReplicationGroup {"name":"g"}
 `
+
+/** Returns the path of a method. The cases leave out the package of the Axon Server protocol. */
+export function pathOf(name: string): string {
+  return name.startsWith('myelin.') ? `/${name}` : `/io.axoniq.axonserver.grpc.${name}`
+}

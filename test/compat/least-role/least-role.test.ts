@@ -11,10 +11,9 @@ import { listRpcs } from '../../hostile/support/reflection.js'
 import { until } from '../../support/cluster-processes.js'
 import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { GRPC_CASES } from './grpc-cases.js'
+import { GRPC_CASES, pathOf } from './grpc-cases.js'
 import { CLUSTER_HTTP_CASES, HTTP_CASES, OWN_ROUTES } from './http-cases.js'
 
-const PACKAGE = '/io.axoniq.axonserver.grpc.'
 const ACCESS = 'axoniq.axonserver.accesscontrol'
 /** Only these routes take their context from a header. */
 const MESSAGE_ROUTE = /^\/v1\/(events|snapshots?|\w+\/run)\b/
@@ -80,7 +79,7 @@ function open(role: string, path: string, context = 'orders') {
 
 /** Connects a client with one event processor, which confirms every instruction. */
 async function connect(clientId: string, context: string) {
-  const call = open('SETUP', `${PACKAGE}control.PlatformService/OpenStream`, context)
+  const call = open('SETUP', pathOf('control.PlatformService/OpenStream'), context)
   const write = (request: PlatformInboundInstruction['request']) =>
     call.write(encodeMessage(PlatformInboundInstruction, { request, instructionId: '' }))
   call.on('data', (message: Buffer) => {
@@ -166,7 +165,7 @@ await t.test('each documented HTTP request succeeds with its least role', async 
   t.same(await runHttpCases(CLUSTER_HTTP_CASES), [])
 })
 
-const methodOf = (name: string) => served.find(({ path }) => path === PACKAGE + name)!.method
+const methodOf = (name: string) => served.find(({ path }) => path === pathOf(name))!.method
 const encode = (name: string, json: string) =>
   Buffer.from(toBinary(methodOf(name).input, fromJsonString(methodOf(name).input, json)))
 /** The members of all responses so far. */
@@ -175,7 +174,7 @@ const latest: Record<string, unknown> = {}
 /** Makes one call, and resolves with its error, or with an empty string if it succeeds. */
 async function callMethod(role: string, name: string, json: string, staysOpen: boolean): Promise<string> {
   const method = methodOf(name)
-  const call = open(role, PACKAGE + name, name.includes('.dcb.') ? 'tagged' : 'orders')
+  const call = open(role, pathOf(name), name.includes('.dcb.') ? 'tagged' : 'orders')
   call.write(encode(name, json))
   if (!staysOpen || method.methodKind !== 'bidi_streaming') call.end()
   let result: string | undefined
@@ -200,7 +199,7 @@ async function callMethod(role: string, name: string, json: string, staysOpen: b
 /** Registers a handler that sends one update to the subscription query with the id `1`. */
 async function handleSubscriptionQuery(): Promise<void> {
   const name = 'query.QueryService/OpenStream'
-  const call = open('SETUP', PACKAGE + name)
+  const call = open('SETUP', pathOf(name))
   call.write(encode(name, '{"flowControl":{"clientId":"h","permits":100}}'))
   call.write(
     encode(name, '{"subscribe":{"query":"watch","clientId":"h","componentName":"h"},"instructionId":"1"}')
@@ -213,16 +212,17 @@ async function handleSubscriptionQuery(): Promise<void> {
 
 await t.test('each gRPC method has a case, and succeeds with its least role', async t => {
   await handleSubscriptionQuery()
-  const unused = new Set(served.map(({ path }) => path).filter(path => path.startsWith(PACKAGE)))
+  const unused = new Set(served.map(({ path }) => path).filter(path => !path.startsWith('/grpc.')))
   for (const line of lines(GRPC_CASES)) {
     const [roles = '', name = '', json = '', staysOpen] = line.split(' ')
-    unused.delete(PACKAGE + name)
+    unused.delete(pathOf(name))
     for (const role of roles.split('|')) {
       const request = json
         .replace(
           'PROCESSOR',
           '{"processorName":"view","tokenStoreIdentifier":"store","contextName":"orders"}'
         )
+        .replace('$head', String(Number(latest.token) + 1))
         .replace(/\$(\w+)/g, (_, member: string) => String(latest[member]))
       let error = ''
       await until('no transformation is being applied', async () => {

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib'
 import type { DescField, DescMethod } from '@bufbuild/protobuf'
 import { requestBytesMaxOf } from '../../../plugins/grpc/request-size.js'
 import { wrapMessage } from '../../../src/wire/index.js'
-import { GRPC_CASES } from '../../compat/least-role/grpc-cases.js'
+import { GRPC_CASES, pathOf } from '../../compat/least-role/grpc-cases.js'
 import {
   endStream,
   frame,
@@ -80,13 +80,16 @@ const cases = GRPC_CASES.trim()
  * deletions follow reads. A method without a case there gets an empty example.
  */
 export function grpcTargets(fixture: Fixture): Target[] {
-  const indexOf = ({ path }: ServedRpc) => cases.findIndex(([, name]) => PACKAGE + name === path)
+  const indexOf = ({ path }: ServedRpc) => cases.findIndex(([, name]) => pathOf(name!) === path)
   return [...fixture.rpcs]
     .sort((a, b) => indexOf(a) - indexOf(b))
     .flatMap(rpc => {
       const name = rpc.path.replace(PACKAGE, '').replace(/^\//, '')
       const [roles = 'ALL', , json = '{}'] = cases[indexOf(rpc)] ?? []
-      const example = fixture.encode(rpc.path, EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR))
+      const example = fixture.encode(
+        rpc.path,
+        EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR).replace('$head', '0')
+      )
       const target = (name: string, context: string) =>
         new GrpcTarget(name, roles.split('|')[0] as Attacker, context, rpc, example, fixture)
       const own = target(name, name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT)

@@ -1,6 +1,6 @@
 import type { Reservation } from '../../../kernel/index.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
-import { withSnapshotFlag } from '../../../wire/index.js'
+import { encodeInt64Fields, ServerError, withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregates,
   checkLongAggregateId,
@@ -10,6 +10,7 @@ import {
 } from '../../core/append/append-limits.js'
 import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
 import { validateClassicEvent } from '../../core/append/event-validation.js'
+import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import { takeMessages } from '../../core/read/event-batch.js'
@@ -25,9 +26,16 @@ import {
   AggregateState,
   type AggregateStateDeps,
   CONTEXT_CONVERTED,
-  firstDcbToken
+  firstDcbToken,
+  wrongTokenError
 } from './aggregate-state.js'
-import { AggregateEntry, encodeAppendEntry, restoreAppendEntry } from './append-entry.js'
+import {
+  AggregateEntry,
+  APPEND_AT_FEATURE_VERSION,
+  encodeAppendAtEntry,
+  encodeAppendEntry,
+  restoreAppendEntry
+} from './append-entry.js'
 import { type ConditionalAppender, DcbAggregateAppend } from './dcb-aggregate-append.js'
 import { invalidSequenceError, SequenceReserver, type TransactionReservations } from './sequence-reserver.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
@@ -73,18 +81,7 @@ export class AggregateApi {
     if (events.length === 0) return undefined
     const { store, state } = this
     const { dcb } = this.deps
-    const bytes = events.reduce((sum, event) => sum + event.length, 0)
-    throwIfServerError(checkTransactionSize(events.length, bytes, store.limits))
-    const slicer = appendSlicer(store.options.clock)
-    const longIds: string[] = []
-    let entries = 0
-    for (const event of events) {
-      if (slicer.spend(passCost(1, event.length))) await slicer.yield()
-      entries += validateClassicEvent(event)
-      throwIfServerError(
-        checkTransactionEntries(entries, store.limits) ?? checkLongAggregateId(event, longIds)
-      )
-    }
+    await this.#validate(events)
     const entry = encodeAppendEntry(store.header(AggregateEntry.append, interceptedBy), events)
     const scanning = state.current.scan(entry)
     const scan = scanning instanceof Promise ? await scanning : scanning
@@ -93,6 +90,49 @@ export class AggregateApi {
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
     const deps = { store, state, appends: dcb.appends, memory }
     return new DcbAggregateAppend(deps, { events, scan, interceptedBy }, store.createTimeSlicer(caller)).run()
+  }
+
+  /**
+   * Appends the events atomically, if the first one gets `firstToken` and all keep their sequence numbers (EventImport.AppendAt). Rejects
+   * with AXONIQ-2000 otherwise. A DCB context accepts consecutive sequence numbers until it has stored an event in DCB form, as if it had
+   * been converted at that point. From then on, each sequence number must be its event's token (ADR 21).
+   */
+  async appendAt(
+    firstToken: number,
+    events: readonly Buffer[],
+    caller = NEVER_CANCELLED,
+    interceptedBy?: string
+  ): Promise<void> {
+    const { store, state } = this
+    await store.requireFeatureVersion(APPEND_AT_FEATURE_VERSION, 'Import')
+    await this.#validate(events)
+    await store.caughtUp()
+    const refusal = () => wrongTokenError(firstToken, store.lastToken() + 1)
+    if (firstToken !== store.lastToken() + 1) throw refusal()
+    if (events.length === 0) return
+    const entry = encodeAppendAtEntry(
+      store.header(AggregateEntry.appendAt, interceptedBy),
+      firstToken,
+      events
+    )
+    const scan = await state.current.scan(entry)
+    throwIfServerError(checkAggregates(scan))
+    const result = state.current.classicEnd === undefined ? await store.propose(entry) : CONTEXT_CONVERTED
+    if (result !== CONTEXT_CONVERTED && !(result instanceof ServerError)) return
+    const renumbered = scan.sequenceNumbers.findIndex(
+      (sequence, i) => scan.aggregateIds[i] !== undefined && sequence !== firstToken + i
+    )
+    if (renumbered >= 0 || !(store.options.dcb || result === CONTEXT_CONVERTED)) {
+      throwIfServerError(result)
+      const aggregateId = scan.aggregateIds[renumbered]!
+      const actual = scan.sequenceNumbers[renumbered]!
+      throw invalidSequenceError({ aggregateId, expected: firstToken + renumbered, actual })
+    }
+    // The head never moves back, so "no event at or after the token" means that the head is still there.
+    const condition = { from: firstToken, criteria: [], bytes: encodeInt64Fields([firstToken]) }
+    const request = { condition, events: events.map(encodeAggregateApiEvent), interceptedBy }
+    if ('conflict' in (await this.deps.dcb.appends.append(request, store.createTimeSlicer(caller))))
+      throw refusal()
   }
 
   /**
@@ -195,6 +235,21 @@ export class AggregateApi {
     )
   }
 
+  /** Rejects if the events are malformed or exceed a limit. */
+  async #validate(events: readonly Buffer[]): Promise<void> {
+    const { limits, options } = this.store
+    const bytes = events.reduce((sum, event) => sum + event.length, 0)
+    throwIfServerError(checkTransactionSize(events.length, bytes, limits))
+    const slicer = appendSlicer(options.clock)
+    const longIds: string[] = []
+    let entries = 0
+    for (const event of events) {
+      if (slicer.spend(passCost(1, event.length))) await slicer.yield()
+      entries += validateClassicEvent(event)
+      throwIfServerError(checkTransactionEntries(entries, limits) ?? checkLongAggregateId(event, longIds))
+    }
+  }
+
   /** Appends a classic transaction. Returns false, without storing anything, if the context was converted to DCB in the meantime. */
   async #appendClassic(entry: Buffer, scan: TransactionScan): Promise<boolean> {
     let reservations: TransactionReservations
@@ -221,7 +276,8 @@ export class AggregateApi {
 export const aggregateFeature = defineFeature({
   name: 'aggregates',
   entryKinds: AggregateEntry,
-  interceptedKinds: [AggregateEntry.append],
+  interceptedKinds: Object.values(AggregateEntry),
+  featureVersion: APPEND_AT_FEATURE_VERSION,
   open: (context, classicEnd: number | undefined, deps: AggregateStateDeps) =>
     new AggregateState(context, classicEnd, deps),
   serve: (store, state, deps: AggregateDeps) => new AggregateApi(store, state, deps),

@@ -1,6 +1,6 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { TransactionRecord } from '../../../storage/index.js'
-import type { ServerError } from '../../../wire/index.js'
+import { ServerError } from '../../../wire/index.js'
 import { appendSlicer } from '../../core/append/append-slicer.js'
 import {
   hasClassicEvents,
@@ -18,7 +18,7 @@ import type {
   DeletedEventMatcher,
   MatchedEvent
 } from '../../core/tags/criteria.js'
-import { readEventCount, readEventFrames } from './append-entry.js'
+import { AggregateEntry, readEventCount, readEventFrames, readFirstToken } from './append-entry.js'
 import { checkSequence, checkSequences, hasManyAggregates, lookupCost } from './sequence-reserver.js'
 
 /** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
@@ -75,13 +75,16 @@ export class AggregateState implements FeatureState<number | undefined> {
   }
 
   apply(
-    { storedAtMs }: EntryHeader,
+    { kind, storedAtMs }: EntryHeader,
     entry: CommittedEntry
   ): AppendResult | ServerError | typeof CONTEXT_CONVERTED {
     const frames = readEventFrames(entry.data)
     const scan = this.#scans.get(entry.data) ?? scanFrames(frames, readEventCount(entry.data))
     // The log cache keeps the entry alive for much longer, and the scan is several times the size of a small one.
     this.#scans.delete(entry.data)
+    const head = this.context.segments.nextToken
+    if (kind === AggregateEntry.appendAt && readFirstToken(entry.data) !== head)
+      return wrongTokenError(readFirstToken(entry.data), head)
     if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONTEXT_CONVERTED
     const transaction = { storedAtMs, frames, scan }
     if (this.#checked === undefined) return this.append(entry, transaction)
@@ -161,4 +164,12 @@ export class AggregateState implements FeatureState<number | undefined> {
 /** Returns the transaction's first token if its events are stored in DCB form, or undefined if they are classic. */
 export function firstDcbToken({ events, firstToken }: TransactionRecord): number | undefined {
   return hasClassicEvents(events) ? undefined : firstToken
+}
+
+/** Creates the error for an append at a token that is not the head. */
+export function wrongTokenError(firstToken: number, head: number): ServerError {
+  return new ServerError(
+    'AXONIQ-2000',
+    `Cannot append at token ${firstToken}, because the next event gets token ${head}. Nothing was stored`
+  )
 }

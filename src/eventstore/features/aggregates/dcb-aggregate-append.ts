@@ -33,7 +33,7 @@ export interface ConditionalAppender {
   append(
     request: { condition: AppendCondition | undefined; events: Buffer[]; interceptedBy: string | undefined },
     slicer: TimeSlicer,
-    since: ConditionCheckProgress
+    since?: ConditionCheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
   readonly conflicts: { record(token: number, marker: number): void }
 }
