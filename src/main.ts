@@ -31,7 +31,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exitCode = await runCommandLine(argv, {
     version,
     print,
-    printChunks: chunks => printChunks(chunks, process.stdout),
+    printChunks: chunks =>
+      printChunks(chunks, process.stdout, () => process.stdout.isTTY && statusLine.clear()),
     printError,
     showStatus: status => statusLine.show(status),
     interruption: () => listenForStop().signal,

@@ -4,11 +4,11 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { BytesClient } from '../support/bytes-client.js'
 import { missingProgram } from '../support/client-checks.js'
-import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { sourceRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
-import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { JAVA_21, javaProject } from '../support/java-project.js'
+import { counterProgram } from './support/counter-program.js'
 
 const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']
@@ -144,17 +144,6 @@ t.test(
     await project('after-the-restart')
   }
 )
-
-function counterProgram(classPath: string, ...args: string[]): ClientProgram {
-  return new ClientProgram([
-    JAVA_21,
-    ...JAVA_OPTIONS,
-    '-cp',
-    classPath,
-    'myelin.compat.counter.Counter',
-    ...args
-  ])
-}
 
 /** Starts the counter application, and has it update the counters round-robin until it is stopped. */
 function startCounterApplication(

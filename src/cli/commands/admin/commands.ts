@@ -1,5 +1,6 @@
 import type { AdminCommand } from '../../cli-command.js'
 import type { OptionDefinition } from '../../options.js'
+import { exportCommand, importCommand } from '../import-export/commands.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
 import { cluster } from './cluster.js'
 import {
@@ -64,7 +65,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     deleteNodeFromReplicationGroup,
     transferLeadership
   ],
-  Events: [events],
+  Events: [events, importCommand, exportCommand],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],
   Plugins: [...pluginCommands, shred],

@@ -11,14 +11,14 @@ export interface ClientTls
   readonly rejectUnauthorized: boolean
 }
 
-/** Builds the TLS options for a command, reading the certificate and key files. */
-export function tlsOptions(args: ParsedArguments): ClientTls {
-  const [ca, cert, key] = FILE_OPTIONS.map(name => contentOf(args, name))
+/** Builds the TLS options for a command, reading the certificate and key files. The names of its options start with `prefix`. */
+export function tlsOptions(args: ParsedArguments, prefix = ''): ClientTls {
+  const [ca, cert, key] = FILE_OPTIONS.map(name => contentOf(args, prefix + name))
   if (key !== undefined && cert === undefined)
-    throw new Error('--key requires --cert, the matching certificate')
+    throw new Error(`--${prefix}key requires --${prefix}cert, the matching certificate`)
   // As in curl, the --cert file may also contain the key.
   return {
-    rejectUnauthorized: !args.has('insecure-ssl'),
+    rejectUnauthorized: !args.has(`${prefix}insecure-ssl`),
     // As in curl, the --cacert file may contain an intermediate CA without its root.
     allowPartialTrustChain: true,
     ...(ca && { ca }),

@@ -1,0 +1,65 @@
+import { rpcs } from '../../../client/index.js'
+import { ClassicTag, encodeInt64Fields, FieldWriter, LastFields } from '../../../wire/index.js'
+import type { Connection } from './connection.js'
+import { BATCH_BYTES_MAX, encodeTaggedEvent, type LogEvent } from './event-log.js'
+
+/** Protobuf tags of `AppendAtRequest` (event-import.proto), and of `AppendEventsRequest` and its response (dcb.proto). */
+const RequestTag = { firstToken: 8, condition: 10, event: 18 } as const
+const FIRST_SEQUENCE_TAG = 8
+
+/** Events that one call can append, in encoded form. */
+export interface Transaction {
+  readonly firstToken: number
+  readonly api: LogEvent['api']
+  readonly messages: readonly Buffer[]
+}
+
+/** Takes as many events from `start` on as can be appended together. */
+export function takeTransaction(events: readonly LogEvent[], start: number, eventsMax: number): Transaction {
+  const { token: firstToken, api } = events[start]!
+  const messages: Buffer[] = []
+  let bytes = 0
+  let numbering: boolean | undefined
+  for (let i = start; messages.length < eventsMax && events[i]?.api === api; i++) {
+    const event = events[i]!
+    const message = api === 'dcb' ? encodeTaggedEvent(event) : event.bytes
+    const own = isNumberedByToken(event)
+    numbering ??= own
+    bytes += message.length
+    if (i > start && (bytes > BATCH_BYTES_MAX || (own ?? numbering) !== numbering)) break
+    messages.push(message)
+  }
+  return { firstToken, api, messages }
+}
+
+/** Appends a transaction if its first event gets its token, and rejects with a `CallError` otherwise. Repeating it never stores it twice. */
+export async function appendAt(
+  target: Connection,
+  { firstToken, api, messages }: Transaction
+): Promise<void> {
+  const request = new FieldWriter(messages.reduce((sum, { length }) => sum + length + 8, 32))
+  if (api === 'aggregate') request.head(RequestTag.firstToken, firstToken)
+  // A condition without criteria fails if any event is at or after its marker.
+  else request.field(RequestTag.condition, encodeInt64Fields([firstToken]))
+  for (const message of messages) request.field(RequestTag.event, message)
+  const rpc = api === 'aggregate' ? rpcs.EventImport.AppendAt : rpcs.DcbEventStore.Append
+  const [response] = await target.listEncoded(rpc, request.finish())
+  if (api === 'dcb' && new LastFields(response!).int64(FIRST_SEQUENCE_TAG) !== firstToken)
+    throw shrunkError(target.name)
+}
+
+export function shrunkError(target: string): Error {
+  return new Error(
+    `Events that were already copied have disappeared from ${target}. If it was deleted or restored during the import, delete it, and import again`
+  )
+}
+
+/**
+ * In a DCB context, an aggregate's sequence numbers are consecutive up to the conversion, and equal the tokens afterwards. The target
+ * stores a transaction in one of the two ways. Returns undefined if the event fits both.
+ */
+function isNumberedByToken({ token, api, bytes, tags }: LogEvent): boolean | undefined {
+  if (tags === undefined || api === 'dcb') return undefined
+  const fields = new LastFields(bytes)
+  return fields.bytes(ClassicTag.type).length === 0 ? undefined : fields.int64(ClassicTag.sequence) === token
+}

@@ -1,0 +1,71 @@
+import { setMaxListeners } from 'node:events'
+import type { Client } from '../../../client/index.js'
+import type { Terminal } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
+import type { AdminClient } from '../admin/admin-client.js'
+import { connectGrpc, type GrpcEndpoint } from '../admin/grpc-connection.js'
+import { tlsOptions } from '../admin/tls-options.js'
+import { Connection } from './connection.js'
+
+const TLS_FLAGS = ['from-tls', 'from-insecure-ssl']
+const TLS_FILES = ['from-cacert', 'from-cert', 'from-key']
+
+/** What the `import` and `export` commands get besides their arguments. */
+export interface CommandContext {
+  readonly server: AdminClient
+  readonly warn: (text: string) => void
+  readonly terminal: Terminal
+}
+
+/** Opens the connections of one command: to the server of `-S`, and to the source, which is the same server unless `--from` is given. */
+export class Connections {
+  readonly #from: GrpcEndpoint | undefined
+  readonly #clients: Client[] = []
+
+  constructor(
+    args: ParsedArguments,
+    private readonly command: CommandContext,
+    private readonly signal: AbortSignal
+  ) {
+    setMaxListeners(0, signal)
+    const servers = args.list('from')
+    const hasTls =
+      TLS_FLAGS.some(name => args.has(name)) || TLS_FILES.some(name => args.text(name) !== undefined)
+    if (servers.length === 0 && hasTls) throw new Error('The options that start with --from- need --from')
+    for (const address of servers)
+      if (address.includes('/'))
+        throw new Error(`--from takes a gRPC address such as axonserver:8124, not the URL ${address}`)
+    if (servers.length > 0)
+      this.#from = { servers, token: args.text('from-token'), tls: hasTls && tlsOptions(args, 'from-') }
+  }
+
+  toServer(context: string): Promise<Connection> {
+    const { server } = this.command
+    return this.#open(`context ${context} at ${server.server}`, server.connect(context), '')
+  }
+
+  toSource(context: string): Promise<Connection> {
+    const from = this.#from
+    if (from === undefined) return this.toServer(context)
+    const tls = from.tls ? '--from-cacert' : 'whether it needs --from-tls'
+    const advice = `. Check the context, that --from has the gRPC port, --from-token, and ${tls}`
+    return this.#open(`context ${context} at ${from.servers.join(',')}`, connectGrpc(from, context), advice)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#clients.map(client => client.close()))
+  }
+
+  async #open(name: string, connecting: Promise<Client>, advice: string): Promise<Connection> {
+    const client = await connecting.catch((cause: Error) => {
+      throw new Error(`Cannot connect to ${name}: ${cause.message.replace(/\.?\s*$/, '')}${advice}`, {
+        cause
+      })
+    })
+    this.#clients.push(client)
+    return new Connection(name, client, {
+      signal: this.signal,
+      onRetry: message => this.command.terminal.showStatus(message)
+    })
+  }
+}

@@ -1,0 +1,157 @@
+import { createHash } from 'node:crypto'
+import { rpcs } from '../../../client/index.js'
+import type { Progress } from '../../progress.js'
+import { appendAt, shrunkError, type Transaction, takeTransaction } from './append.js'
+import { isSameEvent, type Pair, readPairs } from './compare.js'
+import { CallError } from './connection.js'
+import {
+  BATCH_EVENTS_MAX,
+  type EventLog,
+  encodeTags,
+  type LogEvent,
+  type Tag,
+  type TokenRange
+} from './event-log.js'
+import type { ServerLog } from './server-log.js'
+
+/**
+ * Copies events to the same tokens of a target context, and verifies them. It keeps no state outside the target: every append is
+ * conditional on the target's head, so an append of an earlier, killed run can at worst do this run's work for it.
+ */
+export class EventCopier {
+  /** The number of events whose tags `verify` has changed in the target. */
+  retaggedEvents = 0
+  /** The target's head, as far as this run knows. */
+  #head: number
+  #verified: TokenRange
+  readonly #digest = createHash('sha256')
+  #eventsMax = BATCH_EVENTS_MAX
+
+  /** @param existing The events that the target already has. Those that the source lacks are left out of the verification. */
+  constructor(
+    private readonly source: EventLog,
+    private readonly target: ServerLog,
+    existing: TokenRange
+  ) {
+    this.#head = existing.to
+    this.#verified = { from: existing.from, to: existing.from }
+  }
+
+  get verified(): TokenRange {
+    return this.#verified
+  }
+
+  /** The SHA-256 digest of the verified events and their tags, in hexadecimal. */
+  get digest(): string {
+    return this.#digest.copy().digest('hex')
+  }
+
+  /** Copies the events before token `end`. */
+  async copy(end: number, progress?: Progress): Promise<void> {
+    progress?.update(this.#head, end)
+    // The next batch is read while the target stores this one.
+    let storing = Promise.resolve()
+    try {
+      for await (const events of this.source.read({ from: this.#head, to: end })) {
+        await storing
+        progress?.update(this.#head, end)
+        storing = this.#store(events)
+        storing.catch(() => {})
+      }
+    } finally {
+      await storing
+    }
+  }
+
+  /** Compares the events that this run has not verified yet, and throws if they differ or if the target has any others. */
+  async verify(progress?: Progress): Promise<void> {
+    await this.#checkHead()
+    const { from } = this.#verified
+    const to = this.#head
+    for await (const pairs of readPairs(this.source, this.target, { from: this.#verified.to, to })) {
+      for (const pair of pairs) {
+        const { token, bytes, tags } = pair.source
+        if (!isSameEvent(pair))
+          throw new Error(
+            `Verification failed: event ${token} of ${this.target.name} differs from that of ${this.source.name}. A transformation or a plugin may have changed it on either side. Do not switch over. Delete the target context, and import again`
+          )
+        this.#digest.update(bytes)
+        if (tags !== undefined) await this.#verifyTags(pair)
+      }
+      this.#verified = { from, to: this.#verified.to + pairs.length }
+      progress?.update(this.#verified.to - from, to - from)
+    }
+    await this.#checkHead()
+  }
+
+  async #store(events: readonly LogEvent[]): Promise<void> {
+    const first = events[0]!.token
+    while (this.#head < first + events.length) {
+      const transaction = takeTransaction(events, this.#head - first, this.#eventsMax)
+      try {
+        await appendAt(this.target.connection, transaction)
+        this.#head += transaction.messages.length
+      } catch (error) {
+        if (!(error instanceof CallError && error.isRefusal)) throw error
+        await this.#handleRefusal(transaction, error)
+      }
+    }
+  }
+
+  async #handleRefusal({ firstToken, messages }: Transaction, error: CallError): Promise<void> {
+    await this.#checkHead()
+    if (this.#head > firstToken) return
+    // Smaller transactions either fit the target's limits, or isolate the event that it refuses.
+    if (messages.length > 1) this.#eventsMax = Math.ceil(messages.length / 2)
+    else
+      throw new Error(
+        `Cannot store event ${firstToken} in ${error.message}. The events before it are stored. Remove the cause, and run the command again to resume`
+      )
+  }
+
+  /** Accepts new events in the target if they are the source's, as they are after a lost response. Throws if anyone else has written. */
+  async #checkHead(): Promise<void> {
+    const { to } = await this.target.range()
+    if (to < this.#head) throw shrunkError(this.target.name)
+    if (to === this.#head) return
+    const token = await findForeignEvent(this.source, this.target, { from: this.#head, to })
+    if (token !== undefined)
+      throw new Error(
+        `Somebody else has written to ${this.target.name}: its event ${token} is not that of ${this.source.name}. The import has stopped. Unless you have already switched over, stop that application, delete the target context, and import again`
+      )
+    this.#head = to
+  }
+
+  /** Tags differ if they were changed in the source after the event was copied, or after it was appended through the aggregate API. */
+  async #verifyTags({ source, target }: Pair): Promise<void> {
+    const expected = encodeTags(source.tags)
+    this.#digest.update(expected)
+    if (expected.equals(encodeTags(target.tags))) return
+    const { connection } = this.target
+    const sequence = source.token
+    const [surplus, missing] = [without(target.tags!, source.tags!), without(source.tags!, target.tags!)]
+    if (surplus.length > 0) await connection.get(rpcs.DcbEventStore.RemoveTags, { sequence, tag: surplus })
+    if (missing.length > 0) await connection.get(rpcs.DcbEventStore.AddTags, { sequence, tag: missing })
+    this.retaggedEvents++
+  }
+}
+
+/** Returns the first token in the range at which the target has an event that the source lacks. */
+export async function findForeignEvent(
+  source: EventLog,
+  target: EventLog,
+  { from, to }: TokenRange
+): Promise<number | undefined> {
+  const end = Math.max(from, Math.min(to, (await source.range()).to))
+  for await (const pairs of readPairs(source, target, { from, to: end })) {
+    const different = pairs.find(pair => !isSameEvent(pair))
+    if (different !== undefined) return different.target.token
+  }
+  return end < to ? end : undefined
+}
+
+function without(tags: readonly Tag[], others: readonly Tag[]): Tag[] {
+  const keyOf = (tag: Tag) => encodeTags([tag]).toString('latin1')
+  const excluded = new Set(others.map(keyOf))
+  return tags.filter(tag => !excluded.has(keyOf(tag)))
+}

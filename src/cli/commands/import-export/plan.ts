@@ -1,0 +1,176 @@
+import type { ContextJson, PluginJson } from '../../../api/index.js'
+import { rpcs } from '../../../client/index.js'
+import type { ParsedArguments } from '../../options.js'
+import { formatCount, Progress } from '../../progress.js'
+import { type Connection, unlessRefused } from './connection.js'
+import type { CommandContext, Connections } from './connections.js'
+import { describeCut, locateCut, parseCut } from './cut.js'
+import type { EventLog, TokenRange } from './event-log.js'
+import { FileLog } from './file-log.js'
+import { preflight } from './preflight.js'
+import { ServerLog } from './server-log.js'
+
+/** What an import will do for one context. */
+export interface Plan {
+  /** The name of the target context. */
+  readonly context: string
+  readonly source: EventLog
+  /** Undefined if the context has to be created. */
+  readonly target: ServerLog | undefined
+  /** The events to copy. */
+  readonly range: TokenRange
+  /** The events that an earlier run has copied. */
+  readonly existing: TokenRange
+  /** Describes the plan to the user. */
+  readonly lines: readonly string[]
+}
+
+/** Decides what an import will do, and checks that it can. It writes nothing. */
+export class Planner {
+  constructor(
+    private readonly args: ParsedArguments,
+    private readonly command: CommandContext,
+    private readonly connections: Connections,
+    private readonly signal: AbortSignal
+  ) {}
+
+  /** Yields one plan per context. Throws if any of them cannot be imported. */
+  async *plans(): AsyncGenerator<Plan> {
+    const { args } = this
+    checkOptions(args)
+    const contexts = await this.command.server.get<ContextJson[]>('/v1/public/context')
+    const names = await this.#sourceContexts()
+    if (names.length > 1 && (args.text('into') ?? args.text('file') ?? args.text('until')) !== undefined)
+      throw new Error(
+        `--into, --file and --until apply to one context. Choose one of ${names.join(', ')} with -c`
+      )
+    for (const name of names) {
+      const context = args.text('into') ?? name
+      if (!/^[a-zA-Z][\w-]*$/.test(context))
+        throw new Error(`"${context}" is not a valid name for a context that stores events`)
+      const source = await this.#openSource(name)
+      const description = contexts.find(other => other.context === context)
+      const target =
+        description &&
+        new ServerLog(await this.connections.toServer(context), description.dcbContext === true)
+      if (target !== undefined) await checkTarget(source, target, context, name)
+      yield await this.#plan(context, source, target)
+    }
+  }
+
+  async #sourceContexts(): Promise<string[]> {
+    const chosen = [...new Set(this.args.list('context'))]
+    if (chosen.length > 0 || this.args.list('from').length === 0)
+      return chosen.length > 0 ? chosen : ['default']
+    // Not every cluster has a context `default`, and Axon Server's standard edition has no `_admin`.
+    const connection = await this.connections.toSource('default').catch((error: Error) => {
+      if (!/^AXONIQ-(1001|1302)$/.test((error.cause as { code?: string }).code ?? '')) throw error
+      return this.connections.toSource('_admin').catch(() => {
+        throw new Error(`${error.message}. Name the contexts to copy with -c`)
+      })
+    })
+    const listed = await connection.list(rpcs.ContextAdminService.GetContexts, {}).catch(unlessRefused)
+    const names = (listed ?? []).map(({ name }) => name).filter(name => !name.startsWith('_'))
+    if (names.length > 0) return names.sort()
+    this.command.warn(
+      'The source does not list its contexts for this token, so only default is copied. Name any others with -c.'
+    )
+    return ['default']
+  }
+
+  async #openSource(context: string): Promise<EventLog> {
+    const file = this.args.text('file')
+    if (file === undefined) return ServerLog.open(await this.connections.toSource(context), context)
+    const options = { renumber: this.args.has('renumber'), signal: this.signal }
+    return FileLog.open(file, options, new Progress(this.command.terminal, `Reading ${file}`, 'lines'))
+  }
+
+  async #plan(context: string, source: EventLog, target: ServerLog | undefined): Promise<Plan> {
+    const until = parseCut(this.args, 'until')
+    const all = await source.range()
+    const progress = new Progress(this.command.terminal, `Checking ${context}`, 'events')
+    const cut = until && (await locateCut(source, all, until))
+    const range = { from: all.from, to: cut ?? all.to }
+    const { existing, uncheckedEvents } = await preflight(source, range, target, progress)
+    if (cut !== undefined && existing.to > cut)
+      throw new Error(
+        `Context ${context} already has the events up to token ${existing.to - 1}, which is after the cut. Choose a new context with --into`
+      )
+    const state =
+      target === undefined
+        ? 'will be created'
+        : existing.to === 0
+          ? 'is empty'
+          : `has the first ${formatCount(existing.to)} events already`
+    const lines = [
+      `${context}: ${formatCount(range.to - range.from)} events in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
+      ...(cut === undefined ? [] : await describeCut(source, all, cut)),
+      ...(target === undefined ? [] : await this.#describePlugins(context))
+    ]
+    if (uncheckedEvents > 0)
+      lines.push(
+        `Warning: there are too many aggregates to check in advance. The sequence numbers of ${formatCount(uncheckedEvents)} events are checked when they are stored.`
+      )
+    return { context, source, target, range, existing, lines }
+  }
+
+  async #describePlugins(context: string): Promise<string[]> {
+    // The token may lack the right to list plugins, which the import does not need otherwise.
+    const plugins = await this.command.server.get<PluginJson[]>('/v1/plugins').catch(() => [])
+    return plugins
+      .filter(({ contextInfoList }) => contextInfoList.some(info => info.context === context && info.active))
+      .map(
+        ({ name }) =>
+          `Warning: the plugin ${name} is active in context ${context}, and treats the imported events like new ones.`
+      )
+  }
+}
+
+function checkOptions(args: ParsedArguments): void {
+  const [hasFile, hasFrom] = [args.text('file') !== undefined, args.list('from').length > 0]
+  if (hasFile && hasFrom) throw new Error('Give either --from or --file')
+  if (!hasFile && !hasFrom && args.text('into') === undefined)
+    throw new Error(
+      'Name the source: a server with --from HOST:PORT, or a file with --file. To copy a context of this server, give -c and --into'
+    )
+  if (args.has('follow') && (hasFile || args.text('until') !== undefined))
+    throw new Error('--follow cannot be combined with --file or --until')
+  if (args.has('renumber') && (!hasFile || args.text('until') !== undefined))
+    throw new Error('--renumber needs --file, and cannot be combined with --until')
+  parseCut(args, 'until')
+}
+
+async function checkTarget(
+  source: EventLog,
+  target: ServerLog,
+  context: string,
+  sourceContext: string
+): Promise<void> {
+  if (source.isDcb && !target.isDcb)
+    throw new Error(
+      `The source is a DCB context, but ${target.name} is classic. Convert it with "myelin convert-context -c ${context}", or choose a new context with --into`
+    )
+  if (!source.isDcb && target.isDcb)
+    throw new Error(
+      `The source is a classic context, but ${target.name} is a DCB context. Delete it, or choose a new context with --into. You can convert the copy afterwards`
+    )
+  if (
+    source instanceof ServerLog &&
+    context === sourceContext &&
+    (await isSameNode(source.connection, target.connection))
+  )
+    throw new Error(
+      `The source and the target are both ${target.name}. Choose the target server with -S, or another context with --into`
+    )
+}
+
+async function isSameNode(source: Connection, target: Connection): Promise<boolean> {
+  const [one, other] = await Promise.all(
+    [source, target].map(async connection => {
+      const request = { clientId: 'myelin-cli', componentName: 'myelin-cli' }
+      const { primary } = await connection.get(rpcs.PlatformService.GetPlatformServer, request)
+      return `${primary?.nodeName} ${primary?.hostName} ${primary?.grpcPort} ${primary?.httpPort}`
+    })
+  )
+  return one === other
+}

@@ -1,0 +1,124 @@
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { open, rename } from 'node:fs/promises'
+import { readAggregateKey } from '../../../wire/index.js'
+import type { ParsedArguments } from '../../options.js'
+import { formatCount, Progress } from '../../progress.js'
+import { type CommandContext, Connections } from './connections.js'
+import { locateCut, parseCut } from './cut.js'
+import { type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
+import { formatLine } from './format-line.js'
+import { type Line, readLines } from './read-lines.js'
+import { ServerLog } from './server-log.js'
+
+interface Selection {
+  readonly log: EventLog
+  readonly range: TokenRange
+  readonly isSelected: (event: LogEvent) => boolean
+  readonly progress: Progress
+}
+
+/** Implements `myelin export`, and yields its standard output. */
+export async function* runExport(args: ParsedArguments, command: CommandContext): AsyncGenerator<string> {
+  const [since, until] = [parseCut(args, 'since'), parseCut(args, 'until')]
+  const context = args.text('context') ?? 'default'
+  const file = args.text('file')
+  if (file !== undefined && existsSync(file))
+    throw new Error(`${file} already exists. Remove it, or choose another name`)
+  const signal = command.terminal.interruption()
+  const connections = new Connections(args, command, signal)
+  try {
+    const log = await ServerLog.open(await connections.toSource(context), context)
+    const isSelected = filterOf(args, log)
+    const all = await log.range()
+    const range = {
+      from: since ? await locateCut(log, all, since) : all.from,
+      to: until ? await locateCut(log, all, until) : all.to
+    }
+    const selection = {
+      log,
+      range,
+      isSelected,
+      progress: new Progress(command.terminal, `Exporting ${context}`, 'events')
+    }
+    if (file === undefined) for await (const lines of selectLines(selection, range.from)) yield lines.join('')
+    else {
+      // The name depends on the options, so that an export resumes only its own work.
+      const options = [log.name, since, until, args.text('aggregate'), args.text('tag')]
+      const partial = `${file}.${createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8)}.partial`
+      const count = await writeFile(partial, selection, signal)
+      await rename(partial, file)
+      yield `Exported ${formatCount(count)} events of ${log.name} to ${file}.\n`
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
+    throw new Error(
+      `Interrupted. ${file === undefined ? 'The output is incomplete' : 'Run the same command again to resume'}`
+    )
+  } finally {
+    await connections.close()
+  }
+}
+
+function filterOf(args: ParsedArguments, log: EventLog): (event: LogEvent) => boolean {
+  const [aggregate, tag] = [args.text('aggregate'), args.text('tag')]
+  if (tag !== undefined && !tag.includes('='))
+    throw new Error(`--tag must have the form key=value, not "${tag}"`)
+  if (tag !== undefined && !log.isDcb)
+    throw new Error(`--tag needs a DCB context, and ${log.name} is classic. Use --aggregate`)
+  const id = Buffer.from(aggregate ?? '')
+  const hasId = ({ bytes, tags }: LogEvent) =>
+    tags?.some(({ value }) => value.equals(id)) ?? readAggregateKey(bytes)?.id.equals(id) === true
+  const hasTag = ({ tags }: LogEvent) => tags!.some(({ key, value }) => `${key}=${value}` === tag)
+  return event => (aggregate === undefined || hasId(event)) && (tag === undefined || hasTag(event))
+}
+
+async function* selectLines(
+  { log, range, isSelected, progress }: Selection,
+  from: number
+): AsyncGenerator<string[]> {
+  for await (const events of log.read({ from, to: range.to })) {
+    yield events.filter(isSelected).map(event => `${formatLine(event)}\n`)
+    progress.update(events.at(-1)!.token + 1 - range.from, range.to - range.from)
+  }
+}
+
+/** Completes the file, which may have the lines of an earlier run. Returns the number of its lines. */
+async function writeFile(path: string, selection: Selection, signal: AbortSignal): Promise<number> {
+  const file = await open(path, 'a', 0o600)
+  try {
+    const last = await findLastLine(path, signal)
+    const from = last === undefined ? selection.range.from : await resumeAfter(last, selection, path)
+    await file.truncate(last?.end ?? 0)
+    let count = last?.number ?? 0
+    for await (const lines of selectLines(selection, from)) {
+      await file.appendFile(lines.join(''))
+      count += lines.length
+    }
+    await file.sync()
+    return count
+  } finally {
+    await file.close()
+  }
+}
+
+/** Returns the last line before any that is incomplete. After a power failure, a file may have zeros in place of lost data. */
+async function findLastLine(path: string, signal: AbortSignal): Promise<Line | undefined> {
+  let last: Line | undefined
+  for await (const lines of readLines(path, signal))
+    for (const line of lines) {
+      if (line.end === undefined || line.bytes.includes(0)) return last
+      last = line
+    }
+  return last
+}
+
+async function resumeAfter({ bytes }: Line, { log, range }: Selection, path: string): Promise<number> {
+  const token = Number(/^\{"token":(\d+),/.exec(bytes.toString('latin1', 0, 32))?.[1])
+  const [event] =
+    token >= range.from && token < range.to ? await readAll(log, { from: token, to: token + 1 }) : []
+  if (event !== undefined && formatLine(event) === bytes.toString()) return token + 1
+  throw new Error(
+    `Cannot resume, because the last event in ${path} is not that of ${log.name}. Remove that file to start again`
+  )
+}

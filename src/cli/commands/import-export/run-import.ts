@@ -1,0 +1,198 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ContextJson, CreateContextBody } from '../../../api/index.js'
+import type { ParsedArguments } from '../../options.js'
+import { formatCount, Progress } from '../../progress.js'
+import { type CommandContext, Connections } from './connections.js'
+import { EventCopier } from './event-copier.js'
+import { FOLLOWING, notCopied, switchOver } from './instructions.js'
+import { copyPersistentStreams } from './persistent-streams.js'
+import { type Plan, Planner } from './plan.js'
+import { ServerLog } from './server-log.js'
+import { copySnapshots } from './snapshots.js'
+
+const FOLLOW_INTERVAL_MS = 200
+/** The source counts as idle if it stores no event for this long. */
+const IDLE_MS = 1000
+const CREATION_MS_MAX = 60_000
+
+interface Job extends Plan {
+  readonly target: ServerLog
+  readonly copier: EventCopier
+}
+
+/** Implements `myelin import`, and yields its standard output. */
+export async function* runImport(args: ParsedArguments, command: CommandContext): AsyncGenerator<string> {
+  const run = new ImportRun(args, command)
+  try {
+    for await (const line of run.lines()) yield `${line}\n`
+  } catch (error) {
+    if (run.isAborted) throw new Error('Interrupted. Run the same command again to resume')
+    if (!run.hasStartedWriting) (error as Error).message += '. Nothing was written'
+    throw error
+  } finally {
+    await run.close()
+  }
+}
+
+class ImportRun {
+  hasStartedWriting = false
+  readonly #interrupted: AbortSignal
+  readonly #aborted = new AbortController()
+  /** While following, an interruption asks the import to finish. At any other time it aborts the import. */
+  #isFollowing = false
+  readonly #connections: Connections
+
+  constructor(
+    private readonly args: ParsedArguments,
+    private readonly command: CommandContext
+  ) {
+    this.#interrupted = command.terminal.interruption()
+    this.#interrupted.addEventListener('abort', () => this.#isFollowing || this.#aborted.abort())
+    this.#connections = new Connections(args, command, this.#aborted.signal)
+  }
+
+  get isAborted(): boolean {
+    return this.#aborted.signal.aborted
+  }
+
+  close(): Promise<void> {
+    return this.#connections.close()
+  }
+
+  async *lines(): AsyncGenerator<string> {
+    const { args } = this
+    const plans: Plan[] = []
+    for await (const plan of new Planner(
+      args,
+      this.command,
+      this.#connections,
+      this.#aborted.signal
+    ).plans()) {
+      plans.push(plan)
+      yield* plan.lines
+    }
+    const hasCut = args.text('until') !== undefined
+    yield notCopied({
+      isFile: args.text('file') !== undefined,
+      hasCut,
+      hasDcb: plans.some(({ source }) => source.isDcb)
+    })
+    if (args.has('dry-run')) return yield 'The checks have passed. Nothing was written.'
+    this.hasStartedWriting = true
+    const jobs: Job[] = []
+    for (const plan of plans) {
+      const target = plan.target ?? (await this.#createContext(plan))
+      const job = { ...plan, target, copier: new EventCopier(plan.source, target, plan.existing) }
+      jobs.push(job)
+      await job.copier.copy(plan.range.to, this.#progress(`Copying ${plan.context}`))
+      await job.copier.verify(this.#progress(`Verifying ${plan.context}`))
+      yield describeVerified(job)
+      yield* this.#copySnapshots(job)
+    }
+    if (args.has('follow')) yield* this.#follow(jobs)
+    if (hasCut || args.text('file') !== undefined) return
+    for (const { context, source, target, copier } of jobs)
+      for (const line of await copyPersistentStreams(
+        (source as ServerLog).connection,
+        target.connection,
+        copier.verified.to
+      ))
+        yield `${context}: ${line}`
+    yield* await this.#conclude(jobs)
+  }
+
+  async *#follow(jobs: readonly Job[]): AsyncGenerator<string> {
+    await this.#catchUp(jobs)
+    this.#aborted.signal.throwIfAborted()
+    this.#isFollowing = true
+    yield FOLLOWING
+    let changedAtMs = performance.now()
+    while (!this.#interrupted.aborted) {
+      await delay(FOLLOW_INTERVAL_MS)
+      const count = await this.#catchUp(jobs)
+      if (count > 0) changedAtMs = performance.now()
+      const total = formatCount(jobs.reduce((sum, { copier }) => sum + copier.verified.to, 0))
+      const idleSeconds = Math.floor((performance.now() - changedAtMs) / 1000)
+      this.command.terminal.showStatus(
+        `Following: ${total} events verified, ${idleSeconds === 0 ? 'new events are arriving' : `no new event for ${idleSeconds} s`}`
+      )
+    }
+    await this.#catchUp(jobs)
+    for (const job of jobs) {
+      yield describeVerified(job)
+      yield* this.#copySnapshots(job)
+    }
+  }
+
+  /** Copies and verifies the events that the sources have now, and returns their number. */
+  async #catchUp(jobs: readonly Job[]): Promise<number> {
+    let count = 0
+    for (const { context, source, copier } of jobs) {
+      const before = copier.verified.to
+      const { to } = await source.range()
+      const progress = (verb: string) =>
+        this.#isFollowing ? undefined : this.#progress(`${verb} ${context}`)
+      await copier.copy(to, progress('Copying'))
+      await copier.verify(progress('Verifying'))
+      count += copier.verified.to - before
+    }
+    return count
+  }
+
+  async #conclude(jobs: readonly Job[]): Promise<string[]> {
+    if (this.args.has('follow')) await delay(IDLE_MS)
+    const behind: string[] = []
+    for (const { context, source, copier } of jobs) {
+      const count = (await source.range()).to - copier.verified.to
+      if (count > 0) behind.push(`${formatCount(count)} in ${context}`)
+    }
+    if (behind.length === 0)
+      return [switchOver(jobs.map(({ context, copier }) => ({ context, head: copier.verified.to })))]
+    const message = `The source is still receiving events, and has more than the copy (${behind.join(', ')}). Do not switch over yet. Run the command again with --follow, and stop the applications before you press Ctrl-C`
+    if (this.args.has('follow')) throw new Error(message)
+    return [`${message}.`]
+  }
+
+  async *#copySnapshots({ context, source, target, copier }: Job): AsyncGenerator<string> {
+    if (!(source instanceof ServerLog)) return
+    const progress = (unit: string) => this.#progress(`Copying the snapshots of ${context}`, unit)
+    const { verified, refused, reason } = await copySnapshots(
+      source,
+      target.connection,
+      copier.verified,
+      progress
+    )
+    if (verified > 0 || !source.isDcb) yield `${context}: verified ${formatCount(verified)} snapshots.`
+    if (refused > 0)
+      yield `${context}: Warning: ${formatCount(refused)} snapshots were refused, so applications will rebuild them from the events. The first refusal came from ${reason}`
+  }
+
+  async #createContext({ context, source }: Plan): Promise<ServerLog> {
+    const { server } = this.command
+    await server.change<CreateContextBody>('POST', '/v1/context', { context, dcbContext: source.isDcb })
+    const deadlineMs = performance.now() + CREATION_MS_MAX
+    const isReady = (other: ContextJson) => other.context === context && other.leader !== null
+    while (!(await server.get<ContextJson[]>('/v1/public/context')).some(isReady)) {
+      if (performance.now() > deadlineMs)
+        throw new Error(
+          `Context ${context} was created, but has no leader. See "myelin status", and run the command again`
+        )
+      await delay(50, undefined, { signal: this.#aborted.signal })
+    }
+    return new ServerLog(await this.#connections.toServer(context), source.isDcb)
+  }
+
+  #progress(label: string, unit = 'events'): Progress {
+    return new Progress(this.command.terminal, label, unit)
+  }
+}
+
+function describeVerified({ context, copier: { verified, digest, retaggedEvents } }: Job): string {
+  const tokens =
+    verified.to > verified.from ? ` (tokens ${verified.from} to ${verified.to - 1}, SHA-256 ${digest})` : ''
+  const retagged =
+    retaggedEvents > 0
+      ? ` The tags of ${formatCount(retaggedEvents)} events were updated to match the source.`
+      : ''
+  return `${context}: verified ${formatCount(verified.to - verified.from)} events, which are the same in the source and the target${tokens}.${retagged}`
+}

@@ -1,0 +1,202 @@
+import { PassThrough } from 'node:stream'
+import { ConnectionError, rpcs } from '../../../client/index.js'
+import { SourceEventsRequest } from '../../../wire/generated/dcb.js'
+import { GetEventsRequest } from '../../../wire/generated/event.js'
+import { encodeMessage, LastFields } from '../../../wire/index.js'
+import { CallError, type Connection, collect, forEachConcurrently, unlessRefused } from './connection.js'
+import {
+  BATCH_BYTES_MAX,
+  BATCH_EVENTS_MAX,
+  EventCursor,
+  type EventLog,
+  type LogEvent,
+  sortTags,
+  type Tag,
+  type TokenRange
+} from './event-log.js'
+import { recoverOriginal } from './original-api.js'
+
+/** Protobuf tags of `EventWithToken` (event.proto), which are also those of `SequencedEvent` (dcb.proto). */
+const PositionedTag = { token: 8, event: 18 } as const
+const SOURCE_EVENT_TAG = 10
+/** Permits are granted in steps of this size, and at most two steps are outstanding. */
+const PERMIT_STEP = 4096
+const TAG_CALLS_MAX = 32
+
+/** Reads a context of Axon Server or Myelin through the public protocol. */
+export class ServerLog implements EventLog {
+  #hasAggregateApi: boolean | undefined
+  /** The event with token 0, which `recoverOriginal` needs. The value is undefined if it has been deleted. */
+  #first: { readonly value: LogEvent | undefined } | undefined
+
+  constructor(
+    readonly connection: Connection,
+    readonly isDcb: boolean
+  ) {}
+
+  /** Opens a context of unknown kind. Reading its description needs an administrative role, so a DCB call is the fallback. */
+  static async open(connection: Connection, context: string): Promise<ServerLog> {
+    const overview = await connection
+      .get(rpcs.ContextAdminService.GetContext, { name: context })
+      .catch(unlessRefused)
+    if (overview !== undefined) return new ServerLog(connection, overview.dcbContext)
+    const head = await connection.get(rpcs.DcbEventStore.GetHead, {}).catch(error => {
+      // A lack of rights says nothing about the kind, and mistaking a DCB context for a classic one would drop its tags.
+      if (error instanceof CallError && /^AXONIQ-100[01]$/.test(error.cause.code)) throw error
+      return unlessRefused(error)
+    })
+    return new ServerLog(connection, head !== undefined)
+  }
+
+  get name(): string {
+    return this.connection.name
+  }
+
+  async range(): Promise<TokenRange> {
+    const { connection } = this
+    const [first, to] = this.isDcb
+      ? [
+          (await connection.get(rpcs.DcbEventStore.GetTail, {})).sequence,
+          (await connection.get(rpcs.DcbEventStore.GetHead, {})).sequence
+        ]
+      : [
+          (await connection.get(rpcs.EventStore.GetFirstToken, {})).token,
+          (await connection.get(rpcs.EventStore.GetLastToken, {})).token + 1
+        ]
+    return { from: Math.max(0, first), to }
+  }
+
+  async seek(instantMs: number): Promise<number> {
+    return this.isDcb
+      ? (await this.connection.get(rpcs.DcbEventStore.GetSequenceAt, { timestamp: instantMs })).sequence
+      : (await this.connection.get(rpcs.EventStore.GetTokenAt, { instant: instantMs })).token
+  }
+
+  async *read(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
+    if (!this.isDcb) return yield* this.#readThrough('aggregate', range)
+    if (range.from >= range.to) return
+    const classic = (await this.#servesAggregateApi(range.from))
+      ? new EventCursor(this.#readThrough('aggregate', range))
+      : undefined
+    try {
+      if (range.from > 0) this.#first ??= { value: await this.#readFirst() }
+      for await (const batch of this.#readThrough('dcb', range)) {
+        const tags = await this.#tagsOf(batch)
+        const events: LogEvent[] = []
+        for (const [i, event] of batch.entries()) {
+          const tagged = { ...event, tags: tags[i]! }
+          events.push(
+            classic ? recoverOriginal(tagged, (await classic.next()).bytes, this.#first?.value) : tagged
+          )
+          if (event.token === 0) this.#first = { value: events[0] }
+        }
+        yield events
+      }
+    } finally {
+      await classic?.close()
+    }
+  }
+
+  async *skim(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
+    if (range.from < range.to && (!this.isDcb || (await this.#servesAggregateApi(range.from))))
+      yield* this.#readThrough('aggregate', range)
+  }
+
+  async #readFirst(): Promise<LogEvent | undefined> {
+    return (await this.range()).from === 0 ? (await collect(this.read({ from: 0, to: 1 })))[0]![0] : undefined
+  }
+
+  /** Returns whether a DCB context presents an existing event through the aggregate API, which the protocol leaves open. */
+  async #servesAggregateApi(token: number): Promise<boolean> {
+    const probe = async () =>
+      (await this.connection.get(rpcs.EventStore.GetLastToken, {})).token >= token &&
+      (await collect(this.#readThrough('aggregate', { from: token, to: token + 1 }))).length > 0
+    this.#hasAggregateApi ??= (await probe().catch(unlessRefused)) ?? false
+    return this.#hasAggregateApi
+  }
+
+  /** The protocol returns events without their tags, so this takes one call per event. */
+  async #tagsOf(events: readonly LogEvent[]): Promise<Tag[][]> {
+    const { connection } = this
+    const tags: Tag[][] = []
+    await connection
+      .retrying(signal =>
+        forEachConcurrently(events, TAG_CALLS_MAX, async ({ token }, i) => {
+          const request = [{ sequence: token }]
+          tags[i] ??= sortTags(
+            (await collect(connection.client.call(rpcs.DcbEventStore.GetTags, request, { signal })))[0]!.tag
+          )
+        })
+      )
+      .catch(error => {
+        unlessRefused(error)
+        throw new Error(
+          `Cannot read the tags of ${error.message}. A DCB context cannot be copied without them. The server must support GetTags, and the token must have the role READ_EVENTS`
+        )
+      })
+    return tags
+  }
+
+  /** Yields the events in the range as one API presents them, without tags. */
+  #readThrough(api: LogEvent['api'], { from, to }: TokenRange): AsyncGenerator<LogEvent[]> {
+    const log = this
+    let next = from
+    return this.connection.resuming(async function* (signal) {
+      if (next >= to) return
+      let batch: LogEvent[] = []
+      let batchBytes = 0
+      const call = api === 'aggregate' ? log.#listEvents(next, to, signal) : log.#source(next, signal)
+      for await (const message of call) {
+        const fields = new LastFields(message)
+        const token = fields.int64(PositionedTag.token)
+        if (token !== next + batch.length)
+          throw new Error(
+            `Expected token ${next + batch.length} from ${log.name}, but got ${token}. If retention is deleting its events, suspend that`
+          )
+        batch.push({ token, api, bytes: fields.message(PositionedTag.event), tags: undefined })
+        batchBytes += message.length
+        if (token + 1 < to && batch.length < BATCH_EVENTS_MAX && batchBytes < BATCH_BYTES_MAX) continue
+        next = token + 1
+        yield batch
+        if (next === to) return
+        batch = []
+        batchBytes = 0
+      }
+      throw new ConnectionError('The server ended the event stream')
+    })
+  }
+
+  async *#listEvents(from: number, to: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+    const requests = new PassThrough({ objectMode: true })
+    let granted = from
+    const grant = () => {
+      const numberOfPermits = Math.min(PERMIT_STEP, to - granted)
+      granted += numberOfPermits
+      const request = {
+        ...GetEventsRequest.decode(Buffer.alloc(0)),
+        trackingToken: from,
+        numberOfPermits,
+        componentName: 'myelin-cli'
+      }
+      requests.write(encodeMessage(GetEventsRequest, request))
+    }
+    grant()
+    let next = from
+    for await (const message of this.connection.client.call(rpcs.EventStore.ListEvents.path, requests, {
+      signal
+    })) {
+      if (granted < to && granted - ++next < PERMIT_STEP) grant()
+      yield message
+    }
+  }
+
+  async *#source(fromSequence: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+    const request = encodeMessage(SourceEventsRequest, { fromSequence, criterion: [] })
+    for await (const message of this.connection.client.call(rpcs.DcbEventStore.Source.path, [request], {
+      signal
+    })) {
+      const fields = new LastFields(message)
+      if (fields.has(SOURCE_EVENT_TAG)) yield fields.message(SOURCE_EVENT_TAG)
+    }
+  }
+}

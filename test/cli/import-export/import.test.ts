@@ -1,0 +1,281 @@
+import t, { type Test } from 'tap'
+import { rpcs } from '../../../src/client/entry.js'
+import { until } from '../../support/cluster-processes.js'
+import { myelin } from '../../support/command-line.js'
+import { testDirectory } from '../../support/test-directory.js'
+import { lastReleaseServer } from '../../upgrade/last-release.js'
+import {
+  Context,
+  classicEvent,
+  createMixedContext,
+  RunningCommand,
+  START_MS,
+  startServer
+} from './fixture.js'
+
+const directory = testDirectory(t)
+const [source, target] = await Promise.all([
+  // The low limit makes the search for snapshots fail, as it does with very many of them.
+  startServer(t, { checkout: lastReleaseServer(), properties: { 'myelin.search.rows-max': '10' } }),
+  startServer(t, {
+    properties: {
+      'axoniq.axonserver.max-events-per-transaction': '300',
+      'axoniq.axonserver.max-message-size': '2MB'
+    }
+  })
+])
+const argumentsFor = (context: string, more: string[]) => [
+  'import',
+  '--from',
+  source.address,
+  '-S',
+  target.url,
+  '-c',
+  context,
+  ...more
+]
+const runImport = (context: string, ...more: string[]) => myelin(directory, ...argumentsFor(context, more))
+const startImport = (context: string, ...more: string[]) =>
+  new RunningCommand(directory, ...argumentsFor(context, more))
+const targetContexts = async () =>
+  ((await (await fetch(`${target.url}/v1/public/context`)).json()) as { context: string }[]).map(
+    ({ context }) => context
+  )
+const numbered = (count: number, from = 0) =>
+  Array.from({ length: count }, (_, i) =>
+    classicEvent('', 0, { messageIdentifier: `${from + i}`, timestamp: START_MS + 1000 * (from + i) })
+  )
+const snapshotsOf = (context: Context, aggregateId: string) =>
+  context.call(rpcs.EventStore.ListAggregateSnapshots, { aggregateId, maxSequence: 1000 })
+
+async function assertCopied(t: Test, original: Context, name: string): Promise<Context> {
+  const copy = await Context.open(t, target, name, original.isDcb)
+  t.strictSame(await copy.views(), await original.views(), 'every API presents the same events')
+  return copy
+}
+
+t.test('a classic context keeps its events, snapshots and persistent streams', async t => {
+  const orders = await Context.create(t, source, 'orders')
+  await orders.append(
+    ...numbered(700),
+    classicEvent('a', 0),
+    classicEvent('a', 1),
+    classicEvent('b', 0),
+    classicEvent('a', 2)
+  )
+  for (const [id, sequence] of [
+    ['a', 1],
+    ['a', 2],
+    ['b', 0]
+  ] as const)
+    await orders.call(rpcs.EventStore.AppendSnapshot, classicEvent(id, sequence))
+  const sequencingPolicy = { policyName: 'SequentialPolicy', parameter: [] }
+  const initializationProperties = {
+    segments: 2,
+    initialPosition: 17,
+    sequencingPolicy,
+    filter: 'token > 3',
+    streamName: 'Mail'
+  }
+  await orders.call(rpcs.PersistentStreamService.CreateStream, { streamId: 'mail', initializationProperties })
+
+  t.match(await runImport('orders', '--dry-run'), {
+    exitCode: 0,
+    stdout: /704 events.*will be created.*scheduled events.*Nothing was written/s
+  })
+  t.notOk((await targetContexts()).includes('orders'))
+
+  t.match(await runImport('orders'), {
+    exitCode: 0,
+    stdout:
+      /verified 704 events.*SHA-256 [\da-f]{64}.*verified 3 snapshots.*mail continues at token 17\..*To switch over.*To go back.*--since 704/s
+  })
+  const copy = await assertCopied(t, orders, 'orders')
+  for (const id of ['a', 'b']) t.strictSame(await snapshotsOf(copy, id), await snapshotsOf(orders, id))
+  const streams = (context: Context) => context.call(rpcs.PersistentStreamService.ListStreams, {})
+  t.strictSame(await streams(copy), await streams(orders))
+
+  await orders.append(classicEvent('b', 1))
+  await orders.call(rpcs.PersistentStreamService.ResetStream, {
+    streamId: 'mail',
+    options: { type: { $case: 'position', value: 705 } }
+  })
+  t.match(await runImport('orders'), {
+    exitCode: 0,
+    stdout: /has the first 704 events already.*verified 705 events.*continues at token 705/s
+  })
+  t.strictSame(await streams(copy), await streams(orders), 'a second run moves the stream forward')
+  await t.resolves(copy.append(classicEvent('a', 3)), 'the aggregates continue')
+  t.match(await runImport('orders'), {
+    exitCode: 1,
+    stderr: /has other events: its event 705 .*Nothing was written/
+  })
+})
+
+t.test('a converted context keeps the sequence numbers and tags of every form of event', async t => {
+  const mixed = await createMixedContext(t, source, 'mixed')
+  t.match(await runImport('mixed'), {
+    exitCode: 0,
+    stdout: /DCB snapshots.*verified 12 events.*verified 1 snapshots/s
+  })
+  const copy = await assertCopied(t, mixed, 'mixed')
+  for (const aggregateId of ['a', 'b', 'c'])
+    for (const allowSnapshots of [false, true]) {
+      const read = (context: Context) =>
+        context.call(rpcs.EventStore.ListAggregateEvents, { aggregateId, allowSnapshots })
+      t.strictSame(await read(copy), await read(mixed))
+    }
+  await mixed.call(rpcs.DcbEventStore.RemoveTags, {
+    sequence: 11,
+    tag: [{ key: Buffer.from('Order'), value: Buffer.from('b') }]
+  })
+  t.match(await runImport('mixed'), { exitCode: 0, stdout: /The tags of 1 events were updated/ })
+  t.strictSame((await copy.views()).tags, (await mixed.views()).tags)
+})
+
+t.test('imports that run at the same time store each event once, even without sequence numbers', async t => {
+  for (const isDcb of [false, true]) {
+    const name = `racing-${isDcb}`
+    const original = await Context.create(t, source, name, isDcb)
+    const copy = await Context.create(t, target, name, isDcb)
+    const racing = [
+      startImport(name, '--follow'),
+      startImport(name, '--follow'),
+      startImport(name, '--follow')
+    ]
+    await Promise.all(racing.map(command => command.following()))
+    // The three poll independently. A burst of many transactions makes them overlap.
+    await (isDcb
+      ? original.appendTagged(
+          ...Array.from({ length: 700 }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
+        )
+      : original.append(...numbered(20_000)))
+    for (const outcome of await Promise.all(racing.map(command => command.signal('SIGINT'))))
+      t.match(outcome, { exitCode: 0, stdout: /To switch over/ })
+    t.ok(
+      JSON.stringify(await copy.views()) === JSON.stringify(await original.views()),
+      'every API presents the same events'
+    )
+  }
+})
+
+t.test('a following import stops when somebody else writes to the target', async t => {
+  const original = await Context.create(t, source, 'intruded')
+  await original.append(...numbered(3))
+  const command = startImport('intruded', '--follow')
+  await command.following()
+  const copy = await Context.open(t, target, 'intruded')
+  await copy.append(classicEvent('intruder', 0))
+  await original.append(...numbered(3, 3))
+  t.match(await command.finished, {
+    exitCode: 1,
+    stderr: /Somebody else has written to context intruded .*its event 3 is not/
+  })
+  t.equal(await copy.head(), 4)
+})
+
+t.test('the import advises against the switch-over while the source receives events', async t => {
+  const original = await Context.create(t, source, 'busy')
+  const command = startImport('busy', '--follow')
+  await command.following()
+  let isFinished = false
+  const finished = command.signal('SIGINT').finally(() => (isFinished = true))
+  while (!isFinished) await original.append(...numbered(1))
+  t.match(await finished, { exitCode: 1, stderr: /still receiving events.*Do not switch over yet/ })
+})
+
+t.test('--until recovers to a point in time, and shows the cut', async t => {
+  const original = await Context.create(t, source, 'history')
+  await original.append(
+    classicEvent('a', 0, { timestamp: START_MS - 1 }),
+    ...numbered(20),
+    classicEvent('a', 1, { timestamp: START_MS + 99_000 })
+  )
+  for (const sequence of [0, 1])
+    await original.call(rpcs.EventStore.AppendSnapshot, classicEvent('a', sequence))
+  for (const [into, cut] of [
+    ['by-token', '10'],
+    ['by-time', '2026-03-01T13:00:09+01:00']
+  ] as const) {
+    t.match(await runImport('history', '--into', into, '--until', cut), {
+      exitCode: 0,
+      stdout:
+        /\n {2}10 {2}2026-03-01T12:00:09.000Z {2}Happened\n.*from token 11 on are left out.*\n {2}11 .*may split a transaction.*verified 1 snapshots/s
+    })
+    const copy = await Context.open(t, target, into)
+    t.strictSame(await copy.views(), await original.views({ count: 11 }))
+  }
+  t.match(await runImport('history', '--into', 'by-token', '--until', '5'), {
+    exitCode: 1,
+    stderr: /up to token 10, which is after the cut/
+  })
+  const local = await myelin(
+    directory,
+    'import',
+    '-S',
+    target.url,
+    '-c',
+    'by-token',
+    '--into',
+    'local',
+    '--until',
+    '0'
+  )
+  t.match(
+    local,
+    { exitCode: 0, stdout: /verified 1 events.*verified 1 snapshots/s },
+    'the source defaults to the same server'
+  )
+})
+
+t.test('an event that the target refuses is named, and all before it are stored', async t => {
+  const original = await Context.create(t, source, 'large')
+  await original.append(
+    ...numbered(9),
+    classicEvent('x', 0, { payload: { type: 'Scan', revision: '', data: Buffer.alloc(3_000_000) } })
+  )
+  t.match(await runImport('large'), {
+    exitCode: 1,
+    stderr: /Cannot store event 9 .*AXONIQ-2001.*run the command again/
+  })
+  t.equal(await (await Context.open(t, target, 'large')).head(), 9)
+})
+
+t.test('the verification finds an event that has changed since it was copied', async t => {
+  const original = await Context.create(t, source, 'changed')
+  await original.append(...numbered(300))
+  t.has(await runImport('changed'), { exitCode: 0 })
+  const service = rpcs.EventTransformationService
+  const [transformationId] = await original.call(service.StartTransformation, {})
+  const request = { $case: 'deleteEvent', value: { token: 150 } } as const
+  for await (const _ of original.client.call(service.TransformEvents, [
+    { transformationId, sequence: 0, request }
+  ]))
+    break
+  await original.call(service.ApplyTransformation, { transformationId, lastSequence: 0 })
+  await until(
+    'the transformation is applied',
+    async () => (await original.call(service.Transformations, {}))[0]!.state === 3
+  )
+  t.match(await runImport('changed'), { exitCode: 1, stderr: /Verification failed: event 150 / })
+})
+
+t.test('bad requests are refused before anything is written', async t => {
+  await (await Context.create(t, source, 'fine')).append(...numbered(2))
+  await Context.create(t, source, 'other-kind', true)
+  await Context.create(t, target, 'other-kind')
+  const before = await targetContexts()
+  const refused = async (pattern: RegExp, outcome: ReturnType<typeof myelin>) =>
+    t.match(await outcome, { exitCode: 1, stderr: pattern })
+  await refused(/is classic. Convert it.*Nothing was written/, runImport('fine,other-kind'))
+  await refused(/Cannot connect to context missing/, runImport('fine,missing'))
+  await refused(/apply to one context/, runImport('fine,other-kind', '--into', 'x'))
+  await refused(/not a valid name/, runImport('fine', '--into', '_admin'))
+  await refused(/--until 2 is outside .*tokens 0 to 1/, runImport('fine', '--until', '2'))
+  await refused(/a time with its zone/, runImport('fine', '--until', '2026-02-30T12:00Z'))
+  await refused(
+    /both context default/,
+    myelin(directory, 'import', '-S', target.url, '--from', target.address, '-c', 'default')
+  )
+  t.strictSame(await targetContexts(), before)
+})
