@@ -21,9 +21,9 @@ import type { Kernel } from './kernel/kernel.js'
 import { DashboardAddress } from './kernel/kernel-info.js'
 import { readProduct } from './kernel/product.js'
 
-const print = (text: string) => write(process.stdout, text)
-const printError = (text: string) => write(process.stderr, text)
-const statusLine = new StatusLine(text => process.stderr.write(text), process.stderr)
+const statusLine = new StatusLine(text => write(process.stderr, text), process.stderr)
+const print = printerOf(process.stdout)
+const printError = printerOf(process.stderr)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -109,9 +109,15 @@ async function runUntilStopped(kernel: Kernel, stop: StopRequest): Promise<numbe
 
 const startMs = performance.now()
 
+function printerOf(stream: NodeJS.WriteStream): (text: string) => void {
+  return text => {
+    statusLine.clear()
+    write(stream, text)
+  }
+}
+
 /** Writes to a standard stream and ignores EPIPE, which occurs if the reader exits early, as in `myelin contexts | head -1`. */
 function write(stream: NodeJS.WriteStream, text: string): void {
-  statusLine.clear()
   stream.write(text, (error?: NodeJS.ErrnoException | null) => {
     // The callback runs before the `error` event, which would crash the process without a listener.
     if (error?.code === 'EPIPE') stream.once('error', () => {})

@@ -3,6 +3,8 @@ import type { OptionDefinition, ParsedArguments } from './options.js'
 
 /** What a long-running command needs from the process. */
 export interface Terminal {
+  /** Writes to standard output. Unlike with a result that is a stream, the command continues if the reader has gone. */
+  print(text: string): void
   /** Shows a line of progress on standard error, in place of the previous one. */
   showStatus(status: string): void
   /** Returns a signal that the first SIGINT or SIGTERM aborts, instead of ending the process. A second one ends it. */

@@ -17,7 +17,6 @@ export interface ConfigCheckResult {
 /** Everything that commands need from the process. Only `main` accesses the process directly. */
 export interface CliEnvironment extends Terminal {
   readonly version: string
-  print(text: string): void
   printChunks(chunks: AsyncIterable<string>): Promise<void>
   printError(text: string): void
   /** Runs the server until it is stopped, and resolves with the exit code. */

@@ -32,6 +32,7 @@ function start(name: string, operands: string[], options: Record<string, unknown
   } as unknown as AdminClient
   const { run } = COMMANDS.find(command => command.name === name)!
   const result = run(new ParsedArguments(options, operands), client, text => warnings.push(text), {
+    print: () => {},
     showStatus: () => {},
     interruption: () => new AbortController().signal
   })

@@ -77,4 +77,15 @@ t.test('a DCB source that lacks some calls', async t => {
   const dcbOnly = await without(rpcs.EventStore.ListEvents, rpcs.ContextAdminService.GetContext)
   await t.resolves(preflight(dcbOnly, range, undefined, progress))
   t.match(await collect(dcbOnly.read(range)), [[{ api: 'dcb', tags: [{ key: Buffer.from('course') }] }]])
+  t.match(dcbOnly.warnings, [/does not serve its events through the aggregate API/])
+})
+
+t.test('a generic error does not count as a refusal until it recurs', async t => {
+  const connection = new Connection('there', undefined as never, options)
+  const failing = (times: number) => () =>
+    connection.retrying(async () =>
+      times-- > 0 ? Promise.reject(new MyelinError('AXONIQ-0001', 'oops')) : 'done'
+    )
+  t.equal(await connection.probe(failing(1)), 'done')
+  t.match(await connection.probe(failing(100)), { message: /there: oops/ })
 })

@@ -70,6 +70,11 @@ t.test('export, import and export again give the same bytes', async t => {
     read('classic.out'),
     /"largest":\{"integer":"9223372036854775807"\}.*"negative zero":\{"double":"-0"\}.*"protobuf"/s
   )
+  t.has(
+    await run('import', '-c', 'classic', '--into', 'classic-copy'),
+    { exitCode: 0 },
+    'the copy matches the original'
+  )
   t.notMatch(read('tagged.out'), 'aggregate', 'tagged events stay tagged')
   t.equal(statSync(join(directory, 'classic.out')).mode & 0o077, 0, 'only the owner can read the file')
   t.match(await run('export', '-c', 'native', '-f', 'classic.out'), { exitCode: 1, stderr: /already exists/ })
@@ -90,7 +95,9 @@ t.test('parts of a context', async t => {
     exitCode: 1,
     stderr: /cannot keep their tokens.*starts at token 3/
   })
-  for (const part of [start, rest]) t.has(await importLines('joined', [part]), { exitCode: 0 })
+  t.has(await importLines('joined', [start]), { exitCode: 0 })
+  t.match(await importLines('joined', [rest]), { exitCode: 1, stderr: /belong together.*--append/ })
+  t.has(await importLines('joined', [rest], '--append'), { exitCode: 0 })
   t.equal((await run('export', '-c', 'joined')).stdout, start + rest)
 
   t.match(await importLines('selected', [await exported('-a', 'a')]), {
@@ -99,6 +106,11 @@ t.test('parts of a context', async t => {
   })
   t.has(await importLines('selected', [await exported('-a', 'b')], '--renumber'), { exitCode: 0 })
   t.same(tokensOf((await run('export', '-c', 'selected', '-a', 'b')).stdout), [0, 1, 2])
+  const ofMixed = (await run('export', '-c', 'mixed', '-a', 'a')).stdout
+  t.match(await importLines('selected-dcb', [ofMixed], '--renumber'), {
+    exitCode: 0,
+    stdout: /verified 4 events/
+  })
 })
 
 t.test('a bad file stores nothing from the bad line on', async t => {
@@ -139,4 +151,7 @@ t.test('an interrupted export resumes', async t => {
   t.same(tokensOf(read('many.out')), [...Array(count).keys()])
   t.match(read('many.out'), '"name":"M"', 'the earlier lines are kept')
   t.equal(partial(), undefined)
+
+  await Promise.all([1, 2].map(() => run('export', '-c', 'many', '-f', 'twice.out')))
+  t.equal(tokensOf(read('twice.out')).length, count, 'two exports do not write to one file')
 })

@@ -62,6 +62,12 @@ export class RunningCommand {
     return 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${this.#child.pid}/status`, 'utf8'))![1])
   }
 
+  /** Closes the command's output, as Ctrl-C does by ending the reader of a pipe. */
+  closeOutput(): void {
+    this.#child.stdout.destroy()
+    this.#child.stderr.destroy()
+  }
+
   signal(signal: NodeJS.Signals): Promise<Outcome> {
     this.#child.kill(signal)
     return this.finished
@@ -179,7 +185,7 @@ export async function createMixedContext(t: Test, server: ServerProcess, name: s
   await context.append(classicEvent('c', 0, plain), classicEvent('', 0))
   await context.appendTagged({ id: '11', name: 'Paid', tags: ['Order=b'] })
   const tag = [{ key: Buffer.from('added'), value: Buffer.of(0xff, 0) }]
-  for (const sequence of [4, 6, 7]) await context.call(rpcs.DcbEventStore.AddTags, { sequence, tag })
+  for (const sequence of [0, 4, 6, 7, 10]) await context.call(rpcs.DcbEventStore.AddTags, { sequence, tag })
   await context.call(rpcs.EventStore.AppendSnapshot, classicEvent('a', 6))
   return context
 }

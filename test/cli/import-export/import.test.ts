@@ -105,6 +105,21 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
     stdout: /has the first 704 events already.*verified 705 events.*continues at token 705/s
   })
   t.strictSame(await streams(copy), await streams(orders), 'a second run moves the stream forward')
+  await orders.call(rpcs.PersistentStreamService.DeleteStream, { streamId: 'mail' })
+  const changed = { ...initializationProperties, initialPosition: 3, filter: '' }
+  await orders.call(rpcs.PersistentStreamService.CreateStream, {
+    streamId: 'mail',
+    initializationProperties: changed
+  })
+  const command = startImport('orders', '--follow')
+  await command.following()
+  command.closeOutput()
+  t.has(await command.signal('SIGINT'), { exitCode: 0 })
+  t.strictSame(
+    await streams(copy),
+    await streams(orders),
+    'the stream also moves back and changes, even if nobody reads the output'
+  )
   await t.resolves(copy.append(classicEvent('a', 3)), 'the aggregates continue')
   t.match(await runImport('orders'), {
     exitCode: 1,
@@ -172,6 +187,22 @@ t.test('a following import stops when somebody else writes to the target', async
     stderr: /Somebody else has written to context intruded .*its event 3 is not/
   })
   t.equal(await copy.head(), 4)
+})
+
+t.test('a following import notices that the source has been recreated', async t => {
+  await (await Context.create(t, source, 'recreated')).append(...numbered(3))
+  const command = startImport('recreated', '--follow')
+  await command.following()
+  void command.signal('SIGSTOP')
+  await fetch(`${source.url}/v1/context/recreated`, { method: 'DELETE' })
+  await until('the context can be created again', () =>
+    Context.create(t, source, 'recreated').then(Boolean, () => false)
+  )
+  await (await Context.open(t, source, 'recreated')).append(...numbered(5, 100))
+  t.match(await command.signal('SIGCONT'), {
+    exitCode: 1,
+    stderr: /Event 2 has changed in context recreated/
+  })
 })
 
 t.test('the import advises against the switch-over while the source receives events', async t => {

@@ -100,7 +100,16 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   await source!.crash()
   await courses.head()
   await courses.appendTagged({ id: '1', name: 'Closed', tags: ['course=logic'] })
-  t.match(await command.signal('SIGINT'), { exitCode: 0, stdout: /verified 1 snapshots.*To switch over/s })
+  t.match(await command.signal('SIGINT'), {
+    exitCode: 0,
+    stdout:
+      /verified 1 snapshots.*every event of courses and default. The source has no other contexts.*To switch over/s
+  })
   t.strictSame(await (await target!.open('default')).views(), await orders.views())
   t.strictSame(await (await target!.open('courses', true)).views(), await courses.views())
+
+  const again = new RunningCommand(root, ...from, '--from-token', 'source-admin-token', ...to, '--follow')
+  await again.following()
+  await source!.admin('register-context', '-c', 'late')
+  t.match(await again.signal('SIGINT'), { exitCode: 1, stderr: /new contexts: late. Do not switch over/ })
 })

@@ -44,6 +44,10 @@ export const importCommand: AdminCommand = {
     },
     UNTIL_OPTION,
     { flags: '--renumber', description: "ignore the file's tokens, and number its events from 0" },
+    {
+      flags: '--append',
+      description: "accept a source that starts at the target's next token, and so shares no event with it"
+    },
     { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
     GRPC_OPTION
   ],

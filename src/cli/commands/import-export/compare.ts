@@ -1,4 +1,3 @@
-import { ClassicTag, LastFields, readAggregateKey, withInt64 } from '../../../wire/index.js'
 import { classicView, EventCursor, type EventLog, type LogEvent, type TokenRange } from './event-log.js'
 import { formatLine } from './format-line.js'
 
@@ -25,22 +24,18 @@ export async function* readPairs(
   }
 }
 
-/** Returns whether the target has the source's event, byte for byte. Tags are not compared, because they can change. */
+/** Returns whether the target has the source's event. Only the order of fields may differ. Tags are not compared, because they can change. */
 export function isSameEvent({ source, target }: Pair): boolean {
-  // If both APIs describe an event completely, it may be read back through the other one.
-  if (source.api !== target.api) return classicLine(source) === classicLine(target)
-  return (
-    source.bytes.equals(target.bytes) ||
-    (source.tags !== undefined && withSequenceLast(source).equals(withSequenceLast(target)))
-  )
+  if (source.api !== target.api)
+    // If both APIs describe an event completely, it may be read back through the other one.
+    return contentOf(asClassic(source)) === contentOf(asClassic(target))
+  return source.bytes.equals(target.bytes) || contentOf(source) === contentOf(target)
 }
 
-function classicLine(event: LogEvent): string {
-  return formatLine({ ...event, api: 'aggregate', bytes: classicView(event), tags: undefined })
+function asClassic(event: LogEvent): LogEvent {
+  return { ...event, api: 'aggregate', bytes: classicView(event) }
 }
 
-/** A DCB context moves the sequence number of an aggregate's event to the end of the message. */
-function withSequenceLast({ api, bytes }: LogEvent): Buffer {
-  if (api === 'dcb' || readAggregateKey(bytes) === undefined) return bytes
-  return withInt64(bytes, ClassicTag.sequence, new LastFields(bytes).int64(ClassicTag.sequence))
+function contentOf(event: LogEvent): string {
+  return formatLine({ ...event, tags: undefined })
 }

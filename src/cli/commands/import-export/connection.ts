@@ -6,6 +6,10 @@ import { type Client, ConnectionError, MyelinError, type Rpc } from '../../../cl
 const TRANSIENT_CODES = new Set(
   [1100, 1400, 1500, 1900, 2100, 3001, 6000, 10003].map(number => `AXONIQ-${number}`)
 )
+/** No token, no permission, no such method, and the wrong kind of context. */
+const DEFINITE_CODES = new Set(['AXONIQ-1000', 'AXONIQ-1001', 'AXONIQ-1002', 'AXONIQ-2311'])
+const PROBES_MAX = 4
+const PROBE_INTERVAL_MS = 300
 const BACKOFF_MS_MIN = 50
 const BACKOFF_MS_MAX = 2000
 
@@ -26,11 +30,6 @@ export class CallError extends Error {
     override readonly cause: MyelinError
   ) {
     super(`${connection}: ${cause.message} (${cause.code})`)
-  }
-
-  /** Whether the server has refused the call, rather than failed to respond. */
-  get isRefusal(): boolean {
-    return !isTransient(this.cause)
   }
 }
 
@@ -96,6 +95,22 @@ export class Connection {
     return result as T
   }
 
+  /**
+   * Makes a call that the server may not support or permit, and returns its refusal instead of throwing it. Servers report passing failures
+   * with a generic code too, so such a refusal counts only if it recurs.
+   */
+  async probe<T>(call: () => Promise<T>): Promise<T | CallError> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await call()
+      } catch (error) {
+        if (!isRefusal(error)) throw error
+        if (attempt === PROBES_MAX || DEFINITE_CODES.has(error.cause.code)) return error
+        await delay(PROBE_INTERVAL_MS)
+      }
+    }
+  }
+
   /** Makes a call with one request, and returns all of its responses. */
   list<Request, Response>(
     rpc: Rpc<Request, Response>,
@@ -121,10 +136,9 @@ export class Connection {
 /** Cancels the calls that an attempt has left open. It is shared, because creating an error for each attempt is slow. */
 const ENDED = new Error('The attempt has ended')
 
-/** For `catch`: returns undefined if the server has refused a call, and rethrows any other error. */
-export function unlessRefused(error: unknown): undefined {
-  if (error instanceof CallError && error.isRefusal) return undefined
-  throw error
+/** Returns whether an error is a server's refusal of a call. */
+export function isRefusal(error: unknown): error is CallError {
+  return error instanceof CallError && !isTransient(error.cause)
 }
 
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {

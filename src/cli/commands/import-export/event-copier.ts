@@ -3,7 +3,7 @@ import { rpcs } from '../../../client/index.js'
 import type { Progress } from '../../progress.js'
 import { appendAt, shrunkError, type Transaction, takeTransaction } from './append.js'
 import { isSameEvent, type Pair, readPairs } from './compare.js'
-import { CallError } from './connection.js'
+import { type CallError, isRefusal } from './connection.js'
 import {
   BATCH_EVENTS_MAX,
   type EventLog,
@@ -63,6 +63,16 @@ export class EventCopier {
     }
   }
 
+  /** Throws unless the source, whose head is `sourceHead`, still has the last event that was copied. Its context may have been recreated. */
+  async checkContinuity(sourceHead: number): Promise<void> {
+    const { from, to } = this.#verified
+    const last = { from: Math.max(from, to - 1), to }
+    if (sourceHead >= to && (await findForeignEvent(this.source, this.target, last)) === undefined) return
+    throw new Error(
+      `Event ${to - 1} has changed in ${this.source.name} since it was copied, or is gone. The context may have been restored or recreated. Delete the target context, and import again`
+    )
+  }
+
   /** Compares the events that this run has not verified yet, and throws if they differ or if the target has any others. */
   async verify(progress?: Progress): Promise<void> {
     await this.#checkHead()
@@ -92,7 +102,7 @@ export class EventCopier {
         await appendAt(this.target.connection, transaction)
         this.#head += transaction.messages.length
       } catch (error) {
-        if (!(error instanceof CallError && error.isRefusal)) throw error
+        if (!isRefusal(error)) throw error
         await this.#handleRefusal(transaction, error)
       }
     }
@@ -130,8 +140,15 @@ export class EventCopier {
     const { connection } = this.target
     const sequence = source.token
     const [surplus, missing] = [without(target.tags!, source.tags!), without(source.tags!, target.tags!)]
-    if (surplus.length > 0) await connection.get(rpcs.DcbEventStore.RemoveTags, { sequence, tag: surplus })
-    if (missing.length > 0) await connection.get(rpcs.DcbEventStore.AddTags, { sequence, tag: missing })
+    try {
+      if (surplus.length > 0) await connection.get(rpcs.DcbEventStore.RemoveTags, { sequence, tag: surplus })
+      if (missing.length > 0) await connection.get(rpcs.DcbEventStore.AddTags, { sequence, tag: missing })
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      throw new Error(
+        `Cannot change the tags of event ${sequence} in ${error.message}. Remove the cause, and run the command again`
+      )
+    }
     this.retaggedEvents++
   }
 }

@@ -1,5 +1,7 @@
 import { stat } from 'node:fs/promises'
+import { ClassicTag, scanEvent, withInt64 } from '../../../wire/index.js'
 import type { Progress } from '../../progress.js'
+import { printable } from './cut.js'
 import {
   BATCH_BYTES_MAX,
   BATCH_EVENTS_MAX,
@@ -89,10 +91,20 @@ export class FileLog implements EventLog {
           ? 'it has no tags, but the first line comes from a DCB context'
           : 'it comes from a DCB context, but the first line has no tags'
       )
-    return { ...event, token }
+    if (event.token === token || event.api === 'dcb' || !this.isDcb) return { ...event, token }
+    // In a DCB context, a sequence number that is the event's token must change with it.
+    const { isDomainEvent, sequenceNumber } = scanEvent(event.bytes)
+    const followsToken = isDomainEvent && sequenceNumber === event.token
+    return {
+      ...event,
+      token,
+      bytes: followsToken ? withInt64(event.bytes, ClassicTag.sequence, token) : event.bytes
+    }
   }
 }
 
 function rejectLine(path: string, { number }: Line, problem: string): never {
-  throw new Error(`Line ${number} of ${path} is malformed: ${problem}. Nothing from that line on was stored`)
+  throw new Error(
+    `Line ${number} of ${path} is malformed: ${printable(problem)}. Nothing from that line on was stored`
+  )
 }

@@ -5,6 +5,9 @@ The copy has caught up, and follows the source. When you are ready to switch ove
   1. Stop the applications that write to the source. Let the projections catch up first.
   2. Press Ctrl-C once. The import then copies and verifies the rest.`
 
+export const VERIFIED_ONCE = `
+Each event was verified when it was copied. If the source's events have been transformed or retagged since, run the import again without --follow.`
+
 /** Says what an import leaves behind. */
 export function notCopied({
   isFile,
@@ -24,9 +27,13 @@ export function notCopied({
 }
 
 /** The steps after a complete import. `head` is the token after a context's last imported event. */
-export function switchOver(contexts: readonly { readonly context: string; readonly head: number }[]): string {
+export function switchOver(
+  contexts: readonly { readonly context: string; readonly head: number }[],
+  isEveryContext: boolean
+): string {
+  const names = formatList(contexts.map(({ context }) => context))
   return `
-The target has every event of the source.
+The copy is complete: the target has every event of ${names}. ${isEveryContext ? 'The source has no other contexts.' : 'Any other contexts of the source were not copied.'}
 
 To switch over:
   1. Make sure that no application can write to the source. If one has written since, run this command again.

@@ -27,8 +27,10 @@ function isFromAggregateApi(tagged: LogEvent, classic: Buffer, first: LogEvent |
     // Myelin puts the sequence number last when it assigns one to an event of the aggregate API, but not in a translation.
     if (isFromBeforeConversion || withInt64(classic, ClassicTag.sequence, token).equals(classic)) return true
   }
-  if (!isDeepStrictEqual(tagged.tags, aggregateTags(classic))) return false
-  if (!isEqual(Event, classicView(tagged), classic)) return true
+  // The current tags say nothing about the original, because they can be changed.
+  const translation = classicView({ ...tagged, tags: aggregateTags(classic) })
+  if (!isEqual(Event, translation, classic)) return true
+  if (aggregate === undefined && tagged.tags!.length > 0) return false
   // Both views are complete. The choice still matters in a converted context, where no tagged event may precede a classic one. A classic
   // event's sequence number equals its token only while the context has a single aggregate, so the first event decides.
   if (token === 0) return !fields.has(ClassicTag.sequence)

@@ -1,75 +1,68 @@
+import { isDeepStrictEqual } from 'node:util'
 import { rpcs } from '../../../client/index.js'
-import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
-import { CallError, type Connection } from './connection.js'
+import type { InitializationProperties, StreamStatus } from '../../../wire/generated/persistent-streams.js'
+import { CallError, type Connection, isRefusal } from './connection.js'
 import { printable } from './cut.js'
 
 const STREAMS = rpcs.PersistentStreamService
 
 /**
  * Creates the source's persistent streams in the target, and returns a line about each. Servers assign events to segments differently, so
- * all segments start after the position of the slowest. Running it again moves the streams forward, but never back.
+ * all segments start after the position of the slowest. A stream from an earlier run is replaced, unless it is in use.
  */
 export async function copyPersistentStreams(
   source: Connection,
   target: Connection,
   head: number
 ): Promise<string[]> {
-  let streams: StreamStatus[]
-  try {
-    streams = await source.list(STREAMS.ListStreams, {})
-  } catch (error) {
-    if (!(error instanceof CallError && error.isRefusal)) throw error
-    const isUnsupported = error.cause.code === 'AXONIQ-1002'
+  const streams = await source.probe(() => source.list(STREAMS.ListStreams, {}))
+  if (streams instanceof CallError) {
+    const isUnsupported = streams.cause.code === 'AXONIQ-1002'
     return isUnsupported
       ? []
-      : [`Warning: persistent streams were not copied, because they cannot be listed in ${error.message}`]
+      : [`Warning: persistent streams were not copied, because they cannot be listed in ${streams.message}`]
   }
   const existing = streams.length === 0 ? [] : await target.list(STREAMS.ListStreams, {})
   const lines: string[] = []
   for (const stream of streams) {
     const name = `persistent stream ${printable(stream.streamId)}`
-    const positions = stream.segments.map(({ position }) => position)
-    try {
-      const next = await copyStream(target, stream, existing, head)
-      const isEven = positions.every(position => position < next)
+    const copy = existing.find(({ streamId }) => streamId === stream.streamId)
+    if (copy?.segments.some(({ clientId }) => clientId !== '')) {
       lines.push(
-        `The ${name} continues at token ${next}${isEven ? '' : `, so it may repeat events up to token ${Math.max(...positions)}`}.`
+        `Warning: the ${name} was left as it is, because an application is consuming it in the target.`
       )
+      continue
+    }
+    const properties = propertiesOf(stream, head)
+    try {
+      if (copy === undefined || !isDeepStrictEqual(propertiesOf(copy, head), properties)) {
+        if (copy !== undefined) await target.list(STREAMS.DeleteStream, { streamId: copy.streamId })
+        await target.get(STREAMS.CreateStream, {
+          streamId: stream.streamId,
+          initializationProperties: properties
+        })
+      }
+      const last = Math.max(...stream.segments.map(({ position }) => position))
+      const repeats = last < properties.initialPosition ? '' : `, so it may repeat events up to token ${last}`
+      lines.push(`The ${name} continues at token ${properties.initialPosition}${repeats}.`)
     } catch (error) {
-      if (!(error instanceof CallError && error.isRefusal)) throw error
+      if (!isRefusal(error)) throw error
       lines.push(`Warning: the ${name} was not copied to ${error.message}`)
     }
   }
   return lines
 }
 
-async function copyStream(
-  target: Connection,
-  stream: StreamStatus,
-  existing: readonly StreamStatus[],
+function propertiesOf(
+  { streamName, sequencingPolicy, filter, segments }: StreamStatus,
   head: number
-): Promise<number> {
-  const { streamId, streamName, sequencingPolicy, filter, segments } = stream
-  const next = Math.min(head, nextToken(stream))
-  const copy = existing.find(other => other.streamId === streamId)
-  if (copy === undefined) {
-    const initializationProperties = {
-      segments: Math.max(1, segments.length),
-      initialPosition: next,
-      sequencingPolicy,
-      filter,
-      streamName
-    }
-    await target.get(STREAMS.CreateStream, { streamId, initializationProperties })
-  } else if (nextToken(copy) >= next) return nextToken(copy)
-  else
-    await target.list(STREAMS.ResetStream, {
-      streamId,
-      options: { type: { $case: 'position', value: next } }
-    })
-  return next
-}
-
-function nextToken({ segments }: StreamStatus): number {
-  return segments.length === 0 ? 0 : Math.max(0, Math.min(...segments.map(({ position }) => position)) + 1)
+): InitializationProperties {
+  const next = segments.length === 0 ? 0 : Math.min(...segments.map(({ position }) => position)) + 1
+  return {
+    segments: Math.max(1, segments.length),
+    initialPosition: Math.max(0, Math.min(head, next)),
+    sequencingPolicy,
+    filter,
+    streamName
+  }
 }

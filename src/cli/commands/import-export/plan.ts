@@ -1,8 +1,8 @@
-import type { ContextJson, PluginJson } from '../../../api/index.js'
+import type { ContextJson, NodeJson, PluginJson } from '../../../api/index.js'
 import { rpcs } from '../../../client/index.js'
 import type { ParsedArguments } from '../../options.js'
 import { formatCount, Progress } from '../../progress.js'
-import { type Connection, unlessRefused } from './connection.js'
+import { CallError, type Connection } from './connection.js'
 import type { CommandContext, Connections } from './connections.js'
 import { describeCut, locateCut, parseCut } from './cut.js'
 import type { EventLog, TokenRange } from './event-log.js'
@@ -14,6 +14,7 @@ import { ServerLog } from './server-log.js'
 export interface Plan {
   /** The name of the target context. */
   readonly context: string
+  readonly sourceContext: string
   readonly source: EventLog
   /** Undefined if the context has to be created. */
   readonly target: ServerLog | undefined
@@ -27,6 +28,8 @@ export interface Plan {
 
 /** Decides what an import will do, and checks that it can. It writes nothing. */
 export class Planner {
+  #listing: Connection | undefined
+
   constructor(
     private readonly args: ParsedArguments,
     private readonly command: CommandContext,
@@ -53,28 +56,39 @@ export class Planner {
       const target =
         description &&
         new ServerLog(await this.connections.toServer(context), description.dcbContext === true)
-      if (target !== undefined) await checkTarget(source, target, context, name)
-      yield await this.#plan(context, source, target)
+      if (target !== undefined) checkKinds(source, target, context)
+      if (source instanceof ServerLog && context === name && (await this.#isTargetCluster(source.connection)))
+        throw new Error(
+          `The source and the target are both ${source.name}. Choose the target server with -S, or another context with --into`
+        )
+      yield { sourceContext: name, ...(await this.#plan(context, source, target)) }
     }
   }
 
-  async #sourceContexts(): Promise<string[]> {
-    const chosen = [...new Set(this.args.list('context'))]
-    if (chosen.length > 0 || this.args.list('from').length === 0)
-      return chosen.length > 0 ? chosen : ['default']
+  /** Returns the contexts that the source has now, or undefined if the user has chosen some or the source does not list them. */
+  async listContexts(): Promise<string[] | undefined> {
+    if (this.args.list('context').length > 0 || this.args.list('from').length === 0) return undefined
     // Not every cluster has a context `default`, and Axon Server's standard edition has no `_admin`.
-    const connection = await this.connections.toSource('default').catch((error: Error) => {
+    this.#listing ??= await this.connections.toSource('default').catch((error: Error) => {
       if (!/^AXONIQ-(1001|1302)$/.test((error.cause as { code?: string }).code ?? '')) throw error
       return this.connections.toSource('_admin').catch(() => {
         throw new Error(`${error.message}. Name the contexts to copy with -c`)
       })
     })
-    const listed = await connection.list(rpcs.ContextAdminService.GetContexts, {}).catch(unlessRefused)
-    const names = (listed ?? []).map(({ name }) => name).filter(name => !name.startsWith('_'))
-    if (names.length > 0) return names.sort()
-    this.command.warn(
-      'The source does not list its contexts for this token, so only default is copied. Name any others with -c.'
-    )
+    const connection = this.#listing
+    const listed = await connection.probe(() => connection.list(rpcs.ContextAdminService.GetContexts, {}))
+    const names =
+      listed instanceof CallError ? [] : listed.map(({ name }) => name).filter(name => !name.startsWith('_'))
+    return names.length > 0 ? names.sort() : undefined
+  }
+
+  async #sourceContexts(): Promise<string[]> {
+    const names = (await this.listContexts()) ?? [...new Set(this.args.list('context'))]
+    if (names.length > 0) return names
+    if (this.args.list('from').length > 0)
+      this.command.warn(
+        'The source does not list its contexts for this token, so only default is copied. Name any others with -c.'
+      )
     return ['default']
   }
 
@@ -85,13 +99,21 @@ export class Planner {
     return FileLog.open(file, options, new Progress(this.command.terminal, `Reading ${file}`, 'lines'))
   }
 
-  async #plan(context: string, source: EventLog, target: ServerLog | undefined): Promise<Plan> {
+  async #plan(
+    context: string,
+    source: EventLog,
+    target: ServerLog | undefined
+  ): Promise<Omit<Plan, 'sourceContext'>> {
     const until = parseCut(this.args, 'until')
     const all = await source.range()
     const progress = new Progress(this.command.terminal, `Checking ${context}`, 'events')
     const cut = until && (await locateCut(source, all, until))
     const range = { from: all.from, to: cut ?? all.to }
     const { existing, uncheckedEvents } = await preflight(source, range, target, progress)
+    if (existing.to > 0 && existing.from >= existing.to && !this.args.has('append'))
+      throw new Error(
+        `Context ${context} has ${formatCount(existing.to)} events, and ${source.name} has none of them, so nothing shows that the two belong together. If they do, add --append`
+      )
     if (cut !== undefined && existing.to > cut)
       throw new Error(
         `Context ${context} already has the events up to token ${existing.to - 1}, which is after the cut. Choose a new context with --into`
@@ -104,6 +126,7 @@ export class Planner {
           : `has the first ${formatCount(existing.to)} events already`
     const lines = [
       `${context}: ${formatCount(range.to - range.from)} events in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
+      ...(source instanceof ServerLog ? source.warnings : []),
       ...(cut === undefined ? [] : await describeCut(source, all, cut)),
       ...(target === undefined ? [] : await this.#describePlugins(context))
     ]
@@ -112,6 +135,16 @@ export class Planner {
         `Warning: there are too many aggregates to check in advance. The sequence numbers of ${formatCount(uncheckedEvents)} events are checked when they are stored.`
       )
     return { context, source, target, range, existing, lines }
+  }
+
+  async #isTargetCluster(source: Connection): Promise<boolean> {
+    const request = { clientId: 'myelin-cli', componentName: 'myelin-cli' }
+    const { primary } = await source.get(rpcs.PlatformService.GetPlatformServer, request)
+    const nodes = await this.command.server.get<NodeJson[]>('/v1/public')
+    return nodes.some(
+      ({ name, hostName, grpcPort }) =>
+        name === primary?.nodeName && hostName === primary.hostName && grpcPort === primary.grpcPort
+    )
   }
 
   async #describePlugins(context: string): Promise<string[]> {
@@ -140,12 +173,7 @@ function checkOptions(args: ParsedArguments): void {
   parseCut(args, 'until')
 }
 
-async function checkTarget(
-  source: EventLog,
-  target: ServerLog,
-  context: string,
-  sourceContext: string
-): Promise<void> {
+function checkKinds(source: EventLog, target: ServerLog, context: string): void {
   if (source.isDcb && !target.isDcb)
     throw new Error(
       `The source is a DCB context, but ${target.name} is classic. Convert it with "myelin convert-context -c ${context}", or choose a new context with --into`
@@ -154,23 +182,4 @@ async function checkTarget(
     throw new Error(
       `The source is a classic context, but ${target.name} is a DCB context. Delete it, or choose a new context with --into. You can convert the copy afterwards`
     )
-  if (
-    source instanceof ServerLog &&
-    context === sourceContext &&
-    (await isSameNode(source.connection, target.connection))
-  )
-    throw new Error(
-      `The source and the target are both ${target.name}. Choose the target server with -S, or another context with --into`
-    )
-}
-
-async function isSameNode(source: Connection, target: Connection): Promise<boolean> {
-  const [one, other] = await Promise.all(
-    [source, target].map(async connection => {
-      const request = { clientId: 'myelin-cli', componentName: 'myelin-cli' }
-      const { primary } = await connection.get(rpcs.PlatformService.GetPlatformServer, request)
-      return `${primary?.nodeName} ${primary?.hostName} ${primary?.grpcPort} ${primary?.httpPort}`
-    })
-  )
-  return one === other
 }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { open, rename } from 'node:fs/promises'
+import { open, readdir, rename } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
 import { readAggregateKey } from '../../../wire/index.js'
 import type { ParsedArguments } from '../../options.js'
 import { formatCount, Progress } from '../../progress.js'
@@ -41,11 +42,15 @@ export async function* runExport(args: ParsedArguments, command: CommandContext)
       isSelected,
       progress: new Progress(command.terminal, `Exporting ${context}`, 'events')
     }
+    await readAll(log, { from: range.from, to: Math.min(range.to, range.from + 1) })
+    for (const warning of log.warnings) command.warn(warning)
     if (file === undefined) for await (const lines of selectLines(selection, range.from)) yield lines.join('')
     else {
       // The name depends on the options, so that an export resumes only its own work.
       const options = [log.name, since, until, args.text('aggregate'), args.text('tag')]
-      const partial = `${file}.${createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8)}.partial`
+      const partial = await claimPartialFile(
+        `${file}.${createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8)}`
+      )
       const count = await writeFile(partial, selection, signal)
       await rename(partial, file)
       yield `Exported ${formatCount(count)} events of ${log.name} to ${file}.\n`
@@ -80,6 +85,26 @@ async function* selectLines(
   for await (const events of log.read({ from, to: range.to })) {
     yield events.filter(isSelected).map(event => `${formatLine(event)}\n`)
     progress.update(events.at(-1)!.token + 1 - range.from, range.to - range.from)
+  }
+}
+
+/** Returns the path `PREFIX.PID.partial`, to which it renames the file of an export that has ended. Two exports never share a file. */
+async function claimPartialFile(prefix: string): Promise<string> {
+  const pathOf = (pid: number) => `${prefix}.${pid}.partial`
+  for (const name of await readdir(dirname(prefix))) {
+    const pid = Number(name.split('.').at(-2))
+    if (name !== basename(pathOf(pid)) || isRunning(pid)) continue
+    await rename(pathOf(pid), pathOf(process.pid))
+    break
+  }
+  return pathOf(process.pid)
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
 }
 

@@ -4,7 +4,7 @@ import type { ParsedArguments } from '../../options.js'
 import { formatCount, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { EventCopier } from './event-copier.js'
-import { FOLLOWING, notCopied, switchOver } from './instructions.js'
+import { FOLLOWING, notCopied, switchOver, VERIFIED_ONCE } from './instructions.js'
 import { copyPersistentStreams } from './persistent-streams.js'
 import { type Plan, Planner } from './plan.js'
 import { ServerLog } from './server-log.js'
@@ -20,11 +20,11 @@ interface Job extends Plan {
   readonly copier: EventCopier
 }
 
-/** Implements `myelin import`, and yields its standard output. */
-export async function* runImport(args: ParsedArguments, command: CommandContext): AsyncGenerator<string> {
+/** Implements `myelin import`. It must finish even if its output is closed, as it is when Ctrl-C also ends `tee`. */
+export async function runImport(args: ParsedArguments, command: CommandContext): Promise<undefined> {
   const run = new ImportRun(args, command)
   try {
-    for await (const line of run.lines()) yield `${line}\n`
+    for await (const line of run.lines()) command.terminal.print(`${line}\n`)
   } catch (error) {
     if (run.isAborted) throw new Error('Interrupted. Run the same command again to resume')
     if (!run.hasStartedWriting) (error as Error).message += '. Nothing was written'
@@ -41,6 +41,7 @@ class ImportRun {
   /** While following, an interruption asks the import to finish. At any other time it aborts the import. */
   #isFollowing = false
   readonly #connections: Connections
+  readonly #planner: Planner
 
   constructor(
     private readonly args: ParsedArguments,
@@ -49,6 +50,7 @@ class ImportRun {
     this.#interrupted = command.terminal.interruption()
     this.#interrupted.addEventListener('abort', () => this.#isFollowing || this.#aborted.abort())
     this.#connections = new Connections(args, command, this.#aborted.signal)
+    this.#planner = new Planner(args, command, this.#connections, this.#aborted.signal)
   }
 
   get isAborted(): boolean {
@@ -62,12 +64,7 @@ class ImportRun {
   async *lines(): AsyncGenerator<string> {
     const { args } = this
     const plans: Plan[] = []
-    for await (const plan of new Planner(
-      args,
-      this.command,
-      this.#connections,
-      this.#aborted.signal
-    ).plans()) {
+    for await (const plan of this.#planner.plans()) {
       plans.push(plan)
       yield* plan.lines
     }
@@ -118,6 +115,7 @@ class ImportRun {
       )
     }
     await this.#catchUp(jobs)
+    yield VERIFIED_ONCE
     for (const job of jobs) {
       yield describeVerified(job)
       yield* this.#copySnapshots(job)
@@ -130,6 +128,7 @@ class ImportRun {
     for (const { context, source, copier } of jobs) {
       const before = copier.verified.to
       const { to } = await source.range()
+      if (to !== before || this.#interrupted.aborted) await copier.checkContinuity(to)
       const progress = (verb: string) =>
         this.#isFollowing ? undefined : this.#progress(`${verb} ${context}`)
       await copier.copy(to, progress('Copying'))
@@ -146,8 +145,16 @@ class ImportRun {
       const count = (await source.range()).to - copier.verified.to
       if (count > 0) behind.push(`${formatCount(count)} in ${context}`)
     }
-    if (behind.length === 0)
-      return [switchOver(jobs.map(({ context, copier }) => ({ context, head: copier.verified.to })))]
+    const listed = await this.#planner.listContexts()
+    const added = listed?.filter(name => !jobs.some(({ sourceContext }) => sourceContext === name)) ?? []
+    if (added.length > 0)
+      throw new Error(
+        `The source has new contexts: ${added.join(', ')}. Do not switch over yet. Run the command again`
+      )
+    if (behind.length === 0) {
+      const heads = jobs.map(({ context, copier }) => ({ context, head: copier.verified.to }))
+      return [switchOver(heads, listed !== undefined)]
+    }
     const message = `The source is still receiving events, and has more than the copy (${behind.join(', ')}). Do not switch over yet. Run the command again with --follow, and stop the applications before you press Ctrl-C`
     if (this.args.has('follow')) throw new Error(message)
     return [`${message}.`]
@@ -156,15 +163,10 @@ class ImportRun {
   async *#copySnapshots({ context, source, target, copier }: Job): AsyncGenerator<string> {
     if (!(source instanceof ServerLog)) return
     const progress = (unit: string) => this.#progress(`Copying the snapshots of ${context}`, unit)
-    const { verified, refused, reason } = await copySnapshots(
-      source,
-      target.connection,
-      copier.verified,
-      progress
-    )
+    const { verified, reason } = await copySnapshots(source, target.connection, copier.verified, progress)
     if (verified > 0 || !source.isDcb) yield `${context}: verified ${formatCount(verified)} snapshots.`
-    if (refused > 0)
-      yield `${context}: Warning: ${formatCount(refused)} snapshots were refused, so applications will rebuild them from the events. The first refusal came from ${reason}`
+    if (reason !== undefined)
+      yield `${context}: Warning: some snapshots were not copied, so applications will rebuild them from the events. The first refusal came from ${reason}`
   }
 
   async #createContext({ context, source }: Plan): Promise<ServerLog> {

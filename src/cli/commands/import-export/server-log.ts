@@ -3,7 +3,7 @@ import { ConnectionError, rpcs } from '../../../client/index.js'
 import { SourceEventsRequest } from '../../../wire/generated/dcb.js'
 import { GetEventsRequest } from '../../../wire/generated/event.js'
 import { encodeMessage, LastFields } from '../../../wire/index.js'
-import { CallError, type Connection, collect, forEachConcurrently, unlessRefused } from './connection.js'
+import { CallError, type Connection, collect, forEachConcurrently, isRefusal } from './connection.js'
 import {
   BATCH_BYTES_MAX,
   BATCH_EVENTS_MAX,
@@ -25,6 +25,8 @@ const TAG_CALLS_MAX = 32
 
 /** Reads a context of Axon Server or Myelin through the public protocol. */
 export class ServerLog implements EventLog {
+  /** What the log has had to assume about the server. */
+  readonly warnings: string[] = []
   #hasAggregateApi: boolean | undefined
   /** The event with token 0, which `recoverOriginal` needs. The value is undefined if it has been deleted. */
   #first: { readonly value: LogEvent | undefined } | undefined
@@ -36,16 +38,20 @@ export class ServerLog implements EventLog {
 
   /** Opens a context of unknown kind. Reading its description needs an administrative role, so a DCB call is the fallback. */
   static async open(connection: Connection, context: string): Promise<ServerLog> {
-    const overview = await connection
-      .get(rpcs.ContextAdminService.GetContext, { name: context })
-      .catch(unlessRefused)
-    if (overview !== undefined) return new ServerLog(connection, overview.dcbContext)
-    const head = await connection.get(rpcs.DcbEventStore.GetHead, {}).catch(error => {
-      // A lack of rights says nothing about the kind, and mistaking a DCB context for a classic one would drop its tags.
-      if (error instanceof CallError && /^AXONIQ-100[01]$/.test(error.cause.code)) throw error
-      return unlessRefused(error)
-    })
-    return new ServerLog(connection, head !== undefined)
+    const overview = await connection.probe(() =>
+      connection.get(rpcs.ContextAdminService.GetContext, { name: context })
+    )
+    if (!(overview instanceof CallError)) return new ServerLog(connection, overview.dcbContext)
+    const head = await connection.probe(() => connection.get(rpcs.DcbEventStore.GetHead, {}))
+    if (!(head instanceof CallError)) return new ServerLog(connection, true)
+    // A lack of rights says nothing about the kind, and mistaking a DCB context for a classic one would drop its tags.
+    if (/^AXONIQ-100[01]$/.test(head.cause.code)) throw head
+    const log = new ServerLog(connection, false)
+    if (!/^AXONIQ-(1002|2311)$/.test(head.cause.code))
+      log.warnings.push(
+        `Warning: the source is read as a classic context, without tags, because DCB calls fail in ${head.message}. If that is wrong, use a token that may list the contexts.`
+      )
+    return log
   }
 
   get name(): string {
@@ -108,10 +114,17 @@ export class ServerLog implements EventLog {
 
   /** Returns whether a DCB context presents an existing event through the aggregate API, which the protocol leaves open. */
   async #servesAggregateApi(token: number): Promise<boolean> {
-    const probe = async () =>
-      (await this.connection.get(rpcs.EventStore.GetLastToken, {})).token >= token &&
-      (await collect(this.#readThrough('aggregate', { from: token, to: token + 1 }))).length > 0
-    this.#hasAggregateApi ??= (await probe().catch(unlessRefused)) ?? false
+    if (this.#hasAggregateApi !== undefined) return this.#hasAggregateApi
+    const result = await this.connection.probe(
+      async () =>
+        (await this.connection.get(rpcs.EventStore.GetLastToken, {})).token >= token &&
+        (await collect(this.#readThrough('aggregate', { from: token, to: token + 1 }))).length > 0
+    )
+    if (result !== true)
+      this.warnings.push(
+        `Warning: ${this.name} does not serve its events through the aggregate API${result ? ` (${result.cause.message})` : ''}, so all are read as DCB events. That suffices unless Axon Framework 4 has written to it.`
+      )
+    this.#hasAggregateApi = result === true
     return this.#hasAggregateApi
   }
 
@@ -129,7 +142,7 @@ export class ServerLog implements EventLog {
         })
       )
       .catch(error => {
-        unlessRefused(error)
+        if (!isRefusal(error)) throw error
         throw new Error(
           `Cannot read the tags of ${error.message}. A DCB context cannot be copied without them. The server must support GetTags, and the token must have the role READ_EVENTS`
         )

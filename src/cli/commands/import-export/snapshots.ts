@@ -3,12 +3,14 @@ import { rpcs } from '../../../client/index.js'
 import { GetAggregateSnapshotsRequest } from '../../../wire/generated/event.js'
 import { encodeMessage, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import type { Progress } from '../../progress.js'
-import { type CallError, type Connection, forEachConcurrently, unlessRefused } from './connection.js'
+import { type Connection, forEachConcurrently, isRefusal } from './connection.js'
 import type { TokenRange } from './event-log.js'
 import type { ServerLog } from './server-log.js'
 
 /** The most rows that Myelin returns by default. */
 const SEARCH_ROWS_MAX = 100_000
+/** Servers end a search after this time by default. */
+const SEARCH_MS_MAX = 300_000
 const AGGREGATES_IN_PROGRESS_MAX = 16
 /** Bounds the identifiers that are remembered to avoid asking twice for the same aggregate. */
 const SEEN_IDS_MAX = 100_000
@@ -16,8 +18,7 @@ const SEEN_IDS_MAX = 100_000
 export interface SnapshotCounts {
   /** The snapshots that the target has in common with the source. */
   verified: number
-  /** The snapshots that the target has refused, and the first reason. Applications rebuild them from the events. */
-  refused: number
+  /** The first refusal of either server. It is not an error, because applications rebuild snapshots from the events. */
   reason?: string
 }
 
@@ -28,8 +29,12 @@ export async function copySnapshots(
   range: TokenRange,
   progress: (unit: string) => Progress
 ): Promise<SnapshotCounts> {
-  const counts: SnapshotCounts = { verified: 0, refused: 0 }
-  const copy = (id: string) => copyAggregate(id, source.connection, target, counts)
+  const counts: SnapshotCounts = { verified: 0 }
+  const copy = (id: string) =>
+    copyAggregate(id, source.connection, target, counts).catch(error => {
+      if (!isRefusal(error)) throw error
+      counts.reason ??= error.message
+    })
   const ids = await searchAggregates(source)
   if (ids !== undefined) {
     const shown = progress('aggregates')
@@ -63,10 +68,9 @@ async function searchAggregates({ connection, isDcb }: ServerLog): Promise<strin
     numberOfPermits: 2 ** 31 - 1
   }
   const ids = new Set<string>()
+  const signal = AbortSignal.any([connection.signal, AbortSignal.timeout(SEARCH_MS_MAX)])
   try {
-    for await (const { data } of connection.client.call(rpcs.EventStore.QueryEvents, [request], {
-      signal: connection.signal
-    })) {
+    for await (const { data } of connection.client.call(rpcs.EventStore.QueryEvents, [request], { signal })) {
       if (data?.$case === 'filesCompleted') return [...ids]
       if (data?.$case !== 'row') continue
       const id = data.value.idValues[0]?.data
@@ -96,15 +100,10 @@ async function copyAggregate(
     if (sequence > highest) continue
     const digest = digestOf(snapshot)
     if (stored.get(sequence) === digest) counts.verified++
-    else
-      await target.listEncoded(rpcs.EventStore.AppendSnapshot, snapshot).then(
-        () => appended.set(sequence, digest),
-        (error: CallError) => {
-          unlessRefused(error)
-          counts.refused++
-          counts.reason ??= error.message
-        }
-      )
+    else {
+      await target.listEncoded(rpcs.EventStore.AppendSnapshot, snapshot)
+      appended.set(sequence, digest)
+    }
   }
   if (appended.size === 0) return
   stored = await digests(target, id)
