@@ -15,7 +15,7 @@ const root = fileURLToPath(new URL('../', import.meta.url))
 const target = join(root, 'dist/bundle')
 const fingerprintFile = join(target, 'inputs.sha256')
 
-const INPUT_DIRECTORIES = ['src', 'plugins', 'scripts']
+const INPUT_DIRECTORIES = ['src', 'plugins', 'scripts', 'examples/university']
 const INPUT_FILES = ['tsconfig.json', 'package-lock.json', 'node_modules/.package-lock.json']
 
 /** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
@@ -90,9 +90,13 @@ async function bundle() {
     logLevel: 'warning'
   })
   // `myelin/client` is built separately, so that it shares no chunk with the server. It imports its libraries as ordinary dependencies.
+  // The demo's application imports it by that name, as any application does.
   await build({
     absWorkingDir: root,
-    entryPoints: { 'src/client': join(root, 'src/client/entry.ts') },
+    entryPoints: {
+      'src/client': join(root, 'src/client/entry.ts'),
+      'examples/university': join(root, 'examples/university/index.ts')
+    },
     outdir: target,
     bundle: true,
     packages: 'external',

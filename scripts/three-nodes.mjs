@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // `three-nodes.mjs [DIRECTORY]` starts a local three-node cluster, using the same commands as an operator would. Data is stored in
-// DIRECTORY (default: ./cluster), and the cluster survives a restart. Ctrl-C stops all three nodes.
+// DIRECTORY (default: ./cluster), and the cluster survives a restart. Ctrl-C stops all three nodes. They listen on loopback only,
+// unless MYELIN_BIND_ADDRESS is set.
 import { spawn } from 'node:child_process'
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -48,7 +49,7 @@ function start({ name, http, grpc, internal }) {
   }
   const lines = Object.entries(properties).map(([key, value]) => `${key}=${value}\n`)
   writeFileSync(join(cwd, 'axonserver.properties'), lines.join(''))
-  const child = spawn(process.execPath, [myelin, 'start'], {
+  const child = spawn(process.execPath, [myelin, 'start', '--loopback'], {
     cwd,
     stdio: ['ignore', log, log],
     // Detach so that Ctrl-C reaches only this script, which then stops the nodes one at a time.
@@ -58,7 +59,7 @@ function start({ name, http, grpc, internal }) {
     if (stopping) return
     if (isFormed) {
       console.error(
-        `${name} exited (${signal ?? `exit code ${code}`}). Restart it with: cd ${cwd} && ${myelin} start`
+        `${name} exited (${signal ?? `exit code ${code}`}). Restart it with: cd ${cwd} && ${myelin} start --loopback`
       )
       return
     }

@@ -1,7 +1,9 @@
 import { backupCommands } from '../plugins/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
+  type CliEnvironment,
   type ConfigCheckResult,
+  type DemoRequest,
   exitOnUnexpectedErrors,
   listenForStop,
   PidFile,
@@ -12,7 +14,9 @@ import {
   StatusLine,
   type StopRequest,
   tuneGarbageCollection,
+  warnIfAdvertisedHostIsClosed,
   warnIfDataIsWorldReadable,
+  warnIfUnauthenticated,
   writeBanner
 } from './cli/index.js'
 import { optional } from './kernel/di/dependency.js'
@@ -27,20 +31,24 @@ const statusLine = new StatusLine(text => process.stderr.write(text), process.st
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
-  const { version } = readProduct()
-  process.exitCode = await runCommandLine(argv, {
-    version,
+  process.exitCode = await runCommandLine(argv, createEnvironment())
+  statusLine.clear()
+}
+
+function createEnvironment(): CliEnvironment {
+  return {
+    version: readProduct().version,
     print,
     printChunks: chunks => printChunks(chunks, process.stdout),
     printError,
     showStatus: status => statusLine.show(status),
     interruption: () => listenForStop().signal,
-    startServer,
+    startServer: request => runServerProcess(stop => run(request, stop), request.explain),
+    runDemo: request => runServerProcess(stop => runDemo(request, stop), false),
     checkServer,
     commands: [certsCommand, ...backupCommands(prepareQuietKernel)],
     findCommands
-  })
-  statusLine.clear()
+  }
 }
 
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {
@@ -61,24 +69,34 @@ async function findCommands(): Promise<readonly PluginCommandEntry[]> {
 }
 
 /** Runs the server until it receives a stop signal. Then exits explicitly, because a plugin may have leaked a socket or timer. */
-async function startServer(request: StartRequest): Promise<never> {
+async function runServerProcess(
+  serve: (stop: StopRequest) => Promise<number>,
+  explain: boolean
+): Promise<never> {
   const stop = listenForStop()
   tuneGarbageCollection()
   restrictFilePermissions()
   // Keep the process alive even if the plugins have no open handles and are only waiting on promises.
   setInterval(() => {}, 2 ** 30)
   try {
-    process.exit(await run(request, stop))
+    process.exit(await serve(stop))
   } catch (error) {
     if (stop.signal.aborted) process.exit(0)
-    printError(`${describe(error, request.explain)}\n`)
+    printError(`${describe(error, explain)}\n`)
     process.exit(1)
   }
 }
 
-async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<number> {
+async function runDemo(request: DemoRequest, stop: StopRequest): Promise<number> {
+  const { runDemo } = await import('./demo.js')
+  return runDemo(request, stop, createEnvironment())
+}
+
+async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest): Promise<number> {
   const { Kernel } = await import('./kernel/kernel.js')
-  const kernel = await Kernel.prepare({ argv, ...processInputs(), cancel: stop.signal })
+  const { publishEndpoint } = await import('./cli/endpoint/publish.js')
+  const defaults = loopback ? [{ key: 'myelin.bind-address', value: '127.0.0.1', where: '--loopback' }] : []
+  const kernel = await Kernel.prepare({ argv, defaults, ...processInputs(), cancel: stop.signal })
   exitOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)
@@ -87,6 +105,9 @@ async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<
     await kernel.start()
     if (kernel.settings.boolean('axoniq.axonserver.accesscontrol.enabled'))
       warnIfDataIsWorldReadable(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
+    warnIfUnauthenticated(kernel.settings, log)
+    void warnIfAdvertisedHostIsClosed(kernel.settings, log)
+    process.once('exit', publishEndpoint(kernel, process.cwd(), log))
     if (explain) print(`${kernel.explain().join('\n')}\n`)
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`

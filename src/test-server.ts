@@ -64,9 +64,7 @@ const PROPERTIES = {
   'axoniq.axonserver.port': 0,
   'axoniq.axonserver.internal-port': 0,
   'server.port': 0,
-  'server.address': LOOPBACK,
-  'myelin.grpc.bind-address': LOOPBACK,
-  'myelin.cluster.bind-address': LOOPBACK,
+  'myelin.bind-address': LOOPBACK,
   // A client that the test has not closed should not delay its end.
   'myelin.grpc.drain-timeout': '100ms'
 }
@@ -190,6 +188,7 @@ async function runCommand(
       errors += text
     },
     startServer: unsupported,
+    runDemo: unsupported,
     checkServer: unsupported,
     commands: [],
     showStatus: () => {},

@@ -1,9 +1,9 @@
-import { join } from 'node:path'
 import {
   type AuthenticationRequest,
   type Authenticator,
   hashToken,
-  type Principal
+  type Principal,
+  systemTokenFile
 } from '../../src/access/index.js'
 import type { Logger, Settings } from '../../src/kernel/index.js'
 import { ROLES } from '../../src/wire/index.js'
@@ -26,9 +26,8 @@ export class FixedTokens implements Authenticator {
   /** Reads the configured tokens and the system token. Generates the system token if its default file does not exist. */
   async load(settings: Settings, log: Logger): Promise<void> {
     this.#readProperties(settings, log)
-    const configuredFile = settings.string(`${PREFIX}.systemtokenfile`)
-    const file = configuredFile ?? join(settings.string(`${PREFIX}.token-dir`)!, '.token')
-    const text = await readSystemToken(file, configuredFile !== undefined, log)
+    const isConfigured = settings.string(`${PREFIX}.systemtokenfile`) !== undefined
+    const text = await readSystemToken(systemTokenFile(settings), isConfigured, log)
     this.#byHash.set(hashToken(text), { name: 'system', roles: ROLES })
   }
 

@@ -15,6 +15,7 @@ export class TlsPortState implements PortTls {
   /** Why the updated files were rejected. Undefined if the port is serving the current files. */
   reloadError: string | undefined
   readonly handshakes: HandshakeFailureLog
+  readonly renewalListeners: (() => void)[] = []
   readonly #servers = new Set<Server>()
 
   constructor(
@@ -86,6 +87,7 @@ export class TlsPortState implements PortTls {
       server.setSecureContext(material.context)
       trustIssuers(server)
     }
+    for (const listener of this.renewalListeners) listener()
   }
 }
 

@@ -1,7 +1,14 @@
 import type { Socket } from 'node:net'
 import type { Clock, Logger, Settings } from '../../src/kernel/index.js'
-import { findTlsEnablingProperty, type PortTls, type Tls, type TlsPort } from '../../src/wire/index.js'
+import {
+  findTlsEnablingProperty,
+  type LocalTls,
+  type PortTls,
+  type Tls,
+  type TlsPort
+} from '../../src/wire/index.js'
 import { dialTls } from './dial.js'
+import { describeLocally } from './local-tls.js'
 import { parseTlsMaterial, readTlsFiles } from './material/material.js'
 import { portConfig, type TlsPortConfig } from './port-config.js'
 import { CertificateReloader } from './renewal.js'
@@ -43,6 +50,15 @@ export class TlsPorts implements Tls {
 
   port(name: TlsPort): PortTls | undefined {
     return this.#ports.get(name)
+  }
+
+  describeLocally(name: TlsPort): LocalTls | undefined {
+    const port = this.#ports.get(name)
+    return port && describeLocally(port, this.ports)
+  }
+
+  onRenewal(listener: () => void): void {
+    for (const port of this.ports) port.renewalListeners.push(listener)
   }
 
   connect(to: { readonly host: string; readonly port: number }): Socket {

@@ -27,6 +27,7 @@ const introduction = `# Command line
 The \`myelin\` executable runs the server and administers it. These commands are described elsewhere, and by \`myelin help <command>\`:
 
 * \`myelin start\` runs the server.
+* \`myelin demo\` runs a temporary node with a [sample application](../../examples/university).
 * \`myelin config check\` validates the [configuration](configuration.md).
 * \`myelin certs\` creates [certificates](../how-to/enable-tls.md).
 * \`myelin backup\` creates, verifies and restores [backups](../how-to/back-up.md).
@@ -42,6 +43,19 @@ Send commands that change the cluster to any admin node (a member of \`_admin\`)
 Every command accepts these options:`
 
 const conventions = `Options that take a list accept either \`a,b\` or \`a b\`.
+
+## In a node's directory
+
+In the working directory of a running node, commands need no connection options. The node records its ports, context path and certificates
+in \`myelin-endpoint.json\`, however it was configured. If the directory is read-only, as in a container, the file is in \`data\`.
+
+* **TLS.** Commands trust exactly the certificate that the node serves, so they need no CA. If the node requires a client certificate, they
+  present the node's own, provided that it is a PEM file, allows client authentication, and is from a CA that the port trusts.
+* **Token.** Commands use the node's system token, if you may read its file. They never send it to another machine.
+* **Options win**, and so do their environment variables. If \`-S\` or \`MYELIN_SERVER\` names another server, the file is not used.
+* **After a crash**, the file stays behind. Commands without \`-S\` then fail, instead of trying a port that another node may have.
+
+The file is ignored if another machine wrote it, or if it belongs neither to you nor to the owner of the directory.
 
 ## Errors and exit codes
 

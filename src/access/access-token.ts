@@ -1,4 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import type { Settings } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type { StoredToken } from './access-change.js'
 
@@ -8,6 +10,14 @@ const PREFIX_CHARACTERS = 4
 /** Generates a random access token. */
 export function newToken(): string {
   return randomUUID()
+}
+
+/** Returns the absolute path of the file that holds the node's system token. */
+export function systemTokenFile(settings: Settings): string {
+  const prefix = 'axoniq.axonserver.accesscontrol'
+  return (
+    settings.string(`${prefix}.systemtokenfile`) ?? join(settings.string(`${prefix}.token-dir`)!, '.token')
+  )
 }
 
 /** Returns the hex-encoded SHA-256 of a token. Tokens are random, so no salt is needed, and the hash can serve as a lookup key. */

@@ -16,7 +16,7 @@ export {
   type ApplicationRecord,
   EMPTY_ACCESS_STATE
 } from './access-records.js'
-export { hashToken, newToken, toStoredToken } from './access-token.js'
+export { hashToken, newToken, systemTokenFile, toStoredToken } from './access-token.js'
 export { type AuthenticationRequest, Authenticator } from './authenticator.js'
 export { clientNetworkKey } from './client-network-key.js'
 export {

@@ -7,6 +7,14 @@ export interface StartRequest {
   readonly argv: readonly string[]
   /** Whether to print the duration of each startup step, and the stack trace on failure. */
   readonly explain: boolean
+  /** Whether the ports bind to loopback by default. */
+  readonly loopback: boolean
+}
+
+export interface DemoRequest {
+  readonly httpPort?: number
+  readonly grpcPort?: number
+  readonly bindAddress: string
 }
 
 export interface ConfigCheckResult {
@@ -22,6 +30,8 @@ export interface CliEnvironment extends Terminal {
   printError(text: string): void
   /** Runs the server until it is stopped, and resolves with the exit code. */
   startServer(request: StartRequest): Promise<number>
+  /** Runs the demo until it is stopped, and resolves with the exit code. */
+  runDemo(request: DemoRequest): Promise<number>
   /** Validates the configuration as startup would. If given, `file` is read instead of the default locations. */
   checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult>
   /** The commands of built-in plugins. */

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import { normalizeAdminArguments, registerAdminCommands } from './commands/admin/index.js'
-import { registerConfigCommand, registerStartCommand } from './commands/server.js'
+import { registerConfigCommand, registerDemoCommand, registerStartCommand } from './commands/server.js'
 import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
 import { addPluginCommands } from './plugin-commands.js'
 
@@ -11,10 +11,12 @@ export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
 export type {
   CliEnvironment,
   ConfigCheckResult,
+  DemoRequest,
   StartRequest
 } from './environment.js'
 export { restrictFilePermissions, warnIfDataIsWorldReadable } from './file-permissions.js'
 export { tuneGarbageCollection } from './garbage-collection.js'
+export { warnIfAdvertisedHostIsClosed, warnIfUnauthenticated } from './network-warnings.js'
 export type { ParsedArguments } from './options.js'
 export { PidFile } from './pid-file.js'
 export { printChunks } from './print-chunks.js'
@@ -30,6 +32,7 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
     exitCode = code
   }
   registerStartCommand(program, environment, finish)
+  registerDemoCommand(program, environment, finish)
   registerConfigCommand(program, environment, finish)
   registerAdminCommands(program, environment, finish)
   try {

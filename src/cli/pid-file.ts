@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '../kernel/index.js'
+import { isProcessRunning } from './endpoint/endpoint-file.js'
 
 const FILE_NAME = 'AxonIQ.pid'
 
@@ -55,10 +56,5 @@ export class PidFile {
 
 function isRunning(content: string): boolean {
   const [, pid, host] = /^(\d+)@(.+)$/.exec(content) ?? []
-  if (host !== hostname() || Number(pid) === process.pid) return false
-  try {
-    return process.kill(Number(pid), 0)
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
-  }
+  return host === hostname() && Number(pid) !== process.pid && isProcessRunning(Number(pid))
 }

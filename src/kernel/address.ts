@@ -45,9 +45,14 @@ function isHost(text: string): boolean {
   return isIPv6(text) || HOST_NAME.test(text)
 }
 
-/** Converts a property value to the host to listen on. Returns undefined, meaning all interfaces, if the value is empty or unset. */
+/** Converts a property value to the host to listen on. Returns undefined, meaning all interfaces, if the value is empty, unset or `*`. */
 export function parseBindAddress(written: string | undefined): string | undefined {
-  return written ? stripIpv6Brackets(written).replace(/\.$/, '') : undefined
+  return written && written !== '*' ? stripIpv6Brackets(written).replace(/\.$/, '') : undefined
+}
+
+/** Returns the host at which a program on this machine reaches a port with this bind address. */
+export function localHostOf(bindAddress: string | undefined): string {
+  return isWildcard(bindAddress ?? '') ? '127.0.0.1' : parseBindAddress(bindAddress)!
 }
 
 /** Returns whether a bind address is reachable only from this machine. */

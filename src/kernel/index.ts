@@ -3,7 +3,10 @@ export {
   ADDRESS_FORMATS,
   canonicalHost,
   formatAddress,
+  isLoopback,
   isSameHost,
+  isWildcard,
+  localHostOf,
   lookupAddresses,
   lookupHost,
   parseAddress,
@@ -41,7 +44,7 @@ export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/
 export { nodeIdentity } from './config/node-identity.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
-export { findMtlsBypasses } from './config/security/exposures.js'
+export { findMtlsBypasses, findUnauthenticatedPorts } from './config/security/exposures.js'
 export { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './config/security/tls-settings.js'
 export { type TrustedProxies, trustedProxies } from './config/security/trusted-proxies.js'
 export { ContextPlugin, type ServiceInstance } from './context-plugin.js'

@@ -128,4 +128,11 @@ export {
 export { varintSize, writeVarint } from './scan/varint.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
-export { findTlsEnablingProperty, type PortTls, resolvePortTls, Tls, type TlsPort } from './tls.js'
+export {
+  findTlsEnablingProperty,
+  type LocalTls,
+  type PortTls,
+  resolvePortTls,
+  Tls,
+  type TlsPort
+} from './tls.js'

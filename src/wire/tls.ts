@@ -25,6 +25,20 @@ export interface Tls {
   port(name: TlsPort): PortTls | undefined
   /** Connects to a peer, which must present a certificate for `host`. Socket errors carry a hint for the operator in `reason`. */
   connect(to: { readonly host: string; readonly port: number }): Socket
+  /** Describes a port to the commands on this machine, or returns undefined if the port does not use TLS. */
+  describeLocally?(name: TlsPort): LocalTls | undefined
+  /** Calls the listener whenever a port has switched to a new certificate. */
+  onRenewal?(listener: () => void): void
+}
+
+/** What a command on the node's machine needs to connect to a TLS port. It contains no secret. */
+export interface LocalTls {
+  /** The certificate that the port presents, as PEM. A command trusts exactly this one, so it needs no CA. */
+  readonly certificate: string
+  /** A host name or address that the certificate is valid for. */
+  readonly serverName: string
+  /** The PEM files of one of the node's own certificates, if the port requires a client certificate and accepts that one. */
+  readonly client?: { readonly certificateFile: string; readonly keyFile: string } | undefined
 }
 
 export const Tls = token<Tls>('wire/Tls@1')

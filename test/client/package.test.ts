@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -20,6 +21,7 @@ import * as sources from '../../src/client/index.js'
 import { run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { allSettled } from '../support/cluster-processes.js'
+import { DemoProcess } from '../support/demo-process.js'
 import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
 import { becomes } from '../support/retry.js'
@@ -72,6 +74,18 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
       'src/client',
       'src/wire/generated'
     ])
+  })
+
+  await t.test('the demo runs, and comes with its source code', async t => {
+    const demo = await DemoProcess.start(join(directory, 'node_modules/myelin/bin/myelin.cjs'), {
+      cwd: directory
+    })
+    t.match(
+      readFileSync(join(/Sample code +(.+)/.exec(demo.output)![1]!, 'index.ts'), 'utf8'),
+      'myelin/client'
+    )
+    t.equal(await demo.stop('SIGHUP'), 129)
+    t.notOk(existsSync(demo.directory), 'closing the terminal removes its directory')
   })
 
   await t.test('instanceof works across copies of the package', async t => {

@@ -72,13 +72,14 @@ t.test('the commands in set-up-an-mtls-cluster.md work as shown', options, async
   const env = { INTERNAL_TOKEN: randomUUID() }
   const page = new Walkthrough('how-to/set-up-an-mtls-cluster.md', {
     directory,
-    env,
+    // The commands must find the node by themselves.
+    env: { ...env, MYELIN_SERVER: '' },
     localise: text =>
       text
         .replace(/node-\d\.example\.com/g, 'localhost')
         .replaceAll(':8024', `:${http}`)
         .replaceAll(':8224', `:${internal}`),
-    retry: /myelin contexts/
+    retry: /myelin (contexts|status)/
   })
   await page.runUntil('myelin start')
   for (const name of ['node-2', 'node-3']) cpSync(directory, join(root, name), { recursive: true })

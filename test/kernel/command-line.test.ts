@@ -31,6 +31,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     printError: text => {
       outcome.complaint += text
     },
+    runDemo: async () => 0,
     startServer: async request => {
       outcome.start = request
       return 7

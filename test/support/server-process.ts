@@ -10,6 +10,8 @@ export interface ServerProcessOptions {
   readonly directory?: string
   /** Passed as `--name=value` arguments, in addition to free ports. */
   readonly properties?: Readonly<Record<string, string>>
+  /** Other arguments for `myelin start`. */
+  readonly options?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   /** A command that wraps the server, for example strace. */
   readonly prefix?: readonly string[]
@@ -83,6 +85,7 @@ export class ServerProcess {
       options.node ?? process.execPath,
       options.checkout === undefined ? shippedServer() : join(options.checkout, 'bin', 'myelin.cjs'),
       'start',
+      ...(options.options ?? []),
       ...(options.withoutArguments
         ? []
         : Object.entries(properties).map(([name, value]) => `--${name}=${value}`))

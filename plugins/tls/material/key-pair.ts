@@ -35,6 +35,12 @@ export function expiryMs({ validTo }: X509Certificate): number {
   return Date.parse(validTo)
 }
 
+/** Returns whether the certificate's extended key usage lets a client present it. */
+export function allowsClientAuth(certificate: X509Certificate): boolean {
+  const usages = certificate.keyUsage as readonly string[] | undefined
+  return usages === undefined || usages.includes(ANY_USAGE) || usages.includes(CLIENT_AUTH)
+}
+
 function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile, keyFile }: Origin): void {
   const index = chain.findIndex(certificate => certificate.checkPrivateKey(key))
   if (index === 0) return

@@ -86,7 +86,7 @@ export class ClusterChannel implements Channel {
       call.write(identify(this.options))
       return call.response()
     })
-    if (sameConnection || primary === undefined) return this.#join(asked)
+    if (this.options.isDirect || sameConnection || primary === undefined) return this.#join(asked)
     const host = /^[^[].*:|^:/.test(primary.hostName) ? `[${primary.hostName}]` : primary.hostName
     try {
       const assigned = await this.#join(new NodeConnection(`${host}:${primary.grpcPort}`, this.options))

@@ -21,7 +21,17 @@ import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
 import { headersOf } from './headers.js'
 
-const MEMBERS = ['servers', 'context', 'token', 'tls', 'tags', 'connectTimeoutMs', 'heartbeatMs', 'signal']
+const MEMBERS = [
+  'servers',
+  'direct',
+  'context',
+  'token',
+  'tls',
+  'tags',
+  'connectTimeoutMs',
+  'heartbeatMs',
+  'signal'
+]
 const ADDRESS = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i
 /** Limits a response. It is far above the server's default limit of 4 MiB, which an operator may raise. */
 const MESSAGE_BYTES_MAX = 256 * 1024 * 1024
@@ -40,9 +50,12 @@ export async function connect<S extends Schema = Schema>(options: ConnectOptions
   if (checkArray('servers', servers).length === 0)
     throw invalid('servers', 'an array of at least one address', servers)
   for (const [key, value] of Object.entries(checkObject('tags', tags))) checkString(`tags.${key}`, value)
+  const { direct = false } = options
+  if (typeof direct !== 'boolean') throw invalid('direct', 'true or false', direct)
   const channel = new ClusterChannel(servers.map(toAddress), {
     client: resolved,
     tags,
+    isDirect: direct,
     heartbeatMs: checkInteger('heartbeatMs', options.heartbeatMs ?? 2_000, 1, 3_600_000),
     headers: headersOf(resolved, context, token),
     credentials: tls ? secureCredentials(tlsOptions) : credentials.createInsecure(),
@@ -53,6 +66,7 @@ export async function connect<S extends Schema = Schema>(options: ConnectOptions
       'grpc.use_local_subchannel_pool': 1,
       'grpc.enable_channelz': 0,
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
+      ...(direct && { 'grpc.enable_http_proxy': 0 }),
       ...(servername && { 'grpc.ssl_target_name_override': servername, 'grpc.default_authority': servername })
     }
   })

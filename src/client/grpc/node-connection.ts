@@ -13,6 +13,8 @@ import type { ResolvedOptions } from '../options.js'
 export interface ConnectionOptions {
   readonly client: ResolvedOptions
   readonly tags: Readonly<Record<string, string>>
+  /** Whether to stay with the server that was asked, instead of moving to the node that it assigns. */
+  readonly isDirect: boolean
   readonly heartbeatMs: number
   readonly headers: () => Metadata | Promise<Metadata>
   readonly credentials: ChannelCredentials

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import { isSameHost, stripIpv6Brackets } from '../address.js'
+import { isLoopback, isSameHost, localHostOf, stripIpv6Brackets } from '../address.js'
 import type { Settings } from '../settings.js'
 
 /** The name of a node and the hosts that it advertises. */
@@ -41,12 +41,22 @@ function externalHost(settings: Settings, osHostname: string, warnings: string[]
   const hostname = configured(settings, 'hostname')
   if (hostname !== undefined)
     return split(stripIpv6Brackets(hostname), domain, '', `${PREFIX}.hostname`, warnings)
+  const loopback = domain === undefined ? loopbackHost(settings) : undefined
+  if (loopback !== undefined) return { hostname: loopback, domain: '' }
   if (domain !== undefined && osHostname.endsWith(`.${domain}`)) {
     return { hostname: osHostname.slice(0, -domain.length - 1), domain }
   }
   return isIP(osHostname) !== 0
     ? { hostname: osHostname, domain: domain ?? '' }
     : { hostname: firstLabel(osHostname), domain: domain ?? afterFirstDot(osHostname) }
+}
+
+/** Returns the host of a node that listens only on loopback. The machine's own name would lead clients and peers to a closed port. */
+function loopbackHost(settings: Settings): string | undefined {
+  const client = settings.string('myelin.grpc.bind-address') ?? ''
+  if (!isLoopback(client) || !isLoopback(settings.string('myelin.cluster.bind-address') ?? ''))
+    return undefined
+  return client === '127.0.0.1' ? 'localhost' : localHostOf(client)
 }
 
 function internalHost(settings: Settings, external: Host, warnings: string[]): Host {

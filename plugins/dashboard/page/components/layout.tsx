@@ -78,6 +78,19 @@ export function NotFound({ what, why, back }: { what: string; why: string; back:
   )
 }
 
+/** The text of an empty table that the demo would fill. `isShown` is false for a table that lists only some of the rows. */
+export function DemoHint({ isShown = true, children }: RenderableProps<{ isShown?: boolean }>) {
+  if (!isShown) return <>{children}</>
+  return (
+    <>
+      {children}
+      <br />
+      To see this page with a sample application, run <code>myelin demo</code>, or <code>npm run demo</code>{' '}
+      in the repository.
+    </>
+  )
+}
+
 /** Warns that some nodes are not reporting stats. */
 export function UnresponsiveNodesWarning({ state }: { state: State }) {
   const silent = unresponsiveNodes(state)

@@ -28,7 +28,7 @@ interface TableProps<T> {
   readonly columns: readonly (Column<T> | NumericColumn<T> | false)[]
   /** Returns the text that identifies a row. The filter searches this text. */
   readonly textOf: (row: T) => string
-  readonly empty?: string
+  readonly empty?: ComponentChildren
   /** Whether the rows are only an excerpt of a longer list. Excerpts have no filter, because filtering part of a list would mislead. */
   readonly isExcerpt?: boolean
   /** Status text. It is shown next to the title, so that the buttons do not move when the text changes. */

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { EventPage, State, StoredEvent } from '../../state.js'
 import { Field, submittedValues } from '../components/form.js'
-import { Button, ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { Button, DemoHint, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { isUtc, Time, toDateTimeInputValue } from '../components/time.js'
 import { formatBytes, NO_VALUE, shorten } from '../format.js'
@@ -94,7 +94,13 @@ function EventList({ context }: { context: string }) {
       rows={events}
       textOf={row => String(row.position)}
       isExcerpt
-      empty="No matching events."
+      empty={
+        !aggregate && lastPosition < 0 ? (
+          <DemoHint>This context has no events.</DemoHint>
+        ) : (
+          'No matching events.'
+        )
+      }
       columns={[
         {
           title: aggregate ? 'Sequence' : 'Token',

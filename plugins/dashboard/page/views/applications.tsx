@@ -1,6 +1,6 @@
 import type { Client, ConnectionStats, State } from '../../state.js'
 import { ActionButton } from '../components/action.js'
-import { Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
+import { DemoHint, Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { formatNames, formatPairs, NO_VALUE } from '../format.js'
@@ -53,7 +53,12 @@ export function ApplicationTable() {
       title="Applications"
       rows={applications.value}
       textOf={({ name, connections }) => `${name} ${connections.map(row => `${row.context} ${row.node}`)}`}
-      empty="No applications are connected. In Axon Framework, set axon.axonserver.servers to the client addresses of the nodes."
+      empty={
+        <DemoHint>
+          No applications are connected. In Axon Framework, set axon.axonserver.servers to the client
+          addresses of the nodes.
+        </DemoHint>
+      }
       columns={[
         {
           title: 'Application',

@@ -1,6 +1,6 @@
 import type { PluginJson } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
-import { ErrorMessage, Heading, Status } from '../components/layout.js'
+import { DemoHint, ErrorMessage, Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { useJson } from '../server.js'
 import { AddToContext, pluginChanges, type Registration, RegistrationActions } from './plugin-forms.js'
@@ -106,7 +106,7 @@ function RegistrationTable({ state, plugins }: Props) {
       title="Contexts"
       rows={rows}
       textOf={row => `${row.plugin} ${row.context}`}
-      empty="No plugin has been added to a context."
+      empty={<DemoHint>No plugin has been added to a context.</DemoHint>}
       columns={[
         {
           title: 'Plugin',

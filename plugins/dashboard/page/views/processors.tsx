@@ -20,7 +20,7 @@ export function Processors({ state }: { state: State }) {
           note="The progress of projections and sagas, as reported by their applications."
         />
         <UnresponsiveNodesWarning state={state} />
-        <ProcessorTable processors={state.processors} />
+        <ProcessorTable processors={state.processors} isComplete />
       </>
     )
   const found = state.processors.find(

@@ -1,7 +1,14 @@
 import type { PersistentStreamSummary, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'
-import { DescriptionList, Heading, NotFound, Status, UnresponsiveNodesWarning } from '../components/layout.js'
+import {
+  DemoHint,
+  DescriptionList,
+  Heading,
+  NotFound,
+  Status,
+  UnresponsiveNodesWarning
+} from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatNumber, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, route } from '../route.js'
@@ -65,7 +72,7 @@ function StreamTable({ streams }: { streams: readonly PersistentStreamSummary[] 
       title="Streams"
       rows={streams ?? []}
       textOf={row => `${row.id} ${row.name} ${row.context}`}
-      empty={streams ? 'No application has created a persistent stream.' : 'Loading…'}
+      empty={streams ? <DemoHint>No application has created a persistent stream.</DemoHint> : 'Loading…'}
       columns={[
         {
           title: 'Stream',

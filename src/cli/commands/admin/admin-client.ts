@@ -4,10 +4,11 @@ import { text as readText } from 'node:stream/consumers'
 import { createParser } from 'eventsource-parser'
 import type { LocalNodeJson } from '../../../api/index.js'
 import type { Client } from '../../../client/index.js'
-import { lookupHost } from '../../../kernel/index.js'
+import { lookupHost, parseAddress } from '../../../kernel/index.js'
 import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
 import { connectGrpc } from './grpc-connection.js'
-import { type ClientTls, describeTlsError } from './tls-options.js'
+import { isThisMachine } from './this-machine.js'
+import { type ClientTls, describeTlsError, httpsOptions } from './tls-options.js'
 
 export interface AdminClientOptions {
   /** The server's base URL, including its context path if it has one. */
@@ -15,8 +16,10 @@ export interface AdminClientOptions {
   /** The server's gRPC address as `host:port`. Defaults to the host of `server`, with the port that the node reports. */
   readonly grpcAddress?: string | undefined
   readonly tls: ClientTls
+  /** The TLS options for gRPC, whose port may have another certificate. Defaults to `tls`. */
+  readonly grpcTls?: ClientTls | undefined
   readonly token: string | undefined
-  /** The file from which `token` was read, if the user did not supply it. */
+  /** The file from which `token` was read, if it is the node's system token. That token is never sent to another machine. */
   readonly tokenFile?: string | undefined
   /** Whether to print lists as the raw JSON from the server. */
   readonly isJson: boolean
@@ -80,12 +83,18 @@ export class AdminClient {
     return this.options.isJson
   }
 
-  /** Connects to a context over gRPC, with the same certificates and token. The caller must close the client. */
+  /** Connects to a context over gRPC, with the command's TLS options and token. The caller must close the client. */
   async connect(context: string): Promise<Client> {
-    const { server, grpcAddress, tls, token } = this.options
+    const { server, grpcAddress, tls, grpcTls = tls, token, tokenFile } = this.options
     const { grpcPort, ssl } = await this.get<LocalNodeJson>('/v1/public/me')
     const address = grpcAddress ?? `${new URL(server).hostname}:${grpcPort}`
-    return connectGrpc({ servers: [address], token, tls: ssl && tls }, context)
+    const isSystemToken = tokenFile !== undefined
+    if (isSystemToken && !(await isThisMachine(parseAddress(address)?.host ?? address)))
+      throw new Error(
+        `${address} is not on this machine, so the system token in ${tokenFile} is not valid there. Pass a token with -t`
+      )
+    // Other nodes would reject the system token, so the client must not move to one.
+    return connectGrpc({ servers: [address], direct: isSystemToken, token, tls: ssl && grpcTls }, context)
   }
 
   /** Fetches a list. Returns the raw JSON with `-o json`, and otherwise the entries as formatted by `show`. */
@@ -193,7 +202,7 @@ export class AdminClient {
         ...(body !== undefined && { 'Content-Length': body.length }),
         ...(token !== undefined && { 'AxonIQ-Access-Token': token })
       },
-      ...(url.protocol === 'https:' && tls)
+      ...(url.protocol === 'https:' && (await httpsOptions(tls)))
     })
     this.#warnOfMissingNodes(response)
     const { statusCode: status = 0, statusMessage: reason } = response

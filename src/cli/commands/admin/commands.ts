@@ -80,9 +80,10 @@ export const COMMON_OPTIONS: readonly OptionDefinition[] = [
   {
     flags: '-S, --server <url>',
     variable: 'MYELIN_SERVER',
-    description: 'URL of the server (default: http://localhost:8024)'
+    description:
+      'URL of the server (default: the node that runs in the current directory, or else http://localhost:8024)'
   },
-  { flags: '-s, --https', description: 'use https://localhost:8024 if -S is not given' },
+  { flags: '-s, --https', description: 'use HTTPS if -S is not given' },
   { flags: '-i, --insecure-ssl', description: "do not verify the server's certificate" },
   {
     flags: '--cacert <file>',
@@ -96,6 +97,6 @@ export const COMMON_OPTIONS: readonly OptionDefinition[] = [
     flags: '-t, --access-token <token>',
     variable: 'MYELIN_TOKEN',
     description:
-      'access token (default: the first line of security/.token, if that file exists and the server is on this machine)'
+      'access token (default: the system token in the current directory, if the server is on this machine)'
   }
 ]

@@ -12,6 +12,8 @@ export const GRPC_OPTION: OptionDefinition = {
 export interface GrpcEndpoint {
   /** The nodes to try, as `host` or `host:port`. */
   readonly servers: readonly string[]
+  /** Whether to connect only to `servers`. */
+  readonly direct?: boolean
   readonly token: string | undefined
   readonly tls: ClientTls | false
 }

@@ -1,12 +1,10 @@
-import { resolve } from 'node:path'
 import { type Command, type CommanderError, Option } from 'commander'
 import type { NamedCommand } from '../../cli-command.js'
 import type { CliEnvironment, CommandRegistrar } from '../../environment.js'
 import { type OptionDefinition, ParsedArguments } from '../../options.js'
-import { resolveAccessToken, TOKEN_FILE } from './access-token.js'
 import { AdminClient, HttpStatusError } from './admin-client.js'
 import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
-import { tlsOptions } from './tls-options.js'
+import { resolveConnection } from './connection.js'
 
 const FAILED = 1
 
@@ -58,7 +56,10 @@ export function addCommand(
     const args = new ParsedArguments(byLongName(subcommand), subcommand.args)
     try {
       const warn = (text: string) => environment.printError(`${text}\n`)
-      const result = await command.run(args, await createClient(args, warn), warn, environment)
+      // A local command must work in the directory of a node that has crashed.
+      const connection = await resolveConnection(args, isLocal ? undefined : process.cwd())
+      const client = new AdminClient({ ...connection, warn, isJson: args.text('output') === 'json' })
+      const result = await command.run(args, client, warn, environment)
       if (typeof result !== 'object') {
         if (result) environment.print(result)
       } else if ('exitCode' in result) {
@@ -83,24 +84,6 @@ function createSubcommand(program: Command, { name, group }: NamedCommand): Comm
   const subcommand = parent.command(second)
   parent.summary(parent.commands.map(child => child.name()).join(', '))
   return subcommand
-}
-
-async function createClient(args: ParsedArguments, warn: (text: string) => void): Promise<AdminClient> {
-  const server = args.text('server') ?? `${args.has('https') ? 'https' : 'http'}://localhost:8024`
-  if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server)) {
-    throw new Error(
-      `-S must have the form http://host:port, with an IPv6 address in brackets, not "${server}"`
-    )
-  }
-  return new AdminClient({
-    server,
-    grpcAddress: args.text('grpc'),
-    warn,
-    tls: tlsOptions(args),
-    token: await resolveAccessToken(args.text('access-token'), new URL(server)),
-    tokenFile: args.text('access-token') === undefined ? resolve(TOKEN_FILE) : undefined,
-    isJson: args.text('output') === 'json'
-  })
 }
 
 function optionsOf(command: NamedCommand): Option[] {

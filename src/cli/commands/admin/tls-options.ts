@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { SecureContextOptions } from 'node:tls'
+import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 import { shellQuote } from '../../../kernel/index.js'
 import type { ParsedArguments } from '../../options.js'
 
@@ -9,6 +9,8 @@ export interface ClientTls
   extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'allowPartialTrustChain'> {
   /** Whether to verify the server's certificate. */
   readonly rejectUnauthorized: boolean
+  /** The name to expect in the certificate, instead of the host that the command connects to. */
+  readonly servername?: string
 }
 
 /** Builds the TLS options for a command, reading the certificate and key files. */
@@ -23,6 +25,16 @@ export function tlsOptions(args: ParsedArguments): ClientTls {
     allowPartialTrustChain: true,
     ...(ca && { ca }),
     ...(cert && { cert, key: key ?? cert })
+  }
+}
+
+/** Converts the options for an HTTPS request. The expected name is not sent with SNI, which does not allow an IP address (RFC 6066 §3). */
+export async function httpsOptions({ servername, ...options }: ClientTls): Promise<ConnectionOptions> {
+  if (servername === undefined) return options
+  const { default: tls } = await import('node:tls')
+  return {
+    ...options,
+    checkServerIdentity: (_, certificate) => tls.checkServerIdentity(servername, certificate)
   }
 }
 

@@ -65,7 +65,7 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and Spring settings', 'sp
     'server.address',
     null,
     'Address that the HTTP server binds to. For the other ports, see `myelin.grpc.bind-address` and `myelin.cluster.bind-address`.',
-    { defaultText: 'all interfaces' }
+    { inherits: 'myelin.bind-address' }
   ),
   duration('server.servlet.session.timeout', '30m', 'Idle time after which a dashboard session expires.', {
     unit: 's',

@@ -53,11 +53,12 @@ export const MYELIN_PROPERTIES = [
   ]),
   ...group('Node', 'myelin', [
     flag('.config.strict', false, 'Refuse to start if the configuration causes any warning.'),
-    text('.grpc.bind-address', null, 'Address that the client port binds to.', {
-      defaultText: 'all interfaces'
+    text('.bind-address', null, 'Address that every port binds to, unless it has an address of its own.', {
+      defaultText: 'all interfaces, or `127.0.0.1` with `npm start` and `myelin start --loopback`'
     }),
+    text('.grpc.bind-address', null, 'Address that the client port binds to.', { inherits: '.bind-address' }),
     text('.cluster.bind-address', null, 'Address that the internal port binds to.', {
-      defaultText: 'all interfaces'
+      inherits: '.bind-address'
     })
   ]),
   ...group('Access control', 'myelin', [

@@ -12,7 +12,8 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     null,
     'Host name advertised to clients. A value that contains dots is split into host name and domain.',
     {
-      defaultText: "the operating system's host name"
+      defaultText:
+        "the operating system's host name, or `localhost` if the client and internal ports bind to loopback"
     }
   ),
   text('.domain', null, 'Domain appended to the host name that is advertised to clients.', {

@@ -1,7 +1,7 @@
 import { isLoopback } from '../../address.js'
 import type { Settings } from '../../settings.js'
 import { isEndpointAvailable } from './actuator-access.js'
-import { findTlsEnablingProperty, httpClientAuth } from './tls-settings.js'
+import { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
 export interface MtlsBypass {
@@ -22,6 +22,41 @@ export function findMtlsBypasses(settings: Settings): MtlsBypass[] {
     ...(isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : openGrpcPort(settings)),
     ...openActuatorPort(settings)
   ]
+}
+
+/** Names the ports on which anyone on the network has access, because neither access control nor mutual TLS protects them. */
+export function findUnauthenticatedPorts(settings: Settings): string[] {
+  if (settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return []
+  const isOpen = (port: TlsPort, address: string | undefined, clientAuth: string | undefined) =>
+    !isLoopback(address ?? '') && !(findTlsEnablingProperty(settings, port) && clientAuth === 'require')
+  const ssl = 'axoniq.axonserver.ssl'
+  const ports = {
+    gRPC:
+      hasPlugin(settings, 'grpc') &&
+      isOpen('grpc', settings.string('myelin.grpc.bind-address'), settings.string(`${ssl}.client-auth`)),
+    HTTP:
+      hasPlugin(settings, 'rest') &&
+      isOpen('http', settings.string('server.address'), httpClientAuth(settings).mode),
+    internal:
+      hasPlugin(settings, 'peers') &&
+      isOpen(
+        'internal',
+        settings.string('myelin.cluster.bind-address'),
+        settings.string(`${ssl}.internal-client-auth`)
+      ),
+    management: hasPlugin(settings, 'rest') && exposesAdministrativeActuator(settings)
+  }
+  return Object.entries(ports).flatMap(([name, isExposed]) => (isExposed ? [name] : []))
+}
+
+/** Returns whether the actuator has a port of its own, on which it serves `env` or `loggers` to the network. */
+function exposesAdministrativeActuator(settings: Settings): boolean {
+  const address = settings.string('management.server.address') || settings.string('server.address')
+  return (
+    settings.number('management.server.port') !== settings.number('server.port') &&
+    !isLoopback(address ?? '') &&
+    ['env', 'loggers'].some(endpoint => isEndpointAvailable(settings, endpoint))
+  )
 }
 
 /** Returns whether client certificates are all that protects the HTTP port. */
@@ -50,13 +85,7 @@ function openGrpcPort(settings: Settings): MtlsBypass[] {
 
 /** A separate actuator port never requests a certificate, so only access control can protect its administrative endpoints. */
 function openActuatorPort(settings: Settings): MtlsBypass[] {
-  const address = settings.string('management.server.address') || settings.string('server.address')
-  const isOpen =
-    reliesOnHttpCertificates(settings) &&
-    settings.number('management.server.port') !== settings.number('server.port') &&
-    !isLoopback(address ?? '') &&
-    ['env', 'loggers'].some(endpoint => isEndpointAvailable(settings, endpoint))
-  if (!isOpen) return []
+  if (!reliesOnHttpCertificates(settings) || !exposesAdministrativeActuator(settings)) return []
   return [
     {
       title:

@@ -38,6 +38,7 @@ const SWITCHES: readonly PropertyName[] = [
   'server.ssl.client-auth',
   'server.address',
   'management.server.address',
+  'myelin.bind-address',
   'myelin.grpc.bind-address',
   'myelin.cluster.bind-address',
   'management.endpoints.web.exposure.include',

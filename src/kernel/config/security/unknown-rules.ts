@@ -217,7 +217,7 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
       isWildcard(value) || /advertis|public|external|mail/.test(id)
         ? undefined
         : refuse(
-            'is not a known property, so the port would listen on all interfaces. Use myelin.grpc.bind-address, myelin.cluster.bind-address, server.address or management.server.address'
+            'is not a known property, so the port would listen on all interfaces. Use myelin.bind-address for all ports, or myelin.grpc.bind-address, myelin.cluster.bind-address, server.address or management.server.address'
           )
   },
   {

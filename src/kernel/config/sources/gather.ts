@@ -15,6 +15,8 @@ export interface ConfigurationInputs {
   readonly cwd: string
   /** A file to read instead of searching the default locations. */
   readonly file?: string
+  /** Values that replace the built-in defaults. Every other source overrides them. */
+  readonly defaults?: readonly RawEntry[]
 }
 
 /** Reads all configuration sources, in order of increasing precedence. */
@@ -37,7 +39,7 @@ export function readConfigurationSources(
   const search = { locations, baseName, nonFileSources: nonFile.all, index, env, cwd }
   const profiles = activeProfiles([...readDocuments(search, undefined), ...nonFile.all], index, env)
   const files = readDocuments(search, profiles)
-  const sources = [...files, ...nonFile.all]
+  const sources = [matchFileEntries(inputs.defaults ?? [], index), ...files, ...nonFile.all]
   const problems = [
     ...misplacedLocations(files),
     ...unusedNames(sources, search),

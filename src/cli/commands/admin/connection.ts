@@ -1,0 +1,110 @@
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { formatAddress, isSameHost, lookupAddresses, stripIpv6Brackets } from '../../../kernel/index.js'
+import type { LocalTls } from '../../../wire/index.js'
+import { type EndpointFile, findEndpointFile, type NodeEndpoint } from '../../endpoint/endpoint-file.js'
+import type { ParsedArguments } from '../../options.js'
+import type { AdminClientOptions } from './admin-client.js'
+import { isThisMachine } from './this-machine.js'
+import { type ClientTls, tlsOptions } from './tls-options.js'
+
+type Connection = Pick<
+  AdminClientOptions,
+  'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'token' | 'tokenFile'
+>
+
+/** Where the system token is if no endpoint file names it, as with a node of an earlier release. */
+const DEFAULT_TOKEN_FILE = 'security/.token'
+
+/**
+ * Decides where a command connects to, and with which credentials. Options and their environment variables win. The rest comes from the
+ * node that runs in `directory`, but only if the command is addressed to that node. Throws if the command is meant for that node, and the
+ * node has been killed: the default port may belong to another one.
+ */
+export async function resolveConnection(
+  args: ParsedArguments,
+  directory: string | undefined
+): Promise<Connection> {
+  const file = directory === undefined ? undefined : findEndpointFile(directory)
+  const explicit = args.text('server')
+  if (explicit === undefined && file?.isRunning === false)
+    throw new Error(
+      `the node in this directory is not running, or is still starting: process ${file.endpoint.pid}, which wrote ${file.path}, has ended. Start the node, specify another one with -S, or delete that file`
+    )
+  const server = explicit ?? defaultServer(file?.endpoint, args.has('https'))
+  if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server))
+    throw new Error(
+      `-S must have the form http://host:port, with an IPv6 address in brackets, not "${server}"`
+    )
+  const url = new URL(server)
+  const given = {
+    server,
+    grpcAddress: args.text('grpc'),
+    tls: tlsOptions(args),
+    token: args.text('access-token')
+  }
+  if (directory === undefined) return given
+  if (file?.isRunning && (await leadsTo(url, file.endpoint)))
+    return completeFrom(file, given, explicit === undefined)
+  if (explicit === undefined && file !== undefined)
+    throw new Error(
+      `${file.path} names ${url.host}, which is not on this machine. Specify the server with -S`
+    )
+  const tokenFile = resolve(directory, DEFAULT_TOKEN_FILE)
+  const token = given.token === undefined ? firstLine(readIfPossible(tokenFile)) : undefined
+  return token !== undefined && (await isThisMachine(url.hostname)) ? { ...given, token, tokenFile } : given
+}
+
+function defaultServer(endpoint: NodeEndpoint | undefined, isHttps: boolean): string {
+  const { host = 'localhost', port = 8024, contextPath = '', tls } = endpoint?.http ?? {}
+  return `${isHttps || tls ? 'https' : 'http'}://${formatAddress(host, port)}${contextPath}`
+}
+
+/** Returns whether a URL is on this machine, and on the HTTP port of this endpoint. */
+async function leadsTo(url: URL, { http }: NodeEndpoint): Promise<boolean> {
+  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80))
+  if (port !== http.port || !(await isThisMachine(url.hostname))) return false
+  if (http.isWildcard) return true
+  const [requested, bound] = await Promise.all([
+    lookupAddresses(stripIpv6Brackets(url.hostname)),
+    lookupAddresses(http.host)
+  ])
+  return requested.some(one => bound.some(other => isSameHost(one.address, other.address)))
+}
+
+/** Fills in what the user has left out. If the user has named a host, the certificate must be valid for that name. */
+function completeFrom(file: EndpointFile, given: Connection, isDefaultServer: boolean): Connection {
+  const { http, grpc, tokenFile } = file.endpoint
+  const token = given.token === undefined && tokenFile ? firstLine(file.read(tokenFile)) : undefined
+  const complete = (local: LocalTls | undefined, isDefaultHost: boolean): ClientTls => {
+    if (local === undefined) return given.tls
+    const [cert, key] = local.client
+      ? [local.client.certificateFile, local.client.keyFile].map(file.read)
+      : []
+    return {
+      ca: local.certificate,
+      ...(isDefaultHost && { servername: local.serverName }),
+      ...(cert && key && { cert, key }),
+      ...given.tls
+    }
+  }
+  return {
+    ...given,
+    tls: complete(http.tls, isDefaultServer),
+    grpcAddress: given.grpcAddress ?? (grpc && formatAddress(grpc.host, grpc.port)),
+    grpcTls: complete(grpc?.tls, given.grpcAddress === undefined),
+    ...(token !== undefined && { token, tokenFile })
+  }
+}
+
+function readIfPossible(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path)
+  } catch {
+    return undefined
+  }
+}
+
+function firstLine(content: Buffer | undefined): string | undefined {
+  return content?.toString().split('\n')[0]?.trim() || undefined
+}

@@ -1,0 +1,105 @@
+import { readFileSync, renameSync, rmSync, type Stats, statSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import type { LocalTls } from '../../wire/index.js'
+
+/** How commands reach a running node. A newer or older command may read it, so members are only ever added. It contains no secret. */
+export interface NodeEndpoint {
+  readonly pid: number
+  /** The operating system's host name. The directory may be mounted on other machines too. */
+  readonly machine: string
+  readonly http: LocalPort & {
+    readonly contextPath: string
+    /** Whether the port listens on all interfaces. */
+    readonly isWildcard: boolean
+  }
+  readonly grpc?: LocalPort | undefined
+  /** The absolute path of the system token, if access control is enabled. */
+  readonly tokenFile?: string | undefined
+}
+
+export interface LocalPort {
+  /** The host at which this machine reaches the port. */
+  readonly host: string
+  readonly port: number
+  readonly tls?: LocalTls | undefined
+}
+
+/** An endpoint file that was written on this machine. */
+export interface EndpointFile {
+  readonly path: string
+  readonly endpoint: NodeEndpoint
+  /** Whether the node's process exists. A node that is killed leaves its file behind. */
+  readonly isRunning: boolean
+  /** Reads a file that the endpoint names. Returns undefined if the current user or the node's user may not read it. */
+  read(path: string): Buffer | undefined
+}
+
+const FILE_NAME = 'myelin-endpoint.json'
+const GROUP_READABLE = 0o040
+const WORLD_READABLE = 0o004
+
+/** Returns the locations of the file, in order. The second is for containers, whose working directory is read-only. */
+function pathsIn(directory: string): string[] {
+  return [join(directory, FILE_NAME), join(directory, 'data', FILE_NAME)]
+}
+
+/** Finds the endpoint of the node whose working directory this is. */
+export function findEndpointFile(directory: string): EndpointFile | undefined {
+  const files = pathsIn(directory).flatMap(path => readEndpointFile(path, directory) ?? [])
+  return files.find(({ isRunning }) => isRunning) ?? files[0]
+}
+
+/** Writes the file atomically, and returns its path. Throws if no location is writable. */
+export function writeEndpointFile(directory: string, endpoint: NodeEndpoint): string {
+  const errors: unknown[] = []
+  for (const path of pathsIn(directory)) {
+    try {
+      const temporary = `${path}.${process.pid}`
+      rmSync(temporary, { force: true })
+      writeFileSync(temporary, `${JSON.stringify(endpoint, undefined, 2)}\n`, { flag: 'wx', mode: 0o640 })
+      renameSync(temporary, path)
+      return path
+    } catch (error) {
+      errors.push(error)
+    }
+  }
+  throw errors[0]
+}
+
+/** Returns undefined if the file is missing, unreadable, malformed, untrusted or from another machine. */
+function readEndpointFile(path: string, directory: string): EndpointFile | undefined {
+  try {
+    const writer = statSync(path)
+    // The file decides where tokens are sent, and in a directory such as /tmp, anyone can create it.
+    if (![process.getuid?.() ?? writer.uid, statSync(directory).uid].includes(writer.uid)) return undefined
+    const endpoint = JSON.parse(readFileSync(path, 'utf8')) as NodeEndpoint
+    const { machine, pid, http } = endpoint
+    if (machine !== hostname() || !(pid > 0) || typeof http.host !== 'string') return undefined
+    return { path, endpoint, isRunning: isProcessRunning(pid), read: file => readOnBehalfOf(writer, file) }
+  } catch {
+    return undefined
+  }
+}
+
+/** Checks the writer's access, so that a compromised node cannot make `sudo myelin` send it a file that only root may read. */
+function readOnBehalfOf(writer: Stats, path: string): Buffer | undefined {
+  try {
+    const { uid, gid, mode } = statSync(path)
+    const mayRead =
+      [uid, 0, process.getuid?.()].includes(writer.uid) ||
+      (mode & (WORLD_READABLE | (gid === writer.gid ? GROUP_READABLE : 0))) !== 0
+    return mayRead ? readFileSync(path) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns whether a process exists on this machine, even if it belongs to another user. */
+export function isProcessRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}

@@ -1,0 +1,156 @@
+import { appendFileSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
+import { resolveConnection } from '../../src/cli/commands/admin/connection.js'
+import { ParsedArguments } from '../../src/cli/options.js'
+import { TestAuthority } from '../support/certificates.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { myelin } from '../support/command-line.js'
+import { becomes } from '../support/retry.js'
+import { ServerProcess } from '../support/server-process.js'
+import { testDirectory } from '../support/test-directory.js'
+
+const PREFIX = 'axoniq.axonserver'
+const FILE = 'myelin-endpoint.json'
+
+function resolve(directory: string, options: Record<string, unknown> = {}) {
+  return resolveConnection(new ParsedArguments(options), directory)
+}
+
+async function connect(directory: string, context: string, options: Record<string, unknown> = {}) {
+  return new AdminClient({ ...(await resolve(directory, options)), isJson: false }).connect(context)
+}
+
+t.test('commands find a node that differs from the defaults in every way', async t => {
+  const directory = testDirectory(t)
+  const certificates = testDirectory(t)
+  const [web, cluster] = [new TestAuthority(certificates, 'web'), new TestAuthority(certificates, 'cluster')]
+  const writeHttp = () => web.write('http', { hosts: ['*.web.example'], use: 'server' })
+  const http = writeHttp()
+  const grpc = cluster.write('grpc', { hosts: ['node.cluster.example'] })
+  // As with a public CA, no file of the node names the issuer of the HTTP certificate as trusted.
+  appendFileSync(http.certificate, web.issued.certificate)
+  const server = await ServerProcess.start({
+    directory,
+    env: { SERVER_SERVLET_CONTEXT_PATH: '/store/', MYELIN_BIND_ADDRESS: '127.0.0.1' },
+    properties: {
+      [`${PREFIX}.accesscontrol.enabled`]: 'true',
+      [`${PREFIX}.accesscontrol.token-dir`]: 'elsewhere',
+      [`${PREFIX}.ssl.enabled`]: 'true',
+      [`${PREFIX}.ssl.cert-chain-file`]: grpc.certificate,
+      [`${PREFIX}.ssl.private-key-file`]: grpc.key,
+      [`${PREFIX}.ssl.client-auth`]: 'require',
+      [`${PREFIX}.ssl.trust-manager-file`]: cluster.file,
+      'server.ssl.certificate': http.certificate,
+      'server.ssl.certificate-private-key': http.key,
+      'myelin.tls.check-interval': '100ms'
+    }
+  })
+  t.teardown(() => server.stop('SIGKILL'))
+  const contexts = (...options: string[]) => myelin(directory, 'contexts', ...options)
+
+  await t.test('over HTTPS and gRPC, with mutual TLS and the system token', async t => {
+    t.match(await contexts(), { exitCode: 0, stdout: /default/, stderr: /^$/ })
+    const client = await connect(directory, 'default')
+    t.teardown(() => client.close())
+    await client.events.append([{ type: 'Opened' }])
+    t.equal(await client.events.head(), 1)
+  })
+
+  await t.test('options win', async t => {
+    t.match(await contexts('-t', 'wrong'), { stderr: /403/ })
+    t.match(await contexts('--cacert', cluster.file), { stderr: /unknown CA/ })
+    t.match(await contexts('--cacert', web.file), { exitCode: 0 })
+    const url = `https://127.0.0.1:${server.httpPort}/store`
+    t.match(await contexts('-S', url), { stderr: /not valid for 127\.0\.0\.1/ })
+    t.match(await contexts('-S', url, '-i'), { exitCode: 0 })
+  })
+
+  await t.test('nothing of the node is used for another server', async t => {
+    for (const url of [
+      `https://203.0.113.1:${server.httpPort}`,
+      `https://127.0.0.2:${server.httpPort}`,
+      'https://127.0.0.1:1'
+    ]) {
+      const { token, tls, grpcAddress } = await resolve(directory, { server: url })
+      t.same([token, tls.ca, tls.key, grpcAddress], [undefined, undefined, undefined, undefined], url)
+    }
+    await t.rejects(connect(directory, 'default', { grpc: '203.0.113.1:8124' }), /not on this machine/)
+  })
+
+  await t.test('the file holds no secret, and follows a renewed certificate', async t => {
+    const read = () => readFileSync(join(directory, FILE), 'utf8')
+    t.notMatch(read(), readFileSync(join(directory, 'elsewhere/.token'), 'utf8').trim())
+    t.notMatch(read(), 'PRIVATE KEY')
+    const renewed = readFileSync(writeHttp().certificate, 'utf8').split(/\r?\n/)[1]!
+    await becomes('the file names the new certificate', () => read().includes(renewed), true)
+    t.match(await contexts(), { exitCode: 0 })
+  })
+
+  await t.test('after a crash, commands say so instead of trying the default port', async t => {
+    await server.stop('SIGKILL')
+    t.match(await contexts(), { exitCode: 1, stderr: /node in this directory is not running/ })
+    t.match(await myelin(directory, 'backup', 'verify', 'none'), { stderr: /^(?!.*not running)/s })
+  })
+})
+
+t.test('the system token stays on its node, even if the cluster assigns another', async t => {
+  const nodes = new ClusterProcesses({
+    [`${PREFIX}.accesscontrol.enabled`]: 'true',
+    [`${PREFIX}.accesscontrol.internal-token`]: 'the-internal-token-of-the-test',
+    'myelin.bind-address': '127.0.0.1'
+  })
+  t.teardown(() => nodes.remove())
+  const [a, b] = await Promise.all([nodes.start('a'), nodes.start('b')])
+  t.match(await myelin(a.directory, 'init-cluster'), { exitCode: 0 })
+  t.match(
+    await myelin(b.directory, 'register-node', '-h', `localhost:${(await nodes.ports('a')).internal}`),
+    { exitCode: 0 }
+  )
+  // The cluster spreads the instances of an application over its nodes.
+  const clients = []
+  for (let i = 0; i < 3; i++) clients.push(await connect(a.directory, 'default'))
+  for (const client of clients) t.equal(await client.events.head(), 0)
+  await Promise.all(clients.map(client => client.close()))
+  t.notMatch(b.output, /AUDIT\.access/)
+  t.equal(await b.stop(), 0)
+  t.notOk(existsSync(join(b.directory, FILE)), 'a node removes its file when it stops')
+})
+
+t.test('an endpoint file is checked before it is used', async t => {
+  const directory = testDirectory(t, { token: 'secret\n' })
+  const endpoint = {
+    pid: process.pid,
+    machine: hostname(),
+    http: { host: '127.0.0.1', port: 1234, contextPath: '', isWildcard: false },
+    tokenFile: join(directory, 'token')
+  }
+  const write = (changes: object, file = FILE) =>
+    writeFileSync(join(directory, file), JSON.stringify({ ...endpoint, ...changes }))
+  const found = { server: 'http://127.0.0.1:1234', token: 'secret' }
+  const ignored = { server: 'http://localhost:8024', token: undefined }
+  const outcome = () => resolve(directory).then(({ server, token }) => ({ server, token }))
+  mkdirSync(join(directory, 'data'))
+  write({}, `data/${FILE}`)
+  t.same(await outcome(), found, 'a container has it under data')
+  write({ machine: 'another' }, `data/${FILE}`)
+  t.same(await outcome(), ignored, 'from another machine')
+  writeFileSync(join(directory, FILE), '{')
+  t.same(await outcome(), ignored, 'malformed')
+  write({ http: { ...endpoint.http, host: '203.0.113.1' } })
+  await t.rejects(outcome(), /not on this machine/)
+
+  await t.test('of another user', { skip: process.getuid?.() !== 0 && 'needs root' }, async t => {
+    write({})
+    writeFileSync(join(directory, 'private'), 'root only', { mode: 0o600 })
+    chownSync(join(directory, FILE), 1234, 1234)
+    t.same(await outcome(), ignored, 'who does not own the directory')
+    chownSync(directory, 1234, 1234)
+    chownSync(join(directory, 'token'), 1234, 1234)
+    t.same(await outcome(), found, 'who owns the directory')
+    write({ tokenFile: join(directory, 'private') })
+    t.same(await outcome(), { ...found, token: undefined }, 'who may not read the token')
+  })
+})
