@@ -51,7 +51,8 @@ in \`myelin-endpoint.json\`, however it was configured. If the directory is read
 
 * **TLS.** Commands trust exactly the certificate that the node serves, so they need no CA. If the node requires a client certificate, they
   present the node's own, provided that it is a PEM file, allows client authentication, and is from a CA that the port trusts.
-* **Token.** Commands use the node's system token, if you may read its file. They never send it to another machine.
+* **Token.** Commands use the node's system token, if you may read its file. They never send it to another machine, so a command
+  that reads or appends events over gRPC must run on a node that serves the context, or be given another token.
 * **Options win**, and so do their environment variables. If \`-S\` or \`MYELIN_SERVER\` names another server, the file is not used.
 * **After a crash**, the file stays behind. Commands without \`-S\` then fail, instead of trying a port that another node may have.
 

@@ -6,7 +6,7 @@ import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { resolveConnection } from '../../src/cli/commands/admin/connection.js'
 import { ParsedArguments } from '../../src/cli/options.js'
 import { TestAuthority } from '../support/certificates.js'
-import { ClusterProcesses } from '../support/cluster-processes.js'
+import { ClusterProcesses, hasPrimaries } from '../support/cluster-processes.js'
 import { myelin } from '../support/command-line.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
@@ -109,12 +109,18 @@ t.test('the system token stays on its node, even if the cluster assigns another'
     await myelin(b.directory, 'register-node', '-h', `localhost:${(await nodes.ports('a')).internal}`),
     { exitCode: 0 }
   )
+  await becomes(
+    'b serves the context',
+    async () => hasPrimaries((await myelin(a.directory, 'contexts')).stdout, 'default', 2),
+    true
+  )
   // The cluster spreads the instances of an application over its nodes.
   const clients = []
   for (let i = 0; i < 3; i++) clients.push(await connect(a.directory, 'default'))
   for (const client of clients) t.equal(await client.events.head(), 0)
   await Promise.all(clients.map(client => client.close()))
-  t.notMatch(b.output, /AUDIT\.access/)
+  const metrics = JSON.parse((await myelin(b.directory, 'metrics', '--all', '-o', 'json')).stdout)
+  t.equal(metrics['grpc.server.calls'] ?? 0, 0, 'the other node has received no call')
   t.equal(await b.stop(), 0)
   t.notOk(existsSync(join(b.directory, FILE)), 'a node removes its file when it stops')
 })

@@ -80,7 +80,7 @@ t.test(
     t.equal((await client.read(3)).length, 3)
     client.close()
     await server.waitFor(/Started AxonServer.*\n.*Dashboard: .*\n/, 20_000)
-    t.equal(/Dashboard: (.*)/.exec(server.output)?.[1], `${server.url}/`)
+    t.equal(/Dashboard: (.*)/.exec(server.output)?.[1], `http://127.0.0.1:${server.httpPort}/`)
     const page = await fetch(`${server.url}/`, { headers: { accept: 'text/html' } })
     t.match(await page.text(), '<script')
   }

@@ -88,7 +88,7 @@ t.test('an unknown command or option gives a clear error and exit code 2', async
 
 t.test('version and help exit with code 0', async t => {
   t.match(await run('--version'), { exitCode: 0, printed: '1.2.3\n' })
-  t.match(await run('help'), { exitCode: 0, printed: /start.*\n.*config/ })
+  t.match(await run('help'), { exitCode: 0, printed: /start.*\n.*demo.*\n(.*\n)?.*config/ })
   t.match(await run(), { exitCode: 0, printed: /Usage: myelin/ })
   t.match(await run('-h'), { exitCode: 0, printed: /Usage: myelin/ })
   t.match(await run('register-node', '--help'), { exitCode: 0, printed: /Usage: myelin register-node/ })

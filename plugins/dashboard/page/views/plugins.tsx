@@ -33,8 +33,10 @@ function HowToInstall() {
       </p>
       <pre class="command">myelin.plugins=+webhook,+./plugins/mine</pre>
       <p>
-        Plugins that ship with Myelin, such as <code>webhook</code>, only need to be listed. See{' '}
-        <code>docs/how-to/install-a-plugin.md</code>.
+        <DemoHint>
+          Plugins that ship with Myelin, such as <code>webhook</code>, only need to be listed. See{' '}
+          <code>docs/how-to/install-a-plugin.md</code>.
+        </DemoHint>
       </p>
     </div>
   )
@@ -106,7 +108,7 @@ function RegistrationTable({ state, plugins }: Props) {
       title="Contexts"
       rows={rows}
       textOf={row => `${row.plugin} ${row.context}`}
-      empty={<DemoHint>No plugin has been added to a context.</DemoHint>}
+      empty="No plugin has been added to a context."
       columns={[
         {
           title: 'Plugin',
