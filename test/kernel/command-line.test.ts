@@ -31,6 +31,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     printError: text => {
       outcome.complaint += text
     },
+    runDemo: async () => 0,
     startServer: async request => {
       outcome.start = request
       return 7
@@ -87,7 +88,7 @@ t.test('an unknown command or option gives a clear error and exit code 2', async
 
 t.test('version and help exit with code 0', async t => {
   t.match(await run('--version'), { exitCode: 0, printed: '1.2.3\n' })
-  t.match(await run('help'), { exitCode: 0, printed: /start.*\n.*config/ })
+  t.match(await run('help'), { exitCode: 0, printed: /start.*\n.*demo.*\n(.*\n)?.*config/ })
   t.match(await run(), { exitCode: 0, printed: /Usage: myelin/ })
   t.match(await run('-h'), { exitCode: 0, printed: /Usage: myelin/ })
   t.match(await run('register-node', '--help'), { exitCode: 0, printed: /Usage: myelin register-node/ })

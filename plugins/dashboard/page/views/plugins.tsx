@@ -1,6 +1,6 @@
 import type { PluginJson } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
-import { ErrorMessage, Heading, Status } from '../components/layout.js'
+import { DemoHint, ErrorMessage, Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { useJson } from '../server.js'
 import { AddToContext, pluginChanges, type Registration, RegistrationActions } from './plugin-forms.js'
@@ -33,8 +33,10 @@ function HowToInstall() {
       </p>
       <pre class="command">myelin.plugins=+webhook,+./plugins/mine</pre>
       <p>
-        Plugins that ship with Myelin, such as <code>webhook</code>, only need to be listed. See{' '}
-        <code>docs/how-to/install-a-plugin.md</code>.
+        <DemoHint>
+          Plugins that ship with Myelin, such as <code>webhook</code>, only need to be listed. See{' '}
+          <code>docs/how-to/install-a-plugin.md</code>.
+        </DemoHint>
       </p>
     </div>
   )
