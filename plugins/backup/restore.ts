@@ -71,11 +71,9 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
 
 async function rejectExistingData({ fs, target }: RestoreOptions, files: BackupFileRestorer): Promise<void> {
   const { events, state, journal } = target.directories
-  // A freshly formatted volume contains lost+found, which only root can read.
-  const list = async (directory: string) => (await fs.list(directory)).filter(name => name !== 'lost+found')
   const used: string[] = []
-  for (const directory of [state, journal]) if ((await list(directory)).length > 0) used.push(directory)
-  for (const name of await list(events))
+  for (const directory of [state, journal]) if ((await fs.list(directory)).length > 0) used.push(directory)
+  for (const name of await fs.list(events))
     if (await files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
   if (used.length > 0)
     throw new Error(

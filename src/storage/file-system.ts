@@ -14,7 +14,7 @@ export interface FileSystem {
   exists(path: string): Promise<boolean>
   /** Returns whether the path exists and is a directory. */
   isDirectory(path: string): Promise<boolean>
-  /** Returns the sorted names of a directory's entries, or an empty array if the directory does not exist. */
+  /** Returns the sorted names of a directory's entries, without `lost+found`, or an empty array if the directory does not exist. */
   list(directory: string): Promise<string[]>
   /** Durably creates the directory and any missing parents. */
   createDirectory(path: string): Promise<void>

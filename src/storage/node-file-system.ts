@@ -52,7 +52,9 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async list(directory: string): Promise<string[]> {
-    return (await unlessMissing(directory, 'list', readdir(directory)))?.sort() ?? []
+    const names = (await unlessMissing(directory, 'list', readdir(directory))) ?? []
+    // Any configured directory may be the root of a volume, whose lost+found only root can read.
+    return names.filter(name => name !== 'lost+found').sort()
   }
 
   async createDirectory(path: string): Promise<void> {

@@ -60,6 +60,10 @@ for (const [name, make] of disks) {
   })
 }
 
+t.test('NodeFileSystem lists a freshly formatted volume as empty', async t => {
+  t.same(await new NodeFileSystem().list(t.testdir({ 'lost+found': {} })), [])
+})
+
 t.test("openIfExists works with a plugin's file system that throws its own error types", async t => {
   const disk = new FaultyFileSystem({ seed: 1 })
   disk.put('/present', Buffer.from('content'))
