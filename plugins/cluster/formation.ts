@@ -75,6 +75,7 @@ export async function startFormation(
     guard,
     policy: {
       peers: settings.list('myelin.autocluster.peers').map(parsePeerAddress),
+      requiresAllPeers: settings.boolean('myelin.autocluster.require-all-peers'),
       mayTakeOver: settings.boolean('myelin.event.take-over-unknown')
     },
     clock,

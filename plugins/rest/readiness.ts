@@ -1,22 +1,19 @@
 import type { Administration, NodeAndRole } from '../../src/cluster/index.js'
 import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 
-/**
- * Maximum time that the readiness check waits for contexts. An unbounded wait could deadlock: a context may need other nodes, and an
- * orchestrator may not start those until this node is ready.
- */
-const WAIT_MS_MAX = 30_000
 /** A context counts as ready if it lags by at most this many entries. Under load, some recent entries are always still being applied. */
 const LAG_ENTRIES_MAX = 1000
 
 /**
  * Returns the `readinessState` health component. It is UP from the time all ports are open until shutdown starts. After startup, it first
- * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again.
+ * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again. The
+ * wait ends after `timeoutMs`, because a context may need other nodes that an orchestrator does not start until this node is ready.
  */
 export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,
   administration: Administration,
-  clock: Clock
+  clock: Clock,
+  timeoutMs: number
 ): HealthCheck {
   let readySinceMs: number | undefined
   let isSettled = false
@@ -24,7 +21,7 @@ export function readinessHealth(
     if (info.phase !== 'ready') return `The server is ${info.phase}`
     readySinceMs ??= clock.now()
     const why = isSettled ? undefined : notReadyReason(administration)
-    isSettled = why === undefined || clock.now() - readySinceMs >= WAIT_MS_MAX
+    isSettled = why === undefined || clock.now() - readySinceMs >= timeoutMs
     return isSettled ? undefined : why
   }
   return {
@@ -38,6 +35,7 @@ export function readinessHealth(
 
 /** Returns why a context of this node is not ready yet, or undefined if all are ready. */
 function notReadyReason(administration: Administration): string | undefined {
+  if (administration.isJoining) return 'This node has not fully joined the cluster yet'
   if (administration.isRejoining)
     return 'This node lost its journal and has not fully rejoined the cluster yet'
   const replicas = administration.replicas()

@@ -70,6 +70,8 @@ export interface Administration {
   readonly isInitialised: boolean
   /** Whether this node is a member of `_admin`. */
   readonly isAdminNode: boolean
+  /** Whether this node is waiting to join a cluster automatically, or has just joined one and its roles have not all taken effect yet. */
+  readonly isJoining: boolean
   /** Whether this node started without its journal and has not yet regained all its roles. */
   readonly isRejoining: boolean
 

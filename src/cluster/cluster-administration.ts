@@ -46,6 +46,7 @@ export class ClusterAdministration implements Administration {
   readonly #leaderChanges = new LeaderChanges({
     monotonicMs: () => this.options.cluster.options.clock.monotonicMs()
   })
+  #hasRequestedJoin = false
 
   constructor(private readonly options: ClusterAdministrationOptions) {}
 
@@ -67,6 +68,12 @@ export class ClusterAdministration implements Administration {
     const { metadata } = this.options.cluster.admin
     if (!metadata.initialised) return false
     return metadata.nodes.length === 0 || this.#isMember(metadata.admin)
+  }
+
+  get isJoining(): boolean {
+    const { admin, options } = this.options.cluster
+    if (!this.isInitialised) return options.formation?.reason !== undefined
+    return this.#hasRequestedJoin && admin.ownId !== undefined && !admin.metadata.areRolesSettled(admin.ownId)
   }
 
   get isRejoining(): boolean {
@@ -111,6 +118,7 @@ export class ClusterAdministration implements Administration {
   join(request: JoinOptions, signal?: AbortSignal): Promise<void> {
     return this.#runInitialisation(async () => {
       signal?.throwIfAborted()
+      this.#hasRequestedJoin = true
       await this.options.cluster.joiner.join(request)
     })
   }

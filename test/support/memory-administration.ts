@@ -47,6 +47,7 @@ class Cluster {
 
 /** An in-memory fake of cluster administration. It validates requests like a real cluster, but applies every change immediately. */
 export class MemoryAdministration implements Administration {
+  isJoining = false
   isRejoining = false
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()

@@ -55,7 +55,16 @@ export class Actuator {
         ...this.checks,
         alwaysUp('ping'),
         ...(options.livenessState ? [alwaysUp('livenessState')] : []),
-        ...(options.readinessState ? [readinessHealth(info, this.administration, this.clock)] : [])
+        ...(options.readinessState
+          ? [
+              readinessHealth(
+                info,
+                this.administration,
+                this.clock,
+                settings.number('myelin.readiness.timeout')
+              )
+            ]
+          : [])
       ],
       showsDetails: options.showsDetails,
       healthCode: options.healthCode,

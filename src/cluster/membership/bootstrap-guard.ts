@@ -15,6 +15,8 @@ export interface BootstrapGuardOptions extends ClusterDeps {
 export interface BootstrapPolicy {
   /** The nodes in `myelin.autocluster.peers`, excluding this one. */
   readonly peers: readonly PeerAddress[]
+  /** Whether a peer whose host name does not exist prevents the bootstrap too (`myelin.autocluster.require-all-peers`). */
+  readonly requiresAllPeers?: boolean
   /** Whether to bootstrap despite event files from an earlier cluster (`myelin.event.take-over-unknown`). */
   readonly mayTakeOver: boolean
 }
@@ -73,13 +75,14 @@ export class BootstrapGuard {
    * Looks for an existing cluster that this empty node must join. Resolves with the address of a member, or with undefined if the node may
    * bootstrap a new cluster. Rejects with an explanation for operators if it cannot tell whether a cluster exists.
    */
-  async findCluster({ peers, mayTakeOver }: BootstrapPolicy): Promise<PeerAddress | undefined> {
+  async findCluster(policy: BootstrapPolicy): Promise<PeerAddress | undefined> {
+    const { peers, requiresAllPeers, mayTakeOver } = policy
     const states = await Promise.all(peers.map(peer => this.#probe(peer)))
     const [label] = mayTakeOver ? [] : await this.options.eventStore.directories.readLabels()
     const member = this.#caller?.address ?? peers.find((_, i) => states[i] === 'member')
     if (member !== undefined) return member
     const unconfirmed = peers
-      .filter((_, i) => states[i] === 'unknown')
+      .filter((_, i) => states[i] === 'unknown' || (states[i] === 'absent' && requiresAllPeers))
       .map(({ host, port }) => formatAddress(host, port))
     if (unconfirmed.length > 0)
       throw new Error(
@@ -203,15 +206,15 @@ export class BootstrapGuard {
   }
 
   /**
-   * Asks a peer whether it is in a cluster. A peer whose host name does not exist is treated as empty, so that the pods of a StatefulSet
-   * can start one after another. Any other DNS failure is inconclusive.
+   * Asks a peer whether it is in a cluster. A peer whose host name does not exist is absent, like a pod that has not been created yet. Any
+   * other DNS failure is inconclusive.
    */
-  async #probe(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
+  async #probe(peer: PeerAddress): Promise<'member' | 'empty' | 'absent' | 'unknown'> {
     const { resolve, rpc, node } = this.options
     try {
       await resolve(peer.host)
     } catch (error) {
-      return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'empty' : 'unknown'
+      return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'absent' : 'unknown'
     }
     const { self } = await rpc
       .call(peer, ClusterRpc.clusterIdentity, { cluster: '' })

@@ -42,11 +42,7 @@ export class Rejoiner {
   get isInProgress(): boolean {
     const { isJournalLost, metadata, ownId } = this.options.admin
     if (this.#position === undefined || ownId === undefined) return false
-    if (isJournalLost || !metadata.hasAssignedId(ownId)) return true
-    return [metadata.admin, ...metadata.contexts].some(context => {
-      const { revision, members } = metadata.groupOf(context)
-      return context.settled < revision && members.some(({ id }) => id === ownId)
-    })
+    return isJournalLost || !metadata.areRolesSettled(ownId)
   }
 
   /** Requests a new id from the other nodes, round-robin, until a node responds. `position` comes from the last `_admin` checkpoint. */

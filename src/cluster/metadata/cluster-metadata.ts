@@ -152,6 +152,15 @@ export class ClusterMetadata {
     return member < this.#state.nextMember
   }
 
+  /** Returns whether this member id has been assigned, and no membership change is pending in any context that it belongs to. */
+  areRolesSettled(member: number): boolean {
+    if (!this.hasAssignedId(member)) return false
+    return [this.admin, ...this.contexts].every(context => {
+      const { revision, members } = this.groupOf(context)
+      return context.settled >= revision || !members.some(({ id }) => id === member)
+    })
+  }
+
   /** Returns whether the node was registered with this id and later removed. The node need not have become a Raft member of `_admin`. */
   wasNodeRemoved(name: string, id: number): boolean {
     // `hasAssignedId` is always true for the bootstrap member's id, even on a node that has no metadata yet.

@@ -7,7 +7,7 @@ function start() {
   const administration = new MemoryAdministration('node-1')
   const clock = new ManualClock()
   const info: { phase: KernelPhase } = { phase: 'starting' }
-  const { check } = readinessHealth(info, administration, clock)
+  const { check } = readinessHealth(info, administration, clock, 30_000)
   return { administration, clock, info, check }
 }
 
@@ -53,5 +53,14 @@ t.test('a node that has lost its journal is not ready until it has regained its 
   info.phase = 'ready'
   t.match(check(), because(/lost its journal/))
   administration.isRejoining = false
+  t.same(check(), { status: 'UP' })
+})
+
+t.test('a node that joins a cluster is not ready until its roles have taken effect', async t => {
+  const { administration, info, check } = start()
+  administration.isJoining = true
+  info.phase = 'ready'
+  t.match(check(), because(/not fully joined/))
+  administration.isJoining = false
   t.same(check(), { status: 'UP' })
 })

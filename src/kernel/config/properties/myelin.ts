@@ -96,6 +96,16 @@ export const MYELIN_PROPERTIES = [
       null,
       'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. If set, this node becomes the only member of that cluster. See [Recover from quorum loss](../how-to/recover-from-quorum-loss.md).'
     ),
+    flag(
+      '.autocluster.require-all-peers',
+      false,
+      'Wait also for those `myelin.autocluster.peers` whose names do not resolve, before bootstrapping a cluster. Docker and Kubernetes remove the name of a stopped container, although its volume may hold the cluster.'
+    ),
+    duration(
+      '.readiness.timeout',
+      '30s',
+      'How long after startup `/actuator/health/readiness` waits for this node to join its cluster and catch up. The node then reports that it is ready regardless, in case the nodes that it needs do not start until it does.'
+    ),
     list(
       '.autocluster.peers',
       null,
