@@ -33,6 +33,10 @@ jobs:
           distribution: temurin
           java-version: 21
 
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
+
       - name: Fetch the conformance scenarios of etcd's Raft library
         env:
           ETCD_RAFT_COMMIT: cdfbeed3

@@ -72,6 +72,7 @@ export const SLOW_FILES = [
   'test/consensus/driver/random-rollbacks.test.ts',
   'test/consensus/driver/with-journal.test.ts',
   'test/consensus/wire/corrupt-frames.test.ts',
+  'test/deploy/',
   'test/docs/guides.test.ts',
   'test/docs/tutorials.test.ts',
   'test/durability/',

@@ -1,0 +1,140 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { parse } from 'yaml'
+import { missingProgram } from '../support/client-checks.js'
+import { repository } from '../support/repository.js'
+import { CHART, helm, type Manifest, ofKind, render, selects } from './manifests.js'
+
+const options = { skip: missingProgram('helm') ?? false }
+const read = (path: string) => readFileSync(join(repository, path), 'utf8')
+const names = (manifests: Manifest[]) =>
+  manifests.map(({ kind, metadata }) => `${kind}/${metadata.name}`).sort()
+const properties = (manifests: Manifest[]) =>
+  parse(ofKind(manifests, 'ConfigMap')[0]!.data['axonserver.yml']!)
+
+const accessControl = { enabled: true, existingSecret: 'tokens' }
+const EVERYTHING = {
+  accessControl,
+  tls: { enabled: true, clientAuth: 'require', certManager: { issuerRef: { name: 'ca' } } },
+  backupNodes: { replicaCount: 2, role: 'ACTIVE_BACKUP' },
+  service: { type: 'LoadBalancer' },
+  monitoring: {
+    serviceMonitor: { enabled: true, tokenSecret: 'prometheus' },
+    prometheusRule: { enabled: true }
+  }
+}
+
+t.test('the chart passes the linter, as do the values in the guide', options, async t => {
+  const guide = [...read('docs/how-to/run-on-kubernetes.md').matchAll(/^( *)```yaml\n(.*?)^\1```/gms)]
+  t.ok(guide.length >= 4)
+  for (const values of [{}, EVERYTHING, ...guide.map(([, , text]) => parse(text!))])
+    t.match(helm(['lint', '--strict', CHART], values), /0 chart\(s\) failed/)
+})
+
+t.test('unsafe values are refused', options, async t => {
+  const volatile = { persistence: { enabled: false } }
+  const cases: [object, RegExp][] = [
+    [{ primaries: volatile }, /primaries.persistence.enabled/],
+    [
+      { primaries: { ...volatile, replicaCount: 1 }, backupNodes: { replicaCount: 1 } },
+      /persistence.enabled/
+    ],
+    [{ backupNodes: { ...volatile, replicaCount: 1 } }, /backupNodes.persistence.enabled/],
+    [{ primaries: { replicaCount: 2 } }, /primaries.replicaCount/],
+    [{ primaries: { replicaCount: 0 }, backupNodes: { replicaCount: 1 } }, /cluster.join/],
+    [{ backupNodes: { replicaCount: 1, role: 'ACTIVE_BACKUP' } }, /backupNodes.replicaCount/],
+    [{ accessControl: { enabled: true } }, /accessControl.existingSecret/],
+    [{ accessControl: { existingSecret: 'tokens' } }, /accessControl.enabled/],
+    [{ tls: { enabled: true } }, /tls.existingSecret/],
+    [{ tls: { existingSecret: 'tls' } }, /tls.existingSecret/],
+    [{ tls: { enabled: true, existingSecret: 'tls', clientAuth: 'require' } }, /accessControl.enabled/],
+    [{ accessControl, service: { type: 'LoadBalancer' } }, /tls.enabled/],
+    [{ accessControl, monitoring: { serviceMonitor: { enabled: true } } }, /tokenSecret/],
+    [{ podSecurityContext: { runAsUser: 0 } }, /runAsUser/],
+    [{ image: { tag: 'latest' } }, /image.tag/],
+    [{ replicaCount: 3 }, /replicaCount.* not allowed/],
+    [{ cluster: { dcbContexts: ['orders'] } }, /add it to cluster.contexts/],
+    [{ properties: { 'axoniq.axonserver.standalone': true } }, /controls the property/],
+    [{ properties: { 'myelin.autocluster.requireAllPeers': false } }, /controls the property/],
+    [{ fullnameOverride: 'a'.repeat(46) }, /at most 45/]
+  ]
+  for (const [values, message] of cases) t.throws(() => render(values), message, JSON.stringify(values))
+})
+
+t.test('a single node may run without a volume, and has no disruption budget', options, async t => {
+  const manifests = render({ primaries: { replicaCount: 1, persistence: { enabled: false } } }, 'test')
+  t.same(names(manifests), [
+    'ConfigMap/test-myelin',
+    'Service/test-myelin',
+    'Service/test-myelin-nodes',
+    'StatefulSet/test-myelin'
+  ])
+  t.match(ofKind(manifests, 'StatefulSet')[0]!.spec, {
+    volumeClaimTemplates: undefined,
+    template: { spec: { volumes: [{ name: 'data', emptyDir: {} }] } }
+  })
+})
+
+t.test('each selector matches the right pods, which are restricted and spread', options, async t => {
+  const manifests = render({ ...EVERYTHING, podLabels: { 'app.kubernetes.io/component': 'other' } })
+  const sets = ofKind(manifests, 'StatefulSet')
+  const selected = (selector: Record<string, string>) =>
+    sets.filter(({ spec }) => selects(selector, spec.template)).map(({ metadata }) => metadata.name)
+  for (const { metadata, spec } of [...sets, ...ofKind(manifests, 'PodDisruptionBudget')])
+    t.same(selected(spec.selector.matchLabels), [metadata.name])
+  const services = ofKind(manifests, 'Service')
+  t.same(Object.fromEntries(services.map(({ metadata, spec }) => [metadata.name, selected(spec.selector)])), {
+    myelin: ['myelin'],
+    'myelin-nodes': ['myelin', 'myelin-backup']
+  })
+  const { selector, endpoints } = ofKind(manifests, 'ServiceMonitor')[0]!.spec
+  t.same(names(services.filter(service => selects(selector.matchLabels, service))), ['Service/myelin-nodes'])
+  t.match(endpoints[0].relabelings[0], { targetLabel: 'job', replacement: /^myelin/ })
+  for (const { spec } of sets)
+    t.match(spec.template.spec, {
+      securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
+      affinity: {
+        podAntiAffinity: {
+          requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'kubernetes.io/hostname' }]
+        }
+      },
+      containers: [
+        {
+          image: `myelin:${JSON.parse(read('package.json')).version}`,
+          securityContext: {
+            allowPrivilegeEscalation: false,
+            readOnlyRootFilesystem: true,
+            capabilities: { drop: ['ALL'] }
+          }
+        }
+      ]
+    })
+})
+
+t.test('the peers are all nodes of the cluster', options, async t => {
+  const values = { backupNodes: { replicaCount: 1 }, cluster: { extraPeers: ['remote.example.com:9224'] } }
+  t.same(properties(render(values))['myelin.autocluster.peers'].split(','), [
+    ...['0', '1', '2', 'backup-0'].map(pod => `myelin-${pod}.myelin-nodes.events.svc.cluster.local`),
+    'remote.example.com:9224'
+  ])
+})
+
+t.test('properties keep their values', options, async t => {
+  const own = { 'info.app.name': 'a: "b" \\ é\n#', 'myelin.metrics.series-max': 20_000_000 }
+  t.has(properties(render({ properties: own })), own)
+})
+
+t.test('the alert rules are those of deploy/monitoring', options, async t => {
+  const rules = (runbookBaseUrl: string) =>
+    ofKind(
+      render({ monitoring: { prometheusRule: { enabled: true, runbookBaseUrl } } }),
+      'PrometheusRule'
+    )[0]!
+  const alerts = read('deploy/monitoring/alerts.yml')
+  t.strictSame(rules('').spec, parse(alerts))
+  t.strictSame(
+    rules('https://example.com/').spec,
+    parse(alerts.replaceAll('runbook: "docs/', 'runbook: "https://example.com/docs/'))
+  )
+})
