@@ -82,7 +82,9 @@ export class Namespaces {
   }
 
   #delete(): void {
-    for (const name of this.names) {
+    for (const [i, name] of this.names.entries()) {
+      // A namespace and its link outlive its name for as long as a closed socket retransmits.
+      spawnSync('ip', ['link', 'del', this.#link(i)])
       spawnSync('ip', ['netns', 'del', name])
       rmSync(join(FILES, name), { recursive: true, force: true })
     }
@@ -94,11 +96,16 @@ export class Namespaces {
     return bridgeOf(this.#id)
   }
 
+  /** Returns the name of the bridge's end of a node's link. */
+  #link(node: number): string {
+    return `${this.#id}v${node}`
+  }
+
   #create(): void {
     ip('addr', 'add', `${this.#subnet}.254/24`, 'dev', this.#bridge)
     ip('link', 'set', this.#bridge, 'up')
     for (const [i, name] of this.names.entries()) {
-      const outside = `${this.#id}v${i}`
+      const outside = this.#link(i)
       ip('netns', 'add', name)
       ip('link', 'add', outside, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', name)
       ip('link', 'set', outside, 'master', this.#bridge, 'up')
