@@ -47,7 +47,7 @@ primaries:
     enabled: false
     size: 40Gi
     storageClass: ""
-    # A cron expression, or "" for no scheduled backups.
+    # A cron expression in UTC, or "" for no scheduled backups.
     schedule: "0 2 * * *"
     # The number of scheduled backups to retain.
     keep: 7

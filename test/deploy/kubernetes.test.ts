@@ -96,7 +96,7 @@ t.test('a single node with a second site', options, async t => {
   t.setTimeout(600_000)
   const kubernetes = new TestKubernetes(t)
   const cluster = { extraPeers: ['myelin-dr-backup-0.myelin-dr-nodes.events-dr.svc.cluster.local'] }
-  const backupNodes = { replicaCount: 1, backups: { schedule: '*/2 * * * * *', keep: 1 } }
+  const backupNodes = { replicaCount: 1, backups: { schedule: '*/5 * * * * *' } }
   const applySecondSite = (values: object) =>
     kubernetes.apply(render({ backupNodes, ...values }, 'myelin-dr', 'events-dr'))
   kubernetes.apply(render({ cluster, primaries: { replicaCount: 1 } }))
@@ -119,15 +119,19 @@ t.test('a single node with a second site', options, async t => {
   )
   const acknowledged = await application.stop()
   await t.resolves(
-    becomes('there is a backup', () => backup.exec('myelin', 'backup', 'list'), /orders/),
+    becomes('there is a backup', () => backup.exec('myelin', 'backup', 'list'), /scheduled.* current /),
     'takes scheduled backups'
   )
+  // A passive backup may lag. This command succeeds only once the node has caught up.
+  let attempt = 0
+  const createBackup = () => backup.exec('myelin', 'backup', 'create', `manual-${attempt++}`)
+  await becomes('the backup node has all events', createBackup, /^The backup .* is complete/)
 
   await Promise.all(PODS.map(name => kubernetes.deletePod(name, 0)))
   await becomes(
     'the second site has taken over',
     () => backup.exec('myelin', 'continue-alone', '--yes'),
-    /only replica/
+    /now has the only replica/
   )
   applySecondSite({ primaries: { replicaCount: 1 } })
   await kubernetes.rollOut('myelin-dr')
