@@ -17,6 +17,7 @@ import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { FileSystem } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { BackupAges } from './backup-ages.js'
+import { BackupCatalog } from './backup-catalog.js'
 import { backupRoutes } from './backup-routes.js'
 import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
@@ -108,11 +109,18 @@ function createRoutes({
   administration,
   eventStore,
   fs,
+  settings,
   clock
 }: Resolved<typeof NODE & typeof BACKUPS>): HttpRoutes {
   const stores = (context: string) => eventStore.has(context) || isMember(administration, context)
   const forScripts = new BackupScriptSessions({ backups, stores, fs, clock })
-  return { routes: [...backupRoutes(backups, ages), ...backupScriptRoutes(forScripts)] }
+  const catalog = new BackupCatalog({
+    fs,
+    location: settings.string('axoniq.axonserver.controldb-backup-location')!,
+    directories: nodeDirectories(settings),
+    running: () => backups.status.running?.folder
+  })
+  return { routes: [...backupRoutes(backups, ages, catalog), ...backupScriptRoutes(forScripts)] }
 }
 
 /**

@@ -1,5 +1,6 @@
 export * from './accounts.js'
 export * from './actuator.js'
+export * from './backups.js'
 export * from './cluster.js'
 export * from './common.js'
 export type { Infer } from './infer.js'

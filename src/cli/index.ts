@@ -8,6 +8,7 @@ export { writeBanner } from './banner.js'
 export type { NamedCommand } from './cli-command.js'
 /** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
+export { autoWidthTable } from './commands/admin/table.js'
 export type {
   CliEnvironment,
   ConfigCheckResult,

@@ -35,6 +35,14 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       run: async (...args) => (await import('./create-command.js')).createCommand(...args)
     },
     {
+      name: 'backup list',
+      group,
+      summary: "list the backups on a running node's disk",
+      description:
+        'Lists the backups in axoniq.axonserver.controldb-backup-location, newest first. Only their manifests are read; use backup verify to check the other files.',
+      run: async (...args) => (await import('./list-command.js')).listCommand(...args)
+    },
+    {
       name: 'backup verify',
       group,
       summary: 'check every file of a backup',

@@ -18,6 +18,7 @@ import type { BackupStatus } from '../../../plugins/backup/backup-status.js'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeManifest } from '../../../plugins/backup/manifest.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
+import type { BackupList } from '../../../src/api/index.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
 import { GetEventsRequest } from '../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../src/wire/index.js'
@@ -92,6 +93,22 @@ t.test('backups of one node', async t => {
     t.match(
       (await verifyCommand(at('b/1'))).text,
       /default: events up to token 99\n {2}empty: no events\nAll files are intact/
+    )
+  })
+
+  await t.test('the node lists its backups', async t => {
+    const contexts = [
+      { name: 'default', lastToken: EVENTS - 1 },
+      { name: 'empty', lastToken: -1 }
+    ]
+    const { backups } = await get<BackupList>('/v1/backups/list')
+    t.match(backups, [{ name: 'b/1', folder: at('b/1'), state: 'current', contexts }])
+    t.equal(backups.length, 1)
+    t.equal((await send('/v1/backups/list', undefined, TOKEN)).status, 403)
+    const { output } = await runMyelin(['backup', 'list', '-S', server.url], at())
+    t.match(
+      output,
+      /^Directory +Taken +Node +State +Size +Contexts\n\S+b\/1 +\S+Z +\S+ +current +1\.\d MB +2\n$/
     )
   })
 

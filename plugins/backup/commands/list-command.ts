@@ -1,0 +1,31 @@
+import type { BackupEntry, BackupList } from '../../../src/api/index.js'
+import { autoWidthTable, type NamedCommand } from '../../../src/cli/index.js'
+import { joinLines } from './output.js'
+
+/** The node reads every manifest the first time. */
+const TIMEOUT_MS = 120_000
+
+/** Implements `myelin backup list`. The table goes to standard output, and any problems to standard error. */
+export const listCommand: NamedCommand['run'] = async (_options, server, warn) => {
+  const list = await server.get<BackupList>('/v1/backups/list', TIMEOUT_MS)
+  if (server.isJson) return joinLines([JSON.stringify(list)])
+  const { node, location, backups, isTruncated, schedule } = list
+  for (const { name, problem } of backups) if (problem !== undefined) warn(`${name}: ${problem}`)
+  if (isTruncated) warn(`The list may be incomplete, because ${location} has too many entries`)
+  if (schedule?.failure !== undefined) warn(schedule.failure)
+  const table =
+    backups.length === 0
+      ? `${node} has no backups in ${location}\n`
+      : autoWidthTable([['Directory', 'Taken', 'Node', 'State', 'Size', 'Contexts'], ...backups.map(toRow)])
+  if (schedule?.nextAtMs === undefined) return table
+  return `${table}The next scheduled backup starts at ${formatTime(schedule.nextAtMs)}\n`
+}
+
+function toRow({ folder, takenAtMs, node = '-', state, bytes, contexts }: BackupEntry): unknown[] {
+  if (takenAtMs === undefined || bytes === undefined) return [folder, '-', node, state, '-', '-']
+  return [folder, formatTime(takenAtMs), node, state, `${(bytes / 1e6).toFixed(1)} MB`, contexts.length]
+}
+
+function formatTime(atMs: number): string {
+  return new Date(atMs).toISOString().replace(/\.\d+/, '')
+}

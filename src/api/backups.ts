@@ -1,0 +1,53 @@
+import { ContextName, EpochMs, NodeName } from './common.js'
+import type { Infer } from './infer.js'
+import * as Type from './type.js'
+
+/** One backup directory. The optional members come from the manifest, which an incomplete or unreadable backup lacks. */
+export const BackupEntry = Type.Object({
+  name: Type.String({ description: 'Path relative to `location`', examples: ['daily/monday'] }),
+  folder: Type.String({ description: 'Absolute path on the node', examples: ['/backups/daily/monday'] }),
+  state: Type.StringEnum(['current', 'stale', 'running', 'incomplete', 'unreadable'], {
+    description:
+      'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. The others cannot be restored.'
+  }),
+  problem: Type.Optional(Type.String({ description: 'Why the backup is stale or unreadable' })),
+  node: Type.Optional(NodeName),
+  takenAtMs: Type.Optional(EpochMs),
+  version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['0.4.0'] })),
+  bytes: Type.Optional(
+    Type.Int64({ description: 'Total size, including the files that it shares with other backups' })
+  ),
+  contexts: Type.Array(
+    Type.Object({
+      name: ContextName,
+      lastToken: Type.Int64({ description: '-1 if the context has no events' })
+    })
+  )
+})
+export type BackupEntry = Infer<typeof BackupEntry>
+
+export const BackupList = Type.Object({
+  node: NodeName,
+  location: Type.String({
+    description: 'The directory that was searched, `axoniq.axonserver.controldb-backup-location`',
+    examples: ['/backups']
+  }),
+  backups: Type.Array(BackupEntry, { description: 'Newest first, after those without a manifest' }),
+  isTruncated: Type.Boolean({
+    description: 'Whether the search stopped early, because `location` has too many entries'
+  }),
+  schedule: Type.Optional(
+    Type.Object(
+      {
+        cron: Type.String({ description: '`myelin.backup.schedule`, in UTC', examples: ['0 3 * * *'] }),
+        keep: Type.Integer({ description: '`myelin.backup.keep`', examples: [7] }),
+        nextAtMs: Type.Optional(EpochMs),
+        failure: Type.Optional(
+          Type.String({ description: 'Why the last scheduled backup failed, or was missed or skipped' })
+        )
+      },
+      { description: 'Absent unless the node takes scheduled backups' }
+    )
+  )
+})
+export type BackupList = Infer<typeof BackupList>
