@@ -148,7 +148,16 @@ export class MembershipChange {
     }
     const isApplied = () => replica.applied.index >= index && !raft.tracker.config.isJoint
     const isLost = () => raft.term !== term && replica.applied.index < index
-    const isOver = await replica.waitUntil(timing.catchUpTimeoutMs, () => isApplied() || isLost())
+    let isOver = false
+    for (let leftMs = timing.catchUpTimeoutMs; leftMs > 0 && !isOver; leftMs -= timing.transferTimeoutMs) {
+      // Check again after each wait, because a backup that has only just died still counts as active.
+      if (leftMs < timing.catchUpTimeoutMs && replica.isLeader && raft.term === term)
+        gate.relaxForUnresponsive(plan.departing)
+      isOver = await replica.waitUntil(
+        Math.min(leftMs, timing.transferTimeoutMs),
+        () => isApplied() || isLost()
+      )
+    }
     if (isOver && isApplied() && view.term(index) === term) return replica.membership
     throw new MembershipError(
       'AXONIQ-10003',
