@@ -44,7 +44,7 @@ groups:
           summary: "myelin status reports {{ $labels.kind }} {{ $labels.node }}"
           runbook: "docs/reference/findings.md#{{ $labels.kind | toLower }}"
       - alert: MyelinWarningFinding
-        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!~"disksFull|quotaNearlyReached"})
+        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!~"disksFull|quotaNearlyReached|backupFailed"})
         for: 5m
         labels:
           severity: warning
@@ -67,6 +67,14 @@ groups:
         annotations:
           summary: "Context {{ $labels.context }} lacks {{ $value }} of its replicas"
           runbook: "docs/how-to/handle-node-failures.md"
+      - alert: MyelinBackupFailed
+        expr: max by (job, node) (myelin_status_finding{kind="backupFailed"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup of {{ $labels.node }} failed, was missed or is not current"
+          runbook: "docs/how-to/back-up.md#monitor-backups"
       - alert: MyelinBackupOld
         expr: min by (job) (myelin_backup_age_seconds) > 2 * 24 * 3600
         for: 15m

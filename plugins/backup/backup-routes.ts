@@ -2,13 +2,19 @@ import { BackupList } from '../../src/api/index.js'
 import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import type { BackupAges } from './backup-ages.js'
 import type { BackupCatalog } from './backup-catalog.js'
+import type { BackupSchedule } from './backup-schedule.js'
 import type { BackupService } from './backup-service.js'
 import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
 
 const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
 /** Returns the routes behind `myelin backup create` and `list`. A backup can take hours, so POST only starts it and GET reports its progress. */
-export function backupRoutes(backups: BackupService, ages: BackupAges, catalog: BackupCatalog): HttpRoute[] {
+export function backupRoutes(
+  backups: BackupService,
+  ages: BackupAges,
+  catalog: BackupCatalog,
+  schedule: BackupSchedule | undefined
+): HttpRoute[] {
   return [
     defineRoute({
       ...COMMON,
@@ -47,7 +53,9 @@ export function backupRoutes(backups: BackupService, ages: BackupAges, catalog: 
       summary: "List the backups on this node's disk",
       details: 'Reads only the manifests. `myelin backup verify` checks the other files.',
       responses: { 200: { description: 'The backups in the backup location', schema: BackupList } },
-      handle: async () => ({ json: { node: backups.node, ...(await catalog.list()) } })
+      handle: async () => ({
+        json: { node: backups.node, ...(await catalog.list()), schedule: schedule?.status }
+      })
     })
   ]
 }

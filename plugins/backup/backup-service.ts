@@ -1,10 +1,11 @@
+import { dirname, join } from 'node:path'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import type { BackupProgress, BackupReport, BackupRequest, BackupStatus } from './backup-status.js'
 import { BackupWriter } from './create/backup-writer.js'
-import type { Backup } from './create/earlier-backups.js'
-import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
+import { type Backup, readIncompleteOwner } from './create/earlier-backups.js'
+import { currentOwner, type NodeStateOptions, pinNodeState } from './create/node-state.js'
 import { type PruneResult, prune } from './create/prune.js'
 import { resolveTargetDirectory } from './create/target-directory.js'
 import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
@@ -28,6 +29,8 @@ export interface BackupRun {
   /** Rejects with AXONIQ-7000 if the backup fails. Callers need not await it. */
   readonly done: Promise<BackupReport>
 }
+
+type RunRequest = BackupRequest & { readonly isVerified?: boolean }
 
 const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
 
@@ -72,10 +75,22 @@ export class BackupService {
         'AXONIQ-7000',
         `The node is already writing the backup ${running.progress.folder}: try again when it has finished`
       )
-    const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
-    this.#running = { progress, done: this.#run(progress, request) }
-    this.#running.done.catch(() => {})
-    return this.#running
+    return this.#begin(folder, request)
+  }
+
+  /**
+   * Creates a backup and verifies it, once any running backup has ended. If the node has left an incomplete backup beside the requested
+   * directory, resumes that one instead, so that repeated failures cannot fill the disk. Rejects like `start` and `BackupRun.done`.
+   */
+  async createVerified(request: BackupRequest): Promise<BackupReport> {
+    const { fs, location, directories } = this.options
+    for (;;) {
+      while (this.#running !== undefined) await this.#running.done.catch(() => {})
+      const requested = await resolveTargetDirectory(fs, request.folder, location, directories)
+      const interrupted = await this.#findInterrupted(dirname(requested))
+      const folder = await resolveTargetDirectory(fs, interrupted ?? requested, location, directories)
+      if (this.#running === undefined) return this.#begin(folder, { ...request, isVerified: true }).done
+    }
   }
 
   /**
@@ -112,7 +127,22 @@ export class BackupService {
     await Promise.allSettled([this.#running?.done, this.#tenantRun?.done])
   }
 
-  async #run(progress: BackupProgress, request: BackupRequest): Promise<BackupReport> {
+  async #findInterrupted(parent: string): Promise<string | undefined> {
+    const { fs, eventStore } = this.options
+    const owner = currentOwner(eventStore)
+    for (const name of (await fs.list(parent)).toReversed())
+      if ((await readIncompleteOwner(fs, join(parent, name))) === owner) return join(parent, name)
+    return undefined
+  }
+
+  #begin(folder: string, request: RunRequest): BackupRun {
+    const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
+    this.#running = { progress, done: this.#run(progress, request) }
+    this.#running.done.catch(() => {})
+    return this.#running
+  }
+
+  async #run(progress: BackupProgress, request: RunRequest): Promise<BackupReport> {
     const { fs, log, directories } = this.options
     const { folder } = progress
     this.#tenantRun?.interrupted.abort()
@@ -139,14 +169,10 @@ export class BackupService {
     }
   }
 
-  async #create(
-    progress: BackupProgress,
-    request: BackupRequest,
-    signal: AbortSignal
-  ): Promise<BackupReport> {
+  async #create(progress: BackupProgress, request: RunRequest, signal: AbortSignal): Promise<BackupReport> {
     const { options } = this
     const { folder } = progress
-    const { storedOnly = false } = request
+    const { storedOnly = false, isVerified = false } = request
     const takenAtMs = options.clock.now()
     const state = await pinNodeState(options, signal)
     const pause = createBackupThrottle(options, signal)
@@ -156,6 +182,7 @@ export class BackupService {
       state,
       takenAtMs,
       storedOnly,
+      isVerified,
       pause,
       progress
     })

@@ -1,5 +1,6 @@
 import {
   type Clock,
+  counter,
   gauge,
   type HealthCheck,
   healthOf,
@@ -7,6 +8,7 @@ import {
   type Problem
 } from '../../src/kernel/index.js'
 import type { BackupAges } from './backup-ages.js'
+import type { BackupSchedule } from './backup-schedule.js'
 import type { BackupService } from './backup-service.js'
 import type { ContextBackupAge } from './backup-status.js'
 import { describeGaps } from './gaps.js'
@@ -17,16 +19,26 @@ export interface BackupHealthOptions {
   readonly ageMsMax: number
   /** Returns whether this node stores the events of a context. */
   readonly stores?: (context: string) => boolean
+  readonly schedule?: BackupSchedule | undefined
+}
+
+const SCHEDULE_PROBLEM: Problem = {
+  kind: 'backupFailed',
+  severity: 'degraded',
+  title: 'A scheduled backup failed or was not taken',
+  meaning: 'A restore may lack recent events',
+  remedy: 'Fix the cause, and the node will try again by itself. To see the cause and the next attempt',
+  command: ['backup', 'list']
 }
 
 /**
- * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed or is not current, or if no node has
- * backed up a context within the maximum age.
+ * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed or is not current, if a scheduled
+ * backup was not taken, or if no node has backed up a context within the maximum age.
  */
 export function backupHealth(
   backups: BackupService,
   ages: BackupAges,
-  { clock, ageMsMax, stores = () => true }: BackupHealthOptions
+  { clock, ageMsMax, stores = () => true, schedule }: BackupHealthOptions
 ): HealthCheck {
   return {
     name: 'backup',
@@ -34,28 +46,46 @@ export function backupHealth(
       const { last, running, failed } = backups.status
       const isStale = last?.current === false
       const overdue = overdueContexts(ages.list(), ageMsMax)
+      const { nextAtMs, failure } = schedule?.status ?? {}
       const details = {
         lastBackup: instant(last?.takenAtMs),
         ...(last && { ageSeconds: Math.floor((clock.now() - last.takenAtMs) / 1000), current: last.current }),
         ...(isStale && { gaps: describeGaps(last.gaps), lastCurrentBackup: instant(last.lastCurrentAtMs) }),
         ...(overdue.length > 0 && { overdue: overdue.map(({ name }) => name) }),
         running: running !== undefined,
-        ...(failed && { failure: failed.reason })
+        ...(failed && { failure: failed.reason }),
+        ...(schedule && { nextScheduledBackup: instant(nextAtMs) }),
+        ...(failure !== undefined && { scheduleFailure: failure })
       }
       const canHelp = overdue.some(({ name }) => stores(name))
       const problems = overdue.length > 0 ? [overdueProblem(backups, canHelp)] : []
-      return healthOf([...lastBackupProblems(backups), ...problems], details)
+      const own = failure === undefined ? lastBackupProblems(backups) : [SCHEDULE_PROBLEM]
+      return healthOf([...own, ...problems], details)
     }
   }
 }
 
-/** Returns the `myelin.backup.*` gauges. */
-export function backupMetrics(backups: BackupService, ages: BackupAges): MetricsSource {
+/** Returns the `myelin.backup.*` metrics. */
+export function backupMetrics(
+  backups: BackupService,
+  ages: BackupAges,
+  schedule?: BackupSchedule
+): MetricsSource {
   return {
     *measurements() {
       const { last, running, failed } = backups.status
       yield gauge('myelin.backup.running', '1 while this node is writing a backup', running ? 1 : 0)
       yield gauge('myelin.backup.failed', '1 if the last backup of this node failed', failed ? 1 : 0)
+      yield gauge(
+        'myelin.backup.schedule.failing',
+        '1 if the last scheduled backup of this node failed, was missed or was skipped',
+        schedule?.status.failure === undefined ? 0 : 1
+      )
+      yield counter(
+        'myelin.backup.schedule.failures',
+        'Scheduled backups that failed, were missed or were skipped',
+        schedule?.failures ?? 0
+      )
       yield gauge(
         'myelin.backup.stale',
         '1 if the last backup of this node is not current',

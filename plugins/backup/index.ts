@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { ADMIN_CONTEXT, Administration, LastBackup } from '../../src/cluster/index.js'
+import { ADMIN_CONTEXT, Administration, isBackupRole, LastBackup } from '../../src/cluster/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -11,7 +11,8 @@ import {
   MetricsSource,
   provide,
   type Resolved,
-  Settings
+  Settings,
+  token
 } from '../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { FileSystem } from '../../src/storage/index.js'
@@ -19,6 +20,7 @@ import { HttpRoutes } from '../../src/wire/index.js'
 import { BackupAges } from './backup-ages.js'
 import { BackupCatalog } from './backup-catalog.js'
 import { backupRoutes } from './backup-routes.js'
+import { BackupSchedule, parseSchedule } from './backup-schedule.js'
 import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
@@ -33,7 +35,9 @@ const NODE = {
   clock: Clock,
   log: Logger
 }
-const BACKUPS = { backups: BackupService, ages: BackupAges }
+/** `schedule` is absent unless `myelin.backup.schedule` is set. */
+const Scheduling = token<{ readonly schedule?: BackupSchedule }>('backup/Scheduling@1')
+const BACKUPS = { backups: BackupService, ages: BackupAges, scheduling: Scheduling }
 
 /** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
@@ -66,6 +70,20 @@ export default definePlugin({
           file: nodeDirectories(settings).backupTimesFile
         })
     ),
+    provide(Scheduling, { ...NODE, backups: BackupService }, ({ administration, settings, ...services }) => {
+      const cron = settings.string('myelin.backup.schedule')
+      if (!cron) return {}
+      const schedule = new BackupSchedule({
+        ...services,
+        cron,
+        keep: settings.number('myelin.backup.keep'),
+        pruneExpired: settings.boolean('myelin.backup.prune-expired'),
+        needsAllContexts: () =>
+          administration.nodes().some(({ name, role }) => name === administration.node && isBackupRole(role)),
+        file: nodeDirectories(settings).scheduleFile
+      })
+      return { schedule }
+    }),
     provide(LastBackup, BackupService, backups => ({
       of(group) {
         const { last } = backups.status
@@ -75,17 +93,25 @@ export default definePlugin({
     })),
     contribute(NodeService, BackupAges),
     contribute(HttpRoutes, { ...NODE, ...BACKUPS }, createRoutes),
-    contribute(HealthCheck, { ...NODE, ...BACKUPS }, ({ backups, ages, eventStore, settings, clock }) =>
-      backupHealth(backups, ages, {
-        clock,
-        ageMsMax: settings.number('myelin.backup.age-max'),
-        stores: context => eventStore.has(context)
-      })
+    contribute(
+      HealthCheck,
+      { ...NODE, ...BACKUPS },
+      ({ backups, ages, scheduling, eventStore, settings, clock }) =>
+        backupHealth(backups, ages, {
+          ...scheduling,
+          clock,
+          ageMsMax: settings.number('myelin.backup.age-max'),
+          stores: context => eventStore.has(context)
+        })
     ),
-    contribute(MetricsSource, BACKUPS, ({ backups, ages }) => backupMetrics(backups, ages))
+    contribute(MetricsSource, BACKUPS, ({ backups, ages, scheduling }) =>
+      backupMetrics(backups, ages, scheduling.schedule)
+    )
   ],
   // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
   preflight: settings => {
+    const cron = settings.string('myelin.backup.schedule')
+    if (cron) parseSchedule(cron, Date.now())
     const { restoringFile, state, events } = nodeDirectories(settings)
     if (existsSync(restoringFile))
       throw new Error(
@@ -93,12 +119,13 @@ export default definePlugin({
       )
   },
   inject: BACKUPS,
-  start: async ({ backups, ages }) => {
+  start: async ({ backups, ages, scheduling }) => {
     await backups.open()
     await ages.open()
+    await scheduling.schedule?.open()
   },
-  stop: async ({ backups, ages }) => {
-    await backups.stop()
+  stop: async ({ backups, ages, scheduling }) => {
+    await Promise.all([scheduling.schedule?.stop(), backups.stop()])
     await ages.stop()
   }
 })
@@ -106,6 +133,7 @@ export default definePlugin({
 function createRoutes({
   backups,
   ages,
+  scheduling,
   administration,
   eventStore,
   fs,
@@ -120,7 +148,9 @@ function createRoutes({
     directories: nodeDirectories(settings),
     running: () => backups.status.running?.folder
   })
-  return { routes: [...backupRoutes(backups, ages, catalog), ...backupScriptRoutes(forScripts)] }
+  return {
+    routes: [...backupRoutes(backups, ages, catalog, scheduling.schedule), ...backupScriptRoutes(forScripts)]
+  }
 }
 
 /**

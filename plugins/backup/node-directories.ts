@@ -11,6 +11,8 @@ export interface NodeDirectories {
   readonly lastBackupFile: string
   /** Holds the time of each context's last backup on any node. */
   readonly backupTimesFile: string
+  /** Holds the time and the outcome of scheduled backups across restarts. */
+  readonly scheduleFile: string
   /** Marker file that exists while a restore is in progress. */
   readonly restoringFile: string
 }
@@ -24,6 +26,7 @@ export function nodeDirectories(settings: Settings): NodeDirectories {
     // These names cannot collide with a context directory, because context names start with a letter.
     lastBackupFile: join(control, '_last-backup.json'),
     backupTimesFile: join(control, '_backup-times.json'),
+    scheduleFile: join(control, '_backup-schedule.json'),
     restoringFile: join(control, '_restoring')
   }
 }

@@ -40,6 +40,19 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
     throw new Error(
       `The backup in ${directory} is incomplete. Run myelin backup create again to resume it, or use another backup`
     )
+  return readManifests(fs, directory)
+}
+
+/** Reads a backup back before it is marked as complete, and makes the checks of `myelin backup verify`. Throws if one of them fails. */
+export async function verifyNewBackup(fs: FileSystem, directory: string, pause: ThrottleHook): Promise<void> {
+  const { manifest, problems } = await readManifests(fs, directory)
+  const all = [...problems]
+  for (const context of manifest.contexts)
+    all.push(...(await verifyContextContent(fs, directory, context, pause)))
+  if (all.length > 0) throw new Error(`Verification failed: ${all[0]}. Check the backup volume`)
+}
+
+async function readManifests(fs: FileSystem, directory: string): Promise<OpenedBackup> {
   const intact: { readonly bytes: Buffer; readonly manifest: Manifest }[] = []
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
@@ -71,18 +84,21 @@ export async function openBackup(fs: FileSystem, directory: string): Promise<Ope
 export async function verifyContextContent(
   fs: FileSystem,
   directory: string,
-  context: ContextManifest
+  context: ContextManifest,
+  pause?: ThrottleHook
 ): Promise<string[]> {
-  const problems = await verifyContextFiles(fs, directory, context)
+  const problems = await verifyContextFiles(fs, directory, context, pause)
   if (problems.length > 0) return problems
   for (const { path, summary } of context.segments)
-    await verifySegment(fs, join(directory, path), summary).catch((error: unknown) =>
-      problems.push(`${path} does not contain the events that the manifest describes (${reasonOf(error)})`)
+    await verifySegment(fs, join(directory, path), { ...summary, ...(pause && { beforeRead: pause }) }).catch(
+      (error: unknown) =>
+        problems.push(`${path} does not contain the events that the manifest describes (${reasonOf(error)})`)
     )
   const { keyKinds } = builtInSchema()
   for (const { path } of context.keys) {
     const problem = findInvalidKeys(await readFile(fs, join(directory, path)), keyKinds)
     if (problem !== undefined) problems.push(`${path} ${problem}`)
+    await pause?.()
   }
   return problems
 }

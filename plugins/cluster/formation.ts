@@ -9,11 +9,19 @@ import {
   type ParsedTemplate,
   readTemplate
 } from '../../src/cluster/index.js'
-import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
+import {
+  type Clock,
+  isSameHost,
+  type Logger,
+  parseAddress,
+  reasonOf,
+  type Settings
+} from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 
 const PREFIX = 'axoniq.axonserver'
+const ROLE_PROPERTY = 'myelin.autocluster.role'
 const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
@@ -45,7 +53,10 @@ export async function startFormation(
   const logFailure = (error: unknown) =>
     log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
   guard.onDiscarded = () => void startFormation(administration, formation).catch(logFailure)
-  if (administration.isInitialised) return warnIfDefaultIsClassic(administration, formation)
+  if (administration.isInitialised) {
+    warnIfRoleDiffers(administration, formation)
+    return warnIfDefaultIsClassic(administration, formation)
+  }
   if (hasLeft) {
     log.info('this node was removed from its cluster, and will not join one until it is registered again')
     return
@@ -57,7 +68,6 @@ export async function startFormation(
     )
   if (read !== undefined)
     log.info('forming the cluster from the template; autocluster properties are ignored')
-  if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
   // The node requests no contexts, because its roles come from the template that is stored in the `_admin` log.
   const plan = read
     ? { first: read.first, contexts: [], bootstrap: () => formation.applyTemplate(read.template) }
@@ -66,10 +76,13 @@ export async function startFormation(
         contexts: settings.list(`${PREFIX}.autocluster.contexts`),
         dcbContexts: readDcbContexts(settings)
       }
+  const role = readRole(plan ? plan.first : undefined, formation)
+  if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
   if (!plan) return
   wait.reason = 'The first attempt is still in progress'
   const options = {
     ...plan,
+    role,
     own: { host: own.internalHost, port: own.internalPort },
     administration,
     guard,
@@ -85,6 +98,34 @@ export async function startFormation(
   }
   // Do not block startup: other nodes may start later, and their names may not resolve until this node is ready.
   autocluster(options).catch(logFailure)
+}
+
+/** Returns the role with which to join through `first`. Throws if the role would be ignored, because the node would become a PRIMARY. */
+function readRole(first: PeerAddress | undefined, { settings, own }: FormationOptions): string {
+  const role = settings.string(ROLE_PROPERTY)!
+  if (role === 'PRIMARY') return role
+  if (first === undefined)
+    throw new Error(
+      `${ROLE_PROPERTY} is ${role}, but ${PREFIX}.autocluster.first is not set. Set it to a node of the cluster, or remove the role and run "myelin register-node --role ${role}"`
+    )
+  if (isSameHost(first.host, own.internalHost) && first.port === own.internalPort)
+    throw new Error(
+      `${ROLE_PROPERTY} is ${role}, but this is the first node, which bootstraps the cluster and must be a PRIMARY. Name a primary as the first node`
+    )
+  return role
+}
+
+/** The property applies only when a node first joins. Otherwise a restart could undo a failover. */
+function warnIfRoleDiffers(administration: Administration, { settings, log }: FormationOptions): void {
+  // A node that is still joining does not know its role yet.
+  if (!settings.isSet(ROLE_PROPERTY) || administration.groupIds().size === 0) return
+  const { node } = administration
+  const configured = settings.string(ROLE_PROPERTY)
+  const { role = 'PRIMARY' } = administration.nodes().find(({ name }) => name === node) ?? {}
+  if (role !== configured)
+    log.warn(
+      `${ROLE_PROPERTY} has no effect, because this node is already in a cluster, with the role ${role}. To change that, run "myelin set-node-role -n ${node} -r ${configured}"`
+    )
 }
 
 /** `standalone-dcb` applies only to a new node, and never converts existing data. */

@@ -29,7 +29,7 @@ The \`myelin\` executable runs the server and administers it. These commands are
 * \`myelin start\` runs the server.
 * \`myelin config check\` validates the [configuration](configuration.md).
 * \`myelin certs\` creates [certificates](../how-to/enable-tls.md).
-* \`myelin backup\` creates, verifies and restores [backups](../how-to/back-up.md).
+* \`myelin backup\` creates, lists, verifies and restores [backups](../how-to/back-up.md).
 
 The commands on this page call a running server over HTTP. Those that also exist in \`axonserver-cli\` have the same names, options, output and
 exit codes, so scripts work with either program.

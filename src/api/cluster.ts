@@ -13,6 +13,11 @@ const NODE_ADDRESSES = {
 
 export const NodeJson = Type.Object({
   ...NODE_ADDRESSES,
+  role: Type.String({
+    description:
+      'The role of the whole node. With any role but PRIMARY, the node joins every new replication group in that role.',
+    examples: ['PRIMARY']
+  }),
   connected: Type.Boolean({
     description: 'Whether the responding node can reach this node',
     examples: [true]
@@ -108,7 +113,13 @@ export const JoinClusterBody = Type.Object(
     internalHostName: Type.String({ minLength: 1 }),
     internalGrpcPort: Type.Optional(Type.Integer({ minimum: 1, maximum: 65535, default: 8224 })),
     context: Type.Optional(Type.String({ description: 'Join only these contexts, separated by commas' })),
-    noContexts: Type.Optional(Type.Boolean({ description: 'Do not join any context', default: false }))
+    noContexts: Type.Optional(Type.Boolean({ description: 'Do not join any context', default: false })),
+    role: Type.Optional(
+      Type.String({
+        description:
+          'ACTIVE_BACKUP, PASSIVE_BACKUP, SECONDARY or MESSAGING_ONLY, to have that role in all present and future contexts. A new node is a PRIMARY by default.'
+      })
+    )
   },
   {
     description: 'The address at which the new node can reach a member of the cluster',
@@ -116,6 +127,17 @@ export const JoinClusterBody = Type.Object(
   }
 )
 export type JoinClusterBody = RequestBody<typeof JoinClusterBody>
+
+export const NodeRoleBody = Type.Object(
+  {
+    role: Type.String({ description: NodeRole.description! }),
+    futureOnly: Type.Optional(
+      Type.Boolean({ description: 'Leave the existing replication groups as they are', default: false })
+    )
+  },
+  { description: 'The new role of the whole node', examples: [{ role: 'PASSIVE_BACKUP' }] }
+)
+export type NodeRoleBody = RequestBody<typeof NodeRoleBody>
 
 const RequestedMembers = Type.Array(Type.Object({ node: NodeName, role: Type.Optional(NodeRole) }))
 

@@ -79,7 +79,10 @@ export interface Administration {
   join(request: JoinOptions, signal?: AbortSignal): Promise<void>
   /** Removes a node from every group, and then from the cluster. */
   removeNode(name: string): Promise<void>
+  /** Sets the role that a node gets in new replication groups. Unless `futureOnly` is set, it takes that role in the existing ones too. */
+  setNodeRole(node: NodeAndRole, options?: { readonly futureOnly?: boolean | undefined }): Promise<void>
 
+  /** Creates a replication group. A node that has a role of its own joins it too, unless `roles` gives the node another one. */
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void>
   /** Deletes a replication group and its contexts. */
   deleteGroup(name: string, removal?: RemovalOptions): Promise<void>

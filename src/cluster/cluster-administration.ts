@@ -119,6 +119,19 @@ export class ClusterAdministration implements Administration {
     return this.#submit({ kind: 'unregisterNode', name, atMs: this.#now() })
   }
 
+  setNodeRole(
+    { node, role }: NodeAndRole,
+    { futureOnly }: { readonly futureOnly?: boolean | undefined } = {}
+  ): Promise<void> {
+    return this.#submit({
+      kind: 'setNodeRole',
+      node,
+      role,
+      ...(futureOnly && { futureOnly }),
+      atMs: this.#now()
+    })
+  }
+
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void> {
     return this.#submit({ kind: 'createGroup', name, roles, atMs: this.#now() })
   }

@@ -26,11 +26,12 @@ export {
 } from './metadata/context-properties.js'
 export { scheduleContextScan } from './metadata/context-scan.js'
 export { MarkerFiles } from './metadata/marker-files.js'
-export { NODE_ROLES } from './metadata/members.js'
+export { checkRole, NODE_ROLES } from './metadata/members.js'
 export { ADMIN_CONTEXT, ADMIN_GROUP, checkName, isValidName } from './metadata/names.js'
 export { DEFAULT_INTERNAL_PORT, type NodeInfo } from './metadata/node-info.js'
 export {
   type ContextRecord,
+  isBackupRole,
   type NodeAndRole,
   type NodeDescription,
   type RecoveryRecord,

@@ -28,7 +28,14 @@ export const CLUSTER_FINDING_KINDS = {
   },
   backupMissing: {
     meaning: 'An active backup that must acknowledge every append is unavailable, so appends are blocked.',
-    remedy: 'Start the node, or make it a passive backup with `myelin add-node-to-context -r PASSIVE_BACKUP`.'
+    remedy:
+      'Start the node, or make it a passive backup with `myelin set-node-role -r PASSIVE_BACKUP`, or in one replication group with `myelin add-node-to-context`.'
+  },
+  backupLacksContext: {
+    meaning:
+      'A [backup-only node](../how-to/run-a-backup-only-node.md) has no replica of a context, because an operator or a quorum-loss recovery removed it.',
+    remedy:
+      'Add the node with `myelin add-node-to-context`. If it is meant to store only some contexts, clear its role with `myelin set-node-role -r PRIMARY --future-only`.'
   },
   disksFull: {
     meaning:
@@ -176,9 +183,10 @@ export const PROBLEM_KINDS = {
       'Fix the cause in the application. The error stays until the application clears it, or the stream is reset or deleted.'
   },
   backupFailed: {
-    meaning: "The node's last backup failed, or was written but is not current.",
+    meaning:
+      "The node's last backup failed, or was written but is not current. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",
     remedy:
-      'Fix the cause that `/actuator/health/backup` shows on that node, and [back it up](../how-to/back-up.md) again.'
+      'Fix the cause that `/actuator/health/backup` shows on that node, and [back it up](../how-to/back-up.md) again. The node retries a scheduled backup by itself.'
   },
   backupOverdue: {
     meaning:

@@ -43,6 +43,7 @@ export const SLOW_FILES = [
   'test/cluster/lost-journal.test.ts',
   'test/cluster/membership/first-quorum.test.ts',
   'test/cluster/membership/unregistered-voter.test.ts',
+  'test/cluster/node-roles.test.ts',
   'test/cluster/postponed-changes.test.ts',
   'test/cluster/preserved-stores.test.ts',
   'test/cluster/pinned-leader.test.ts',

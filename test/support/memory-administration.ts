@@ -113,6 +113,17 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
+  async setNodeRole(
+    { node, role }: NodeAndRole,
+    { futureOnly }: { futureOnly?: boolean | undefined } = {}
+  ): Promise<void> {
+    const { nodes } = this.#inCluster()
+    this.#checkNodes([{ node, role }])
+    this.requests.push({ node, role, futureOnly })
+    nodes.set(node, { ...nodes.get(node)!, role })
+    this.#changed()
+  }
+
   async createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void> {
     checkName(name)
     if (this.#inCluster().groups.has(name)) fail('AXONIQ-1305', `Replication group ${name} already exists`)

@@ -90,6 +90,13 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /quiet.problem[^,]*suspended: a member of the context runs an earlier release/
   },
   {
+    name: 'setting the role of a node',
+    since: '0.4.0',
+    attempt: server => rest(server, 'PUT', '/v1/cluster/node-2/role', { role: 'PRIMARY', futureOnly: true }),
+    accepted: /"success":true/,
+    refused: /Nothing was changed.*setNodeRole.*upgrade .*node-3/
+  },
+  {
     name: 'activating a plugin',
     since: '0.4.0',
     async attempt(server, round) {

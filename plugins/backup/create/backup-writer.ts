@@ -36,7 +36,7 @@ import {
   type SegmentFile,
   writeManifest
 } from '../manifest.js'
-import { verifyBackupFile } from '../verify.js'
+import { verifyBackupFile, verifyNewBackup } from '../verify.js'
 import { markIncomplete, readEarlierBackups, readIncompleteOwner } from './earlier-backups.js'
 import type { PinnedNodeState } from './node-state.js'
 
@@ -50,6 +50,8 @@ export interface BackupWriterOptions {
   readonly takenAtMs: number
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
+  /** Whether to read the whole backup back, and leave it incomplete unless it is intact. */
+  readonly isVerified?: boolean
   readonly pause: ThrottleHook
   /** Minimum free disk space. The backup fails if it would leave less. */
   readonly freeBytesMin: number
@@ -100,6 +102,7 @@ export class BackupWriter {
     const manifest = this.#buildManifest(contexts, [...gaps.values()])
     await writeManifest(fs, directory, manifest)
     await fs.syncDirectory(directory)
+    if (this.options.isVerified) await verifyNewBackup(fs, directory, this.options.pause)
     await fs.remove(join(directory, INCOMPLETE_FILE))
     await fs.syncDirectory(directory)
     return manifest

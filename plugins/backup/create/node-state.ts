@@ -54,6 +54,16 @@ export async function pinNodeState(options: NodeStateOptions, signal: AbortSigna
   }
 }
 
+/** Returns the `owner` that a backup of this node would have, or undefined if the node has no metadata yet. */
+export function currentOwner({ checkpointer }: EventStore): string | undefined {
+  const admin = checkpointer.newest(ADMIN_GROUP)
+  return admin && ownerOf(new BackedUpMetadata(admin))
+}
+
+function ownerOf({ state, member }: BackedUpMetadata): string {
+  return `${state.cluster}/${member}`
+}
+
 /** Runs a read barrier in each open group that is not yet in `indexes`, and records the resulting read index. */
 async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexes: ReadIndexes) {
   const groups = [ADMIN_GROUP, ...eventStore.stores().map(({ options }) => options.group)]
@@ -110,6 +120,5 @@ function pinNewest(
       return [group, { name, directory, readers: [...readers].slice(0, READERS_MAX) }]
     })
   )
-  const owner = `${saved.state.cluster}/${saved.member}`
-  return { state: { owner, admin, pinned, contexts, gaps }, mayImprove }
+  return { state: { owner: ownerOf(saved), admin, pinned, contexts, gaps }, mayImprove }
 }

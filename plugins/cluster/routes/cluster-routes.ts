@@ -1,9 +1,16 @@
 import type { AccessAdministration } from '../../../src/access/index.js'
-import { CHANGE_ERRORS, JoinClusterBody, Type } from '../../../src/api/index.js'
-import { type Administration, DEFAULT_INTERNAL_PORT } from '../../../src/cluster/index.js'
+import { CHANGE_ERRORS, JoinClusterBody, NodeRoleBody, Type } from '../../../src/api/index.js'
+import { type Administration, checkRole, DEFAULT_INTERNAL_PORT } from '../../../src/cluster/index.js'
 import { formatAddress, stripIpv6Brackets } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { ACCEPTED, acceptedResponse, NodeParameter, SUCCEEDED, succeededResponse } from './changes.js'
+import {
+  ACCEPTED,
+  acceptedResponse,
+  MEMBERSHIP_CHANGE_ERRORS,
+  NodeParameter,
+  SUCCEEDED,
+  succeededResponse
+} from './changes.js'
 import { renderClusterTemplate } from './cluster-template.js'
 
 const COMMON = { group: 'Cluster', adminContext: true }
@@ -61,12 +68,20 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
         'AXONIQ-1900',
         'AXONIQ-2306',
         'AXONIQ-2307',
+        'AXONIQ-2311',
         'AXONIQ-2500',
         'AXONIQ-2501',
+        'AXONIQ-2510',
         ...CHANGE_ERRORS
       ],
       async handle({
-        body: { internalHostName, internalGrpcPort: port = DEFAULT_INTERNAL_PORT, context = '', noContexts },
+        body: {
+          internalHostName,
+          internalGrpcPort: port = DEFAULT_INTERNAL_PORT,
+          context = '',
+          noContexts,
+          role
+        },
         signal
       }) {
         const host = stripIpv6Brackets(internalHostName)
@@ -74,9 +89,32 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
         if (noContexts && names.length > 0)
           throw new BadRequest("'context' and 'noContexts' are mutually exclusive")
         const contexts = noContexts || names.length > 0 ? names : 'all'
-        await administration.join({ first: { host, port }, contexts }, signal)
+        if (role !== undefined && checkRole(role) !== 'PRIMARY' && contexts !== 'all')
+          throw new BadRequest(
+            `The role ${role} applies to all contexts. To give it in only some, join without contexts and a role, then use "myelin add-node-to-context"`
+          )
+        await administration.join({ first: { host, port }, contexts, ...(role && { role }) }, signal)
         return acceptedResponse(
           `Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`
+        )
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'PUT',
+      path: '/v1/cluster/:node/role',
+      operation: 'ADD_NODE_TO_CLUSTER',
+      summary: 'Give a node one role in all replication groups',
+      details:
+        'A PRIMARY also joins `_admin`. A node with any other role leaves `_admin`, and joins every replication group that is created later.',
+      params: Type.Object({ node: NodeParameter }),
+      body: NodeRoleBody,
+      responses: ACCEPTED,
+      errors: MEMBERSHIP_CHANGE_ERRORS,
+      async handle({ params: { node }, body: { role, futureOnly } }) {
+        await administration.setNodeRole({ node, role }, { futureOnly })
+        return acceptedResponse(
+          `Node ${node} now has the role ${role}${futureOnly ? ', but its existing contexts are unchanged' : ''}`
         )
       }
     }),

@@ -141,7 +141,7 @@ export function contextRoutes(
       operation: 'CREATE_CONTEXT',
       summary: 'Create a context',
       details:
-        'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`. In a cluster of one node, the name `axonserver` stands for that node.',
+        'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`. Nodes that have a role of their own, such as backup-only nodes, join too. In a cluster of one node, the name `axonserver` stands for that node.',
       body: CreateContextBody,
       errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBERSHIP_CHANGE_ERRORS],
       async handle({ body: { context, replicationGroup, roles = [], nodes = [], dcbContext, ...body } }) {

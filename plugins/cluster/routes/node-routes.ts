@@ -3,7 +3,7 @@ import { ADMIN_CONTEXT, type Administration, type NodeInfo } from '../../../src/
 import { type CallRights, defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
 import { NodeParameter } from './changes.js'
 
-type NodeAddresses = Omit<NodeInfo, 'connected' | 'tags'>
+type NodeAddresses = Omit<NodeInfo, 'connected' | 'role' | 'tags'>
 
 export interface NodeRoutesOptions {
   readonly administration: Administration
@@ -58,6 +58,7 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       .map(node => ({
         ...addresses(node),
         ...(node.name === administration.node && { httpPort: self().httpPort }),
+        role: node.role ?? 'PRIMARY',
         connected: node.connected
       }))
       .sort((one, other) => (one.name < other.name ? -1 : 1))

@@ -1,5 +1,6 @@
 import type { FindingKind } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
+import { isBackupRole } from '../metadata/records.js'
 import { countIntactReplicas } from './corruption.js'
 import { findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, MemberObservation, MemberState } from './observation.js'
@@ -53,9 +54,24 @@ export function findProblems({
     ...contexts.flatMap(corruptionIn),
     ...contexts.flatMap(withHistoryProblems),
     ...nodes.filter(({ scrubProblem }) => scrubProblem).map(({ name }) => degraded('scrubFailing', name)),
+    ...nodes
+      .filter(({ role }) => isBackupRole(role))
+      .flatMap(({ name }) => contextsLackingOn(name, contexts)),
     ...contexts.flatMap(missingOldEvents),
     ...contexts.flatMap(suspendedDeletion)
   ]
+}
+
+/** Reports the contexts that a backup-only node could not recover: it is not a member that stores events, or is still receiving them. */
+function contextsLackingOn(node: string, contexts: readonly ContextObservation[]): HealthProblem[] {
+  return contexts.flatMap(({ context, members }) => {
+    if (context === ADMIN_CONTEXT) return []
+    const member = members.find(other => other.node === node && other.role !== 'MESSAGING_ONLY')
+    if (member === undefined) return [{ ...degraded('backupLacksContext', node), context }]
+    return member.state === 'catchingUp' && !isPrimary(member)
+      ? [{ ...degraded('copyIncomplete', node), context }]
+      : []
+  })
 }
 
 function storageFailure(

@@ -43,6 +43,7 @@ function describeByKind(subject: FindingDraft, facts: ClusterObservation): Findi
   if (subject.kind === 'historyForked') return describeFork(subject, facts)
   if (subject.kind === 'replicaRolledBack') return describeRollback(subject, facts)
   if (subject.kind === 'stateDiffers') return describeStateDivergence(subject, facts)
+  if (subject.kind === 'backupLacksContext') return describeLackingContexts(subject, facts)
   if (subject.kind === 'storeHeld') return describePendingStore(subject, facts)
   return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
@@ -125,6 +126,17 @@ function describeStorageFailure(
     title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
     meaning: `${reason}. ${effect}. Other contexts are not affected`,
     remedy: `Repair or remount the volume on ${node}, and keep the node's journal, which holds the newest events. The replica then resumes automatically. If the files are lost, see docs/how-to/handle-a-failing-volume.md`
+  }
+}
+
+function describeLackingContexts({ contexts, nodes }: FindingDraft, facts: ClusterObservation): FindingText {
+  const { name, role } = findNode(nodes[0], facts)!
+  const clear = formatAdminCommand(['set-node-role', '-n', name, '-r', 'PRIMARY', '--future-only'], facts)
+  const add = formatAdminCommand(['add-node-to-context', '-c', contexts[0]!, '-n', name, '-r', role!], facts)
+  return {
+    title: `The backup node ${name} has no replica of ${formatList(contexts)}`,
+    meaning: `If the primaries are lost, those events cannot be recovered from ${name}`,
+    remedy: `If ${name} is meant to store only some contexts, clear its role with "${clear}". Otherwise add it to ${contexts.length === 1 ? 'the context' : 'each context, starting with this one'}: ${add}`
   }
 }
 
@@ -232,9 +244,12 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
           why: `Every append must be acknowledged by an active backup, and ${empty.name} is running without its data. Events can still be read`,
           remedy: emptyNodeRemedy(empty.name, 'again', facts)
         }
+      const demote = isActiveEverywhere(nodes[0]!, facts)
+        ? ['set-node-role']
+        : ['add-node-to-context', '-c', context]
       return {
         why: `Every append must be acknowledged by an active backup, and ${names} ${unreachable}. Events can still be read`,
-        remedy: `Start ${names} again, or change the role: ${formatAdminCommand(['add-node-to-context', '-c', context, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
+        remedy: `Start ${names} again, or change the role: ${formatAdminCommand([...demote, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
       }
     }
     case 'disksFull':
@@ -248,6 +263,12 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         remedy: `Wait. If this lasts longer than a minute, check the log of ${formatList(nodes, 'or')} for the cause`
       }
   }
+}
+
+/** Returns whether ACTIVE_BACKUP is a node's own role and its only one, so that changing the node's role overrides no other choice. */
+function isActiveEverywhere(name: string, facts: ClusterObservation): boolean {
+  const members = facts.contexts.flatMap(({ members }) => members.filter(({ node }) => node === name))
+  return [findNode(name, facts), ...members].every(one => one?.role === 'ACTIVE_BACKUP')
 }
 
 /** Describes a quorum loss caused by running nodes that cannot open their replicas. Quotes each node's reason, which explains the fix. */

@@ -19,6 +19,8 @@ export interface AutoclusterOptions {
   readonly contexts: readonly string[]
   /** The subset of `contexts` to create as DCB contexts (`autocluster.dcb`). */
   readonly dcbContexts?: readonly string[]
+  /** This node's role (`myelin.autocluster.role`). The default is PRIMARY, which the first node must be. */
+  readonly role?: string | undefined
   /** Overrides how the cluster is bootstrapped. The default is to initialise it with `contexts`. */
   readonly bootstrap?: () => Promise<void>
   /** This node's internal address. */
@@ -47,9 +49,10 @@ const REPEAT_LOG_MS = 60_000
  * restarts with an empty disk, it rejoins the others instead of bootstrapping a second cluster; see `BootstrapGuard`.
  */
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
-  const { first, own, contexts, administration, guard, clock, log } = options
+  const { first, own, contexts, role, administration, guard, clock, log } = options
   const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
-  const join = (through: PeerAddress) => administration.join({ first: through, contexts, isAutomatic: true })
+  const join = (through: PeerAddress) =>
+    administration.join({ first: through, contexts, role, isAutomatic: true })
   // Nodes that start together routinely wait for each other, which does not merit a warning.
   if (!isOwn(first)) return retryUntilJoined(options, 'info', () => join(first))
   const policy = { ...options.policy, peers: options.policy.peers.filter(peer => !isOwn(peer)) }

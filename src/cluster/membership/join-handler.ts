@@ -3,6 +3,7 @@ import { RefusalLog } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
+import { checkRole } from '../metadata/members.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { peerAddresses } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
@@ -10,6 +11,7 @@ import {
   CLUSTER_PROTOCOL_VERSION,
   type JoinRequest,
   type JoinResponse,
+  NODE_ROLE_PROTOCOL_VERSION,
   type RejoinRequest,
   type RejoinResponse
 } from '../rpc/protocol.js'
@@ -70,7 +72,7 @@ function isForming({ admin, formsByItself = false }: JoinHandlerOptions): boolea
 }
 
 async function admit(
-  { protocol, rulesMax = 1, node, contexts, cluster: callerCluster, isAutomatic }: JoinRequest,
+  { protocol, rulesMax = 1, node, contexts, role, cluster: callerCluster, isAutomatic }: JoinRequest,
   options: JoinHandlerOptions
 ): Promise<JoinResponse> {
   const { admin, changes, sequencer, clock } = options
@@ -82,7 +84,7 @@ async function admit(
         ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
         : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
-  if (protocol !== CLUSTER_PROTOCOL_VERSION)
+  if (protocol !== CLUSTER_PROTOCOL_VERSION && protocol !== NODE_ROLE_PROTOCOL_VERSION)
     throw new ServerError(
       'AXONIQ-2502',
       `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL_VERSION}. Install the same version on all nodes`
@@ -97,16 +99,19 @@ async function admit(
       'AXONIQ-2306',
       `${node.name} belongs to another cluster, and event stores are never merged. To join this cluster, start the node with new, empty directories. Keep the old ones, because they may hold the only copy of its events`
     )
+  // An automatic join asks for the role in the node's properties, which is out of date if an operator has changed the role since.
+  if (role !== undefined && !isAutomatic) rejectOtherRole(admin.metadata, node.name, checkRole(role))
   const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
   if (callerCluster === undefined && isAutomatic && isReplaced) {
     await sequencer.readBarrier?.(ADMIN_GROUP)
     rejectEmptySecondary(admin.metadata, node.name)
   }
+  const ownRole = role !== undefined && role !== 'PRIMARY' && { role }
   // Wait until this node has applied the registration. Until then, the caller's record may hold an old id that must not be used again: the
   // id was removed, or its votes were lost.
   if (
     callerCluster === undefined &&
-    !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: clock.now() }))
+    !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, ...ownRole, atMs: clock.now() }))
   )
     throw new ServerError(
       'AXONIQ-2307',
@@ -120,6 +125,17 @@ async function admit(
       `${node.name} was removed from this cluster and has not finished leaving it. Try again shortly`
     )
   return { cluster, member: record.member, nodes: peerAddresses(nodes.filter(other => other !== record)) }
+}
+
+/** A node that is registered again keeps its role, so a request for another one must not appear to succeed. */
+function rejectOtherRole({ nodes }: ClusterMetadata, name: string, requested: string): void {
+  const known = nodes.find(node => node.name === name && node.leaving === undefined)
+  const { role = 'PRIMARY' } = known ?? {}
+  if (known !== undefined && role !== requested)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `${name} is already registered with the role ${role}. Nothing was changed. Register it without a role, and change the role with "myelin set-node-role -n ${name} -r ${requested}"`
+    )
 }
 
 /**

@@ -2,13 +2,15 @@ import { formatAddress, isSameHost, reasonOf, sleep } from '../../kernel/index.j
 import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
-import { CLUSTER_PROTOCOL_VERSION, ClusterRpc } from '../rpc/protocol.js'
+import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, NODE_ROLE_PROTOCOL_VERSION } from '../rpc/protocol.js'
 
 export interface JoinOptions {
   /** The internal address of any node that is already in the cluster. */
   readonly first: PeerAddress
   /** The contexts to join. `all` includes `_admin`. With an empty list, the node joins the cluster but no context. */
   readonly contexts: 'all' | readonly string[]
+  /** The node's role (ADR 49). Any role but PRIMARY applies to all contexts, whatever `contexts` says. A known node keeps its role. */
+  readonly role?: string | undefined
   /** Whether autocluster initiated the join. If so, no operator has checked why the node is empty. */
   readonly isAutomatic?: boolean
 }
@@ -41,7 +43,7 @@ export class Joiner {
     }
   }
 
-  async #register({ first, contexts, isAutomatic }: JoinOptions): Promise<void> {
+  async #register({ first, contexts, role, isAutomatic }: JoinOptions): Promise<void> {
     const { admin, rpc, describe, log, admitted } = this.options
     const node = describe()
     const address = formatAddress(first.host, first.port)
@@ -58,10 +60,11 @@ export class Joiner {
     await this.#checkHost(first.host)
     const response = await rpc
       .call(first, ClusterRpc.join, {
-        protocol: CLUSTER_PROTOCOL_VERSION,
+        protocol: (role ?? 'PRIMARY') === 'PRIMARY' ? CLUSTER_PROTOCOL_VERSION : NODE_ROLE_PROTOCOL_VERSION,
         rulesMax: admin.featureVersionMax,
         node,
         contexts,
+        role,
         cluster: own,
         isAutomatic
       })
@@ -106,7 +109,7 @@ function explainJoinFailure(address: string, error: unknown): unknown {
 }
 
 function alreadyInClusterError(cause: unknown): ServerError {
-  if (cause instanceof ServerError && (cause.code === 'AXONIQ-2306' || cause.code === 'AXONIQ-2307'))
+  if (cause instanceof ServerError && ['AXONIQ-2306', 'AXONIQ-2307', 'AXONIQ-2311'].includes(cause.code))
     return cause
   return new ServerError(
     'AXONIQ-2306',

@@ -48,6 +48,16 @@ export type MetadataChange =
       readonly kind: 'registerNode'
       readonly node: NodeDescription
       readonly contexts: 'all' | readonly string[]
+      /** The node's role, unless it is PRIMARY. If set, `contexts` is ignored. A node that is already registered keeps its roles. */
+      readonly role?: string
+      readonly atMs: number
+    }
+  | {
+      readonly kind: 'setNodeRole'
+      readonly node: string
+      readonly role: string
+      /** Leaves the existing replication groups as they are. */
+      readonly futureOnly?: true
       readonly atMs: number
     }
   /** Updates a node's record. `name` is its name before the change. */

@@ -23,6 +23,7 @@ import {
   unregisterNode,
   updateNodeRecord
 } from './node-changes.js'
+import { setNodeRole } from './node-roles.js'
 import {
   type ContextRecord,
   EMPTY_STATE,
@@ -198,6 +199,8 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
       return addMissingNodeRecord(state, change)
     case 'registerNode':
       return assignPlannedRoles(registerNode(state, change), change)
+    case 'setNodeRole':
+      return setNodeRole(state, change)
     case 'describeNode':
       return updateNodeRecord(state, change)
     case 'moveNode':

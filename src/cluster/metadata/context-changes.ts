@@ -141,7 +141,11 @@ function withGroupFor(
     return { ...state, groups: [...state.groups, group] }
   }
   const admins = state.groups.find(group => group.name === ADMIN_CONTEXT)!.members
-  const primaries = admins.filter(({ role }) => role === 'PRIMARY')
+  // A node with a role of its own keeps it, even if an operator has made it a primary of `_admin` to break ties.
+  const primaries = admins.filter(
+    ({ node, role }) =>
+      role === 'PRIMARY' && !state.nodes.some(other => other.name === node && other.role !== undefined)
+  )
   const desired = roles.length > 0 ? roles : primaries
   return createGroup(state, { name, roles: desired, atMs }, true)
 }

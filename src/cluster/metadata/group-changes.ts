@@ -11,13 +11,17 @@ import {
   requireNode,
   sortedByName,
   withMember,
-  withoutMember
+  withoutMember,
+  withRoleNodes
 } from './members.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
 import { withPreservedReplicas } from './preserved-contexts.js'
 import type { GroupRecord, MetadataState } from './records.js'
 
-/** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
+/**
+ * Creates a replication group and assigns ids to its members, which include every node that has a role of its own. Throws AXONIQ-1305 if
+ * the group already exists.
+ */
 export function createGroup(
   state: MetadataState,
   { name, roles, atMs }: Omit<MetadataChangeOf<'createGroup'>, 'kind'>,
@@ -28,9 +32,9 @@ export function createGroup(
     throw new ServerError('AXONIQ-1305', `Replication group ${name} already exists`)
   checkInitialMembers(state, name, roles)
   const { nextMember } = state
-  const members = createMembers(roles, nextMember)
+  const members = createMembers(withRoleNodes(state, roles), nextMember)
   const group: GroupRecord = { name, members, revision: 0, changedAtMs: atMs, isImplicit }
-  return { ...state, nextMember: nextMember + roles.length, groups: sortedByName([...state.groups, group]) }
+  return { ...state, nextMember: nextMember + members.length, groups: sortedByName([...state.groups, group]) }
 }
 
 /** Deletes a replication group, its contexts, and the roles granted in them. */

@@ -62,6 +62,21 @@ export function requireNode(state: MetadataState, name: string): NodeRecord {
   )
 }
 
+/** Returns a node's record with this role. PRIMARY is not stored, so such a record is the same as in releases without node roles. */
+export function withNodeRole({ role: _, ...record }: NodeRecord, role: GroupRole | undefined): NodeRecord {
+  return role === undefined || role === 'PRIMARY' ? record : { ...record, role }
+}
+
+/** Returns the members of a new group: `named`, followed by all other nodes that have a role of their own. */
+export function withRoleNodes({ nodes }: MetadataState, named: readonly NodeAndRole[]): NodeAndRole[] {
+  const others = nodes.flatMap(({ name, role, leaving }) =>
+    role === undefined || leaving !== undefined || named.some(({ node }) => node === name)
+      ? []
+      : [{ node: name, role }]
+  )
+  return [...named, ...others]
+}
+
 /** Returns a replication group by name. Throws AXONIQ-2108 if it does not exist. */
 export function findGroup(state: MetadataState, name: string): GroupRecord {
   const record = state.groups.find(group => group.name === name)

@@ -20,7 +20,9 @@ export function metadataDigest({
     JSON.stringify([
       nextId,
       nextMember,
-      digestOfAll(nodes, ({ name, member }) => [name, member]),
+      digestOfAll(nodes, ({ name, member, role }) =>
+        role === undefined ? [name, member] : [name, member, role]
+      ),
       digestOfAll(groups, ({ name, revision, members }) => [
         name,
         revision,

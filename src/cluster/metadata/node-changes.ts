@@ -4,11 +4,13 @@ import { ServerError } from '../../wire/index.js'
 import type { MetadataChangeOf } from './change.js'
 import {
   checkNotLastPrimary,
+  checkRole,
   replaceItem,
   requireNode,
   sortedByName,
   withMember,
   withNewRevision,
+  withNodeRole,
   withoutMember
 } from './members.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
@@ -68,15 +70,24 @@ export function registerNode(state: MetadataState, change: MetadataChangeOf<'reg
     return existing.disk === node.disk ? state : withNewDisk(state, existing, node, atMs)
   }
   const id = state.nextMember
-  const joined = groupNamesFor(state, contexts)
-  const member = { node: node.name, role: 'PRIMARY' as const, id, atMs }
+  const role = checkRole(change.role ?? 'PRIMARY')
+  const joined =
+    role === 'PRIMARY'
+      ? groupNamesFor(state, contexts)
+      : new Set(state.groups.map(({ name }) => name).filter(name => name !== ADMIN_CONTEXT))
+  const member = { node: node.name, role, id, atMs }
   const groups = state.groups.map(group => {
     if (joined.has(group.name)) return withMember(group, member)
     // Every node replicates the `_admin` log, so each new node changes the membership of `_admin`.
     return group.name === ADMIN_CONTEXT ? withNewRevision(group, group.members, atMs) : group
   })
   const nodes = state.nodes.filter(other => other !== existing)
-  return { ...state, nextMember: id + 1, groups, nodes: sortedByName([...nodes, { ...node, member: id }]) }
+  return {
+    ...state,
+    nextMember: id + 1,
+    groups,
+    nodes: sortedByName([...nodes, withNodeRole({ ...node, member: id }, role)])
+  }
 }
 
 /** Updates a node's record. Throws AXONIQ-2500 if the name or internal address changes, unless this is the cluster's only node. */
@@ -89,8 +100,8 @@ export function updateNodeRecord(
   if (isSame(existing, node)) return state
   if ((existing.name !== node.name || !isSameAddress(existing, node)) && state.nodes.length > 1)
     throw conflictError(existing, node)
-  const { member, leaving } = existing
-  return withNode(state, existing, { ...node, member, ...(leaving && { leaving }) })
+  const { member, role, leaving } = existing
+  return withNode(state, existing, withNodeRole({ ...node, member, ...(leaving && { leaving }) }, role))
 }
 
 /**
@@ -151,8 +162,8 @@ export function unregisterNode(
 }
 
 /**
- * Applies quorum-loss recovery of the whole cluster. Removes all other nodes, and every context that has no replica on the survivor. The
- * cluster id changes, so a removed node that comes back belongs to a different cluster.
+ * Applies quorum-loss recovery of the whole cluster. Removes all other nodes, and every context that has no replica on the survivor, whose
+ * role becomes PRIMARY. The cluster id changes, so a removed node that comes back belongs to a different cluster.
  */
 export function recoverFromQuorumLoss(
   state: MetadataState,
@@ -167,7 +178,7 @@ export function recoverFromQuorumLoss(
       `Node ${ownName} does not exist in this cluster. Start this node under its previous name`
     )
   const { name } = survivor
-  const { leaving: _, ...staying } = survivor
+  const { leaving: _leaving, role: _role, ...staying } = survivor
   const nodes = [{ ...staying, member }]
   const nextMember = Math.max(state.nextMember, member + 1)
   const ownIn = ({ members }: GroupRecord) =>
@@ -250,7 +261,7 @@ function withNewDisk(
     ...state,
     nextMember: id + 1,
     groups,
-    nodes: replaceItem(state.nodes, existing, { ...node, member: id })
+    nodes: replaceItem(state.nodes, existing, withNodeRole({ ...node, member: id }, existing.role))
   }
 }
 
@@ -292,7 +303,7 @@ export function isSameAddress(one: InternalAddress, other: InternalAddress): boo
 }
 
 function isSame(existing: NodeRecord, node: NodeDescription): boolean {
-  const { member: _member, leaving: _leaving, ...described } = existing
+  const { member: _member, role: _role, leaving: _leaving, ...described } = existing
   return JSON.stringify(described) === JSON.stringify(node)
 }
 

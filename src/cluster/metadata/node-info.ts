@@ -15,5 +15,7 @@ export interface NodeInfo {
   readonly grpcInternalPort: number
   /** True for the local node and its connected peers. A node that has lost its data is reported as disconnected until it rejoins. */
   readonly connected: boolean
+  /** The role that the node gets in every new replication group. Absent for PRIMARY. */
+  readonly role?: string
   readonly tags: Readonly<Record<string, string>>
 }

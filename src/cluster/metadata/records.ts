@@ -34,6 +34,8 @@ export type NodeAddress = Pick<NodeDescription, 'name' | 'internalHost' | 'inter
 export interface NodeRecord extends NodeDescription {
   /** The node's member id in `_admin`. */
   readonly member: number
+  /** The role that the node gets in every new replication group (ADR 49). Absent for PRIMARY, which joins only where it is named. */
+  readonly role?: Exclude<GroupRole, 'PRIMARY'>
   /**
    * Set while the node is being removed. Maps each context id to the first membership revision that excludes the node. The node's record is
    * deleted once all these revisions have taken effect. Until then the node must remain reachable, because a membership change needs a
@@ -180,6 +182,11 @@ export function storesEvents(role: GroupRole): boolean {
   return role !== 'MESSAGING_ONLY'
 }
 
+/** Returns whether a node with this role is a backup-only node, which is expected to store every context. */
+export function isBackupRole(role: string | undefined): boolean {
+  return role === 'ACTIVE_BACKUP' || role === 'PASSIVE_BACKUP'
+}
+
 /** Returns the address at which other nodes reach a node. */
 export function peerAddress({ internalHost, internalPort }: NodeAddress): PeerAddress {
   return { host: internalHost, port: internalPort }
@@ -190,8 +197,8 @@ export function peerAddresses(nodes: readonly NodeAddress[]): Record<string, Pee
   return Object.fromEntries(nodes.map(node => [node.name, peerAddress(node)]))
 }
 
-export function toNodeInfo(node: NodeDescription, connected: boolean): NodeInfo {
-  const { name, host, grpcPort, httpPort, internalHost, internalPort, tags } = node
+export function toNodeInfo(node: NodeDescription & Pick<NodeRecord, 'role'>, connected: boolean): NodeInfo {
+  const { name, host, grpcPort, httpPort, internalHost, internalPort, tags, role } = node
   return {
     name,
     hostName: host,
@@ -200,6 +207,7 @@ export function toNodeInfo(node: NodeDescription, connected: boolean): NodeInfo 
     internalHostName: internalHost,
     grpcInternalPort: internalPort,
     connected,
-    tags
+    tags,
+    ...(role && { role })
   }
 }

@@ -59,7 +59,8 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     }
   },
   adoptNode: { kind: 1, cluster: 1, node: NODE },
-  registerNode: { kind: 1, node: NODE, contexts: 1, atMs: 1 },
+  registerNode: { kind: 1, node: NODE, contexts: 1, role: 3, atMs: 1 },
+  setNodeRole: { kind: 3, node: 3, role: 3, futureOnly: 3, atMs: 3 },
   describeNode: { kind: 1, name: 1, node: NODE },
   moveNode: { kind: 2, member: 2, name: 2, internalHost: 2, internalPort: 2 },
   unregisterNode: { kind: 1, name: 1, atMs: 1 },

@@ -22,7 +22,12 @@ const AGREED_MS_MAX = 10_000
 /** How long to wait for a removal to become safe, for example for an initial member to create its replica. */
 const REMOVAL_MS_MAX = 3000
 /** The kinds of change that can remove a replica from a node. */
-const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
+const REMOVALS: readonly MetadataChange['kind'][] = [
+  'removeMember',
+  'setMember',
+  'setNodeRole',
+  'unregisterNode'
+]
 /** Each removal is checked together with all pending ones, so their total cost is quadratic. */
 const PENDING_REMOVALS_MAX = 100
 

@@ -45,6 +45,8 @@ export const ClusterRpc = {
 
 /** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
 export const CLUSTER_PROTOCOL_VERSION = 1
+/** The version of a `JoinRequest` whose role is not PRIMARY. Release 0.3.0 rejects it. Otherwise it would admit the node as a PRIMARY. */
+export const NODE_ROLE_PROTOCOL_VERSION = 2
 
 /** Asks a cluster member to admit the calling node. */
 export interface JoinRequest {
@@ -53,6 +55,8 @@ export interface JoinRequest {
   readonly rulesMax?: number
   readonly node: NodeDescription
   readonly contexts: 'all' | readonly string[]
+  /** The role that the caller asks for. See `JoinOptions`. */
+  readonly role?: string | undefined
   /** The id of the caller's current cluster, if any. If set, the receiver only verifies that both nodes are in the same cluster. */
   readonly cluster?: string | undefined
   /** Whether autocluster sent the request, rather than an operator. Release 0.3.0 ignores this. */

@@ -48,6 +48,10 @@ export const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> =
     members: { c: { role: 'ACTIVE_BACKUP', state: 'unreachable' } },
     commands: ['add-node-to-context d']
   },
+  backupLacksContext: {
+    nodes: { d: { role: 'PASSIVE_BACKUP' } },
+    commands: ['set-node-role d', 'add-node-to-context d']
+  },
   disksFull: { members: { b: { state: 'diskFull' } }, commands: VERIFY },
   nodeSilent: { nodes: { c: DOWN }, commands: ['unregister-node d'] },
   nodeEmpty: { nodes: { c: { ...DOWN, isEmpty: true } }, commands: ['register-node c'] },

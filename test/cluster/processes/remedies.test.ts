@@ -200,6 +200,16 @@ t.test('the commands of every kind of finding work as printed', options, async t
     await settled()
   })
 
+  await t.test('a backup node that lacks contexts', async t => {
+    await api('a').change('PUT', '/v1/cluster/c/role', { role: 'PASSIVE_BACKUP', futureOnly: true })
+    const [clear, add] = await printedBy(t, 'b', 'backupLacksContext')
+    await run(t, add!)
+    await untilGone('b', 'backupLacksContext')
+    await run(t, clear!)
+    await api('a').change('DELETE', '/v1/context/default/c')
+    await settled()
+  })
+
   await t.test('a quota, which the tenant cannot raise', async t => {
     for (const [kind, quota] of [
       ['quotaNearlyReached', '1650KB'],

@@ -20,6 +20,7 @@ const DIRECTORIES: NodeDirectories = {
   journal: '/log',
   lastBackupFile: `${LOCATION}/_last-backup.json`,
   backupTimesFile: '/events/_backup-times.json',
+  scheduleFile: '/events/_backup-schedule.json',
   restoringFile: '/control/_restoring'
 }
 /** Advances on every reading, so that no two backups have the same timestamp. */

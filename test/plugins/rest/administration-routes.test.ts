@@ -108,6 +108,12 @@ t.test('a cluster is initialised once, and other nodes join it when they receive
 t.test('rejects an invalid join request without contacting any node', async t => {
   const [node] = await serveNodes(t, 'node-1')
   const join = (body: unknown) => node!.call('POST', '/v1/cluster', body)
+  t.match(await join({ internalHostName: 'x', role: 'BACKUP' }), { status: 400, body: /Unknown role BACKUP/ })
+  for (const scope of [{ context: 'orders' }, { noContexts: true }])
+    t.match(await join({ internalHostName: 'x', role: 'SECONDARY', ...scope }), {
+      status: 400,
+      body: { message: /applies to all contexts/ }
+    })
   for (const [body, message] of [
     [{}, /internalHostName/],
     [{ internalHostName: '' }, /internalHostName/],

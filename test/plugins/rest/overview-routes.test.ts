@@ -30,7 +30,7 @@ t.test('a node describes itself with exactly the fields of the protocol', async 
     internalHostName: 'node-1',
     grpcInternalPort: 8224
   }
-  t.same((await inject(app, '/v1/public')).body, [{ ...node, connected: true }])
+  t.same((await inject(app, '/v1/public')).body, [{ ...node, role: 'PRIMARY', connected: true }])
   t.same((await inject(app, '/v1/public/me')).body, {
     ...node,
     authentication: false,

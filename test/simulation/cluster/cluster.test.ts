@@ -20,6 +20,14 @@ t.test('no write bypasses an active plugin, despite partitions and a node that l
   )
 })
 
+t.test('nodes that change their role in all contexts lose no event, and the cluster converges', async t => {
+  const seeds = String(Math.ceil(SEEDS / 6))
+  t.match(
+    await simulate('--level', 'cluster', '--seeds', seeds, '--with', 'nodeRoles,contexts', '--quiet'),
+    /^\d+ runs, .*; 0 failed\n$/
+  )
+})
+
 t.test('a seed always produces the same trace, regardless of what ran before it', async t => {
   const traceOfLast = async (first: number, seeds: number) => {
     const output = await simulate(

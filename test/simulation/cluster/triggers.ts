@@ -71,6 +71,7 @@ const VARIANTS = {
 
 /** Triggers that are enabled only on request. */
 const OPTIONAL = {
+  nodeRoles: 'nodes get a role in all present and future contexts, and lose it again',
   plugins: 'a plugin with a slow interceptor is activated, reconfigured and paused, while one node lacks it'
 } as const
 

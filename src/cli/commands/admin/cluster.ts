@@ -12,15 +12,33 @@ export const cluster: AdminCommand = {
   summary: 'list the nodes of the cluster, and report any problems',
   failureCode: 1,
   run: async (args, client, warn) => {
-    const text = await client.list<NodeJson>('/v1/public', nodes =>
-      sortedTable(
-        { Name: 40, Hostname: 40, 'gRPC Port': -10, 'HTTP Port': -10, Connected: 0 },
-        nodes.map(node => [node.name, node.hostName, node.grpcPort, node.httpPort, node.connected ? '*' : ''])
-      )
-    )
+    const text = await client.list<NodeJson>('/v1/public', formatNodes)
     for (const finding of await findings(client)) warn(formatFinding(finding, args))
     return text
   }
+}
+
+/** The column `Role` appears only if a node has a role of its own, because scripts written for Axon Server parse this table. */
+function formatNodes(nodes: readonly NodeJson[]): string {
+  const hasRoles = nodes.some(({ role }) => role !== undefined && role !== 'PRIMARY')
+  return sortedTable(
+    {
+      Name: 40,
+      Hostname: 40,
+      'gRPC Port': -10,
+      'HTTP Port': -10,
+      ...(hasRoles && { Role: 15 }),
+      Connected: 0
+    },
+    nodes.map(({ name, hostName, grpcPort, httpPort, role, connected }) => [
+      name,
+      hostName,
+      grpcPort,
+      httpPort,
+      ...(hasRoles ? [role] : []),
+      connected ? '*' : ''
+    ])
+  )
 }
 
 /** Formats a health finding as one line. Its commands get the TLS options of the current command, because they need them too. */

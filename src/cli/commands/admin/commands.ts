@@ -13,7 +13,7 @@ import {
 } from './contexts.js'
 import { events } from './events.js'
 import { metrics } from './metrics.js'
-import { initCluster, registerNode, unregisterNode, updateLicense } from './nodes.js'
+import { initCluster, registerNode, setNodeRole, unregisterNode, updateLicense } from './nodes.js'
 import { pluginCommands } from './plugins.js'
 import { processors } from './processors.js'
 import { quarantineCommands } from './quarantine.js'
@@ -37,6 +37,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Cluster: [
     initCluster,
     registerNode,
+    setNodeRole,
     unregisterNode,
     cluster,
     status,

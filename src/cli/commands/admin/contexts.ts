@@ -32,7 +32,7 @@ export const registerContext: AdminCommand = {
   name: 'register-context',
   summary: 'create a context',
   description:
-    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created on the given nodes. If no nodes are given, all admin nodes join the new group as PRIMARY.',
+    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created on the given nodes. If no nodes are given, all admin nodes join the new group as PRIMARY. Nodes that have a role of their own (register-node --role) join every new group in that role.',
   options: [
     CONTEXT_OPTION,
     { flags: '-g, --replication-group <name>', description: 'name of an existing or new replication group' },

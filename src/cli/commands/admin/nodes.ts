@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
-import type { JoinClusterBody } from '../../../api/index.js'
+import type { JoinClusterBody, NodeJson, NodeRoleBody } from '../../../api/index.js'
 import { ADDRESS_FORMATS, parseAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { HttpStatusError } from './admin-client.js'
-import { queryString } from './members.js'
+import { NODE_OPTION, queryString } from './members.js'
 
 export const initCluster: AdminCommand = {
   name: 'init-cluster',
@@ -44,7 +44,12 @@ export const registerNode: AdminCommand = {
       description: `internal port of that node (default: ${INTERNAL_PORT})`
     },
     { flags: '-c, --context <names>', description: 'join only these contexts (comma-separated)' },
-    { flags: '--no-contexts', description: 'join the cluster without joining any context' }
+    { flags: '--no-contexts', description: 'join the cluster without joining any context' },
+    {
+      flags: '-r, --role <role>',
+      description:
+        'have this role in all present and future contexts: ACTIVE_BACKUP, PASSIVE_BACKUP, SECONDARY or MESSAGING_ONLY (default: PRIMARY)'
+    }
   ],
   example: 'register-node -S http://node-2:8024 -h node-1',
   run: async (args, client) => {
@@ -58,12 +63,43 @@ export const registerNode: AdminCommand = {
     if (!/^\d+$/.test(port)) throw new Error(`"${port}" is not a valid port number`)
     if (address.port !== undefined && address.port !== Number(port))
       throw new Error(`-h specifies port ${address.port} but -p specifies port ${port}; use only one of them`)
+    const role = args.text('role')
+    // A server that does not know node roles would ignore the member, and join every context as a PRIMARY.
+    if (role !== undefined && (await client.get<Partial<NodeJson>[]>('/v1/public')).some(node => !node.role))
+      throw new Error('The new node runs a version without node roles. Upgrade it, and try again')
     await client.change<JoinClusterBody>('POST', '/v1/cluster', {
       internalHostName: address.host,
       internalGrpcPort: Number(port),
       context: context ?? null,
-      noContexts: noContexts || null
+      noContexts: noContexts || null,
+      ...(role !== undefined && { role })
     })
+  }
+}
+
+export const setNodeRole: AdminCommand = {
+  name: 'set-node-role',
+  summary: 'give a node one role in all contexts',
+  description:
+    'Replaces the role of the node in every replication group, and adds it where it is not a member. A PRIMARY also joins _admin. A node with any other role leaves _admin, and joins every context that is created later. This works even if the node is down.',
+  options: [
+    NODE_OPTION,
+    {
+      flags: '-r, --role <role>',
+      description: 'PRIMARY, ACTIVE_BACKUP, PASSIVE_BACKUP, SECONDARY or MESSAGING_ONLY',
+      isRequired: true
+    },
+    {
+      flags: '--future-only',
+      description:
+        'leave the existing replication groups as they are; with PRIMARY, this just clears the role'
+    }
+  ],
+  example: 'set-node-role -n backup-1 -r PASSIVE_BACKUP',
+  run: async (args, client) => {
+    const path = `/v1/cluster/${encodeURIComponent(args.required('node'))}/role`
+    const body = { role: args.required('role'), futureOnly: args.has('future-only') }
+    return `${await client.change<NodeRoleBody>('PUT', path, body)}\n`
   }
 }
 

@@ -100,6 +100,12 @@ export const MYELIN_PROPERTIES = [
       '.autocluster.peers',
       null,
       'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it does not already belong to a cluster. This prevents split brain. See [Form a cluster](../how-to/form-a-cluster.md).'
+    ),
+    choice(
+      '.autocluster.role',
+      ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY', 'MESSAGING_ONLY'],
+      'PRIMARY',
+      '[Role](../concepts/node-roles.md#the-role-of-a-whole-node) with which this node joins its cluster automatically. Any role but `PRIMARY` applies to all present and future contexts, and `autocluster.contexts` is then ignored. To change the role of a node that has joined, use `myelin set-node-role`.'
     )
   ]),
   ...group('Replication', 'myelin', [
@@ -379,6 +385,22 @@ export const MYELIN_PROPERTIES = [
       '0',
       'Maximum age of the newest backup of each context, on any node, for example `26h`. The `backup` health component is `WARN` if a backup is older, or if there has never been one. `0` disables the check.',
       { min: 0, unit: 'h' }
+    ),
+    text(
+      '.backup.schedule',
+      null,
+      'Cron expression, in UTC, for [scheduled backups](../how-to/back-up.md#schedule-backups) of this node, for example `0 3 * * *`. With six fields, the first is seconds. The backups are written to `scheduled` in `axoniq.axonserver.controldb-backup-location`, and verified.'
+    ),
+    int(
+      '.backup.keep',
+      7,
+      'Number of scheduled backups to retain. Older ones are retained too if they hold data that no other backup has.',
+      { min: 1 }
+    ),
+    flag(
+      '.backup.prune-expired',
+      false,
+      'Also remove older scheduled backups whose only unique data consists of events deleted by retention.'
     ),
     int(
       '.backup.time-percent',

@@ -17,6 +17,7 @@ export const NODE_DIRECTORIES: NodeDirectories = {
   journal: JOURNAL_DIRECTORY,
   lastBackupFile: '/_last-backup.json',
   backupTimesFile: '/_backup-times.json',
+  scheduleFile: '/control/_backup-schedule.json',
   restoringFile: '/_restoring'
 }
 

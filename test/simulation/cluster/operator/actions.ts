@@ -39,7 +39,8 @@ export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
     1,
     onContext((console, context) => setRetention(console, context, '90', 90 * DAY_MS))
   ],
-  ['transformations', 2, onContext(transform)]
+  ['transformations', 2, onContext(transform)],
+  ['nodeRoles', 3, changeNodeRole]
 ]
 
 function onContext(
@@ -151,6 +152,17 @@ async function changeMember(console: Console, metadata: ClusterMetadata): Promis
   return console.send(
     `remove ${node} from ${group}${preserveEventStore ? ', preserving its event store' : ''}`,
     ({ administration }) => administration.removeMember(group, node, { preserveEventStore })
+  )
+}
+
+function changeNodeRole(console: Console, metadata: ClusterMetadata): Promise<unknown> {
+  const { random } = console
+  const node = pick(random, metadata.nodes).name
+  const role = pick(random, ['PRIMARY', ...NODE_ROLES])
+  const futureOnly = random.chance(0.2)
+  return console.send(
+    `give ${node} the role ${role}${futureOnly ? ' in future contexts' : ''}`,
+    ({ administration }) => administration.setNodeRole({ node, role }, { futureOnly })
   )
 }
 

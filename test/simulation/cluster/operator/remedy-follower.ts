@@ -80,6 +80,11 @@ export class RemedyFollower {
         administration.setMember(group, { node: node!, role: role! })
       )
     }
+    const [, active] = /set-node-role -n (\w+) -r PASSIVE_BACKUP/.exec(remedy) ?? []
+    if (active !== undefined)
+      return console.send(`give ${active} the role PASSIVE_BACKUP`, ({ administration }) =>
+        administration.setNodeRole({ node: active, role: 'PASSIVE_BACKUP' })
+      )
     const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
     if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
