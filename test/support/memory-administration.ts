@@ -47,6 +47,7 @@ class Cluster {
 
 /** An in-memory fake of cluster administration. It validates requests like a real cluster, but applies every change immediately. */
 export class MemoryAdministration implements Administration {
+  isJoining = false
   isRejoining = false
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()
@@ -110,6 +111,17 @@ export class MemoryAdministration implements Administration {
     for (const group of groups.values()) checkLastPrimary(group, name)
     for (const group of groups.values()) leave(group, name)
     nodes.delete(name)
+    this.#changed()
+  }
+
+  async setNodeRole(
+    { node, role }: NodeAndRole,
+    { futureOnly }: { futureOnly?: boolean | undefined } = {}
+  ): Promise<void> {
+    const { nodes } = this.#inCluster()
+    this.#checkNodes([{ node, role }])
+    this.requests.push({ node, role, futureOnly })
+    nodes.set(node, { ...nodes.get(node)!, role })
     this.#changed()
   }
 
