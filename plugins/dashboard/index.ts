@@ -1,4 +1,4 @@
-import { Administration, FormationStatus } from '../../src/cluster/index.js'
+import { Administration, ClusterToken, FormationStatus } from '../../src/cluster/index.js'
 import { EventStoreToken, StreamStatistics, TransformationStatistics } from '../../src/eventstore/index.js'
 import {
   all,
@@ -21,6 +21,7 @@ import { ClusterReader } from './cluster-reader.js'
 import { dashboardPages } from './documents.js'
 import { eventRoute } from './event-route.js'
 import { fileRoutes } from './file-routes.js'
+import { NodeReports } from './node-reports.js'
 import { StateRoutes } from './state-routes.js'
 import { StatsCollector } from './stats-collector.js'
 
@@ -38,6 +39,14 @@ const READER = {
   info: KernelInfo,
   clock: Clock
 }
+const REPORTS = {
+  administration: Administration,
+  cluster: ClusterToken,
+  eventStore: EventStoreToken,
+  calls: NodeCalls,
+  checks: lazy(all(HealthCheck)),
+  clock: Clock
+}
 const COLLECTOR = { reader: ClusterReader, messaging: MessagingToken, clock: Clock }
 
 /** Serves the web dashboard and the data that it displays. */
@@ -48,6 +57,7 @@ export default definePlugin({
   services: [
     provide(BrowserPages, {}, () => dashboardPages),
     provide(ClusterReader, READER, createReader),
+    provide(NodeReports, REPORTS, sources => new NodeReports(sources)),
     provide(StatsCollector, COLLECTOR, createCollector),
     provide(
       StateRoutes,
@@ -61,6 +71,8 @@ export default definePlugin({
     ),
     contribute(HttpRoutes, ClusterReader, reader => ({ routes: [...fileRoutes(), eventRoute(reader)] })),
     contribute(HttpRoutes, StateRoutes),
+    contribute(HttpRoutes, NodeReports),
+    contribute(NodeService, NodeReports),
     contribute(MetricsSource, StateRoutes),
     contribute(NodeService, ClusterReader)
   ]

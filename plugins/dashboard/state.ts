@@ -1,6 +1,7 @@
 // The JSON that the server sends to the dashboard. An unknown value is undefined, never 0.
 // This file is also compiled for the browser, so it imports only types, from files that do not depend on Node.js.
 
+import type { ScrubStatus } from '../../src/api/index.js'
 import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
 import type { PersistentStreamSummary } from '../../src/eventstore/features/streams/stream-summary.js'
@@ -10,12 +11,14 @@ import type {
 } from '../../src/eventstore/features/transformations/transformation-summary.js'
 import type { FailedMessages } from '../../src/messaging/handlers/failed-messages.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
+import type { Role } from '../../src/wire/access/role.js'
 
 export type {
   FailedMessages,
   Finding,
   PersistentStreamSummary,
   ProcessorWarning,
+  Role,
   Severity,
   TransformationRow
 }
@@ -33,6 +36,8 @@ export interface State {
   readonly user: string | undefined
   readonly mayAdminister: boolean
   readonly mayListPlugins: boolean
+  /** Whether the user may list the users and the registered applications. */
+  readonly mayListAccounts: boolean
   /** The health report of the cluster, limited to the contexts that the user may see. */
   readonly verdict: HealthReport
   readonly nodes: readonly NodeState[]
@@ -197,6 +202,55 @@ export interface Segment {
   readonly replaying: boolean
   readonly errorState: string
   readonly behindEvents: number | undefined
+}
+
+/** What one node reports to administrators. Nodes of different versions exchange it as JSON, so new members must be optional. */
+export interface NodeReport {
+  readonly node: string
+  readonly volumes: readonly Volume[]
+  /** Why the volumes could not be measured. */
+  readonly volumeError?: string | undefined
+  /** The certificates of the ports that use TLS, by port name. */
+  readonly certificates: Readonly<Record<string, PortCertificate>>
+  readonly replicas: readonly Replica[]
+  readonly scrub: ScrubStatus
+  readonly quarantine: { readonly entries: number; readonly bytes: number }
+}
+
+/** A file system that holds data of a node. */
+export interface Volume {
+  /** The mount point. */
+  readonly path: string
+  readonly holds: readonly string[]
+  readonly freeBytes: number
+  readonly totalBytes: number
+  /** Whether the free space is below `management.health.diskspace.threshold`. */
+  readonly isLow: boolean
+}
+
+/** A port's entry in the `tls` health component. Dates have the form `2030-01-31`. */
+export interface PortCertificate {
+  readonly names: readonly string[]
+  readonly issuer: string
+  readonly validUntil: string
+  readonly daysLeft: number
+  readonly authoritiesUntil?: string
+  /** Set if the certificate, its chain or its CA has expired or expires soon. */
+  readonly expiry?: 'expired' | 'soon'
+  /** Why the updated certificate files were rejected. */
+  readonly refused?: string
+}
+
+/** One node's replica of a context. `applied` is a Raft log index. */
+export interface Replica {
+  readonly context: string
+  readonly state: string
+  readonly term: number
+  readonly applied: number
+  readonly failure?: string | undefined
+  /** Undefined if the replica has no open event store. */
+  readonly lastToken?: number | undefined
+  readonly bytes?: number | undefined
 }
 
 /** A page of consecutive events. A position is a token when browsing a context, and a sequence number when browsing an aggregate. */

@@ -52,6 +52,7 @@ export function buildUserState(
     user: rights === ALL_RIGHTS ? undefined : rights.identity.name,
     mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
     mayListPlugins: rights.may(undefined, 'LIST_PLUGINS'),
+    mayListAccounts: rights.may(undefined, 'LIST_USERS') && rights.may(undefined, 'LIST_APPS'),
     verdict: administration.health(context => rights.sees(context)),
     nodes: administration
       .nodes()

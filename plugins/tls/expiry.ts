@@ -113,13 +113,16 @@ export function tlsMetrics(tls: { readonly ports: readonly TlsPortState[] }, clo
   }
 }
 
-function describe({ material: { certificate, authority }, reloadError }: TlsPortState, nowMs: number) {
+function describe({ material, reloadError }: TlsPortState, nowMs: number) {
+  const { certificate, authority } = material
+  const expiring = monitoredCertificates(material).filter(one => isExpiring(one, nowMs))
   return {
     names: certificateHosts(certificate),
     issuer: issuerOf(certificate),
     validUntil: formatDate(certificate.validTo),
     daysLeft: daysUntilExpiry(certificate, nowMs),
     ...(authority && { authoritiesUntil: formatDate(authority.validTo) }),
+    ...(expiring.length > 0 && { expiry: expiring.some(one => expiryMs(one) < nowMs) ? 'expired' : 'soon' }),
     ...(reloadError !== undefined && { refused: reloadError })
   }
 }

@@ -64,6 +64,12 @@ export class Tab {
     return this.page.getByRole('button', { name, exact: true }).last()
   }
 
+  /** Clicks a dialog's submit button, and waits until the dialog has closed. */
+  async submit(name: string): Promise<void> {
+    await this.button(name).click()
+    await this.page.getByRole('dialog').waitFor({ state: 'hidden' })
+  }
+
   /** Returns the total transfer size of all responses that the page has fully received, in bytes. */
   loadedBytes(): Promise<number> {
     return this.page.evaluate(

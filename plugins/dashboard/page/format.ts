@@ -33,6 +33,10 @@ export function roleName(role: string): string {
   return role.charAt(0) + role.slice(1).toLowerCase().replaceAll('_', ' ')
 }
 
+export function formatPercent(share: number, total: number): string {
+  return total === 0 ? NO_VALUE : `${Math.floor((100 * share) / total)}%`
+}
+
 export function formatAddress(host: string, port: number): string {
   return host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -1,7 +1,7 @@
 import { batch, effect, type ReadonlySignal, signal } from '@preact/signals'
 import type { State } from '../state.js'
 import { recordHistory } from './history.js'
-import { fetchJson, readServerEvents } from './server.js'
+import { fetchJson, isHidden, readServerEvents } from './server.js'
 
 const POLL_MS = 5000
 /** How long to wait for data. A stream can stay open without delivering anything if the node hangs or a proxy buffers it. */
@@ -11,11 +11,6 @@ const SILENCE_MS_MAX = 5000
 export const liveState = signal<State | undefined>(undefined)
 /** The error that has made the state stale, or undefined while the node is responding. */
 export const connectionError = signal<string | undefined>(undefined)
-
-export const isHidden = signal(document.hidden)
-document.addEventListener('visibilitychange', () => {
-  isHidden.value = document.hidden
-})
 
 /** Keeps `liveState` up to date while the tab is visible. */
 export function subscribeToState(wantsDetails: ReadonlySignal<boolean>): void {

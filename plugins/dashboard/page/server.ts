@@ -1,21 +1,40 @@
+import { signal } from '@preact/signals'
 import { type EventSourceMessage, EventSourceParserStream } from 'eventsource-parser/stream'
 import { useEffect, useState } from 'preact/hooks'
 
 const CALL_TIMEOUT_MS = 60_000
+/** The timeout of a change that reads whole event files before it responds. */
+export const LONG_CALL_TIMEOUT_MS = 3_600_000
+const REFRESH_MS = 3000
+
+export const isHidden = signal(document.hidden)
+document.addEventListener('visibilitychange', () => {
+  isHidden.value = document.hidden
+})
+
+/** Counts the changes that this page has sent, including failed ones, which may still have been applied. */
+const mutations = signal(0)
 
 /** A template tag that URL-encodes each value, so names may contain slashes and spaces. URLs must be relative to work behind a proxy. */
 export function url(strings: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return String.raw({ raw: strings }, ...values.map(encodeURIComponent))
 }
 
-export async function fetchJson<T>(path: string, signal: AbortSignal): Promise<T> {
+export async function fetchJson<T>(path: string, signal = AbortSignal.timeout(CALL_TIMEOUT_MS)): Promise<T> {
   return (await send(path, { signal })).json()
 }
 
 /** Sends a request that changes something. Resolves with the server's message, or rejects with its error message. */
-export async function sendMutation<Body>(method: string, path: string, json?: Body): Promise<string> {
+export async function sendMutation<Body>(
+  method: string,
+  path: string,
+  json?: Body,
+  timeoutMs = CALL_TIMEOUT_MS
+): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json)
-  const response = await send(path, { method, body, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })
+  const response = await send(path, { method, body, signal: AbortSignal.timeout(timeoutMs) }).finally(
+    () => mutations.value++
+  )
   return messageOf(await response.text())
 }
 
@@ -43,6 +62,26 @@ export function useJson<T>(path: string, version?: unknown): { value?: T; error?
     )
     return () => controller.abort()
   }, [path, version])
+  return result
+}
+
+/** Fetches JSON now, after each change, and every few seconds while the tab is visible. A slow response delays the next request. */
+export function usePolledJson<T>(path: string): { value?: T; error?: string } {
+  const [result, setResult] = useState<{ value?: T; error?: string }>({})
+  useEffect(() => {
+    const controller = new AbortController()
+    const poll = async () => {
+      while (!controller.signal.aborted) {
+        await fetchJson<T>(path, controller.signal).then(
+          value => setResult({ value }),
+          (error: Error) => controller.signal.aborted || setResult({ error: error.message })
+        )
+        await new Promise(resolve => setTimeout(resolve, REFRESH_MS))
+      }
+    }
+    if (!isHidden.value) void poll()
+    return () => controller.abort()
+  }, [path, mutations.value, isHidden.value])
   return result
 }
 

@@ -114,6 +114,12 @@ t.test('the overview', withBrowser(), async t => {
         await page.getByLabel('Topology').textContent(),
         /194 more applications.*node-47.*44 more nodes.*195 more contexts/
       )
+      await page.setViewportSize({ width: 375, height: 667 })
+      for (const name of [/194 more applications/, /44 more nodes/, /195 more contexts/]) {
+        const { x, width } = (await page.getByLabel('Topology').getByRole('link', { name }).boundingBox())!
+        t.ok(x >= 0 && x + width <= 375, `a phone shows the column with ${name.source}`)
+      }
+      await page.setViewportSize({ width: 1360, height: 860 })
       await tab.go('applications?instances=client-499')
       await tab.shows(/Instances 11 .*client-4999/)
       await tab.button('Sent/s').click()

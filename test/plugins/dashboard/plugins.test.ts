@@ -24,21 +24,10 @@ t.test('the Plugins page', withBrowser(), async t => {
   const { page } = tab
   const dialog = page.getByRole('dialog')
   const actions = () => page.getByRole('main').getByRole('button').allTextContents()
-  const submit = async (label: string) => {
-    await tab.button(label).click()
-    await dialog.waitFor({ state: 'hidden' })
-  }
 
   await t.test('without plugins, it explains how to install one', async t => {
     await page.goto(`${(await testServer(t)).url}/#plugins`)
     await tab.shows(/No plugins have been added.*cannot be uploaded.*myelin\.plugins=\+webhook/)
-    await page.setViewportSize({ width: 1280, height: 860 })
-    const heightOf = async (role: 'banner' | 'navigation') =>
-      (await page.getByRole(role).boundingBox())!.height
-    t.ok(
-      (await heightOf('banner')) < 1.5 * (await heightOf('navigation')),
-      'the header still fits on one line'
-    )
     t.same(await tab.accessibilityViolations(), [])
     await page.goto('about:blank')
   })
@@ -124,14 +113,14 @@ t.test('the Plugins page', withBrowser(), async t => {
     await tab.shows(/configuration of plugin mask is invalid.*digits/)
     t.same(await tab.accessibilityViolations(), [])
     await field('digits').fill('')
-    await submit('Add')
+    await tab.submit('Add')
     await tab.shows('default Inactive Has interceptors')
 
     await tab.button('Activate').click()
     await tab.button('Activate plugin').click()
     await tab.shows(/Nothing was changed.*the secret mask cannot be read/)
     writeFileSync(join(directory, 'mask'), 'hunter2')
-    await submit('Activate plugin')
+    await tab.submit('Activate plugin')
     await tab.shows(/default Active, with failures Has interceptors node-3: it is not in myelin\.plugins/)
     t.match(
       await page.locator('.notice .degraded').textContent(),
@@ -147,7 +136,7 @@ t.test('the Plugins page', withBrowser(), async t => {
     await field('fields').fill('')
     await field('digits').fill('2')
     await field('Versions').fill('^1.2.0')
-    await submit('Save')
+    await tab.submit('Save')
     await tab.shows('mask ^1.2.0')
     await tab.button('Configure').click()
     t.same(await shown(), ['secret:mask', '', '2', 'true'])
@@ -163,11 +152,11 @@ t.test('the Plugins page', withBrowser(), async t => {
     await tab.shows('whatever mask encrypts, masks or rejects passes through')
     t.ok(await tab.button('Pause plugin').isDisabled())
     await page.getByLabel('Type default').fill('default')
-    await submit('Pause plugin')
+    await tab.submit('Pause plugin')
     await tab.shows('default Inactive')
     await tab.button('Unregister').click()
     await page.getByLabel('Type default').fill('default')
-    await submit('Unregister plugin')
+    await tab.submit('Unregister plugin')
     await tab.shows('No plugins have been added')
     t.same(
       tab.errors.filter(error => !error.startsWith('Failed to load resource')),

@@ -8,8 +8,8 @@ export type FormValues = Readonly<Record<string, string>>
 export interface FormProps {
   /** Label of the submit button. */
   readonly submit: string
-  /** Applies the change with the field values, and resolves with the server's message. */
-  readonly run: (values: FormValues) => Promise<string | Notice>
+  /** Applies the change with the field values, and resolves with the server's message, or with nothing if it has called `showResult`. */
+  readonly run: (values: FormValues) => Promise<string | Notice | undefined>
   /** The name that the user must type to enable the submit button. Set this for irreversible changes. */
   readonly confirm?: string
   readonly close?: () => void

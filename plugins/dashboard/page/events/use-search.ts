@@ -1,7 +1,6 @@
 import { effect } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
-import { isHidden } from '../live.js'
-import { readServerEvents } from '../server.js'
+import { isHidden, readServerEvents } from '../server.js'
 
 const ROWS_MAX = 10_000
 const DRAW_MS = 200

@@ -34,6 +34,19 @@ export function HealthSummary({ state }: { state: State }) {
   )
 }
 
+/** Shows the findings of the given kinds. */
+export function Findings({ kinds, state }: { kinds: readonly string[]; state: State }) {
+  return (
+    <>
+      {state.verdict.findings
+        .filter(({ kind }) => kinds.includes(kind))
+        .map(finding => (
+          <FindingCard key={finding.title} finding={finding} state={state} />
+        ))}
+    </>
+  )
+}
+
 /** Shows a finding of the health report, with its impact and remedy. */
 export function FindingCard({ finding, state }: FindingProps) {
   const { severity, title, since, meaning, remedy, contexts, nodes } = finding

@@ -57,7 +57,8 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
   )
 }
 
-function backupOf({ process }: NodeState) {
+/** Shows the age and the outcome of a node's last backup. */
+export function backupOf({ process }: NodeState) {
   if (process?.backup === undefined) return NO_VALUE
   const { ageSeconds, hasFailed, isStale } = process.backup
   const age = ageSeconds === undefined ? 'None' : `${formatDuration(ageSeconds * 1000)} ago`

@@ -1,4 +1,3 @@
-import { signal } from '@preact/signals'
 import type {
   ConfigurePluginBody,
   PluginChangeResult,
@@ -22,9 +21,6 @@ export type Registration = PluginJson['contextInfoList'][number] & {
 
 /** Distinguishes the fields of a plugin's properties from the form's own. */
 const PROPERTY = 'property:'
-
-/** Counts the changes made on this page, so that each one reloads the list. */
-export const pluginChanges = signal(0)
 
 export function AddToContext({ plugin, contexts }: { plugin: string; contexts: readonly string[] }) {
   return (
@@ -196,8 +192,7 @@ async function change(
   path: string,
   body?: ConfigurePluginBody
 ): Promise<Notice> {
-  // A change that fails may still have been recorded.
-  const response = await sendMutation(method, `v1/plugins/${path}`, body).finally(() => pluginChanges.value++)
+  const response = await sendMutation(method, `v1/plugins/${path}`, body)
   const { warnings } = JSON.parse(response) as PluginChangeResult
   return warnings.length === 0
     ? { message }

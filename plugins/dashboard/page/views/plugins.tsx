@@ -2,15 +2,12 @@ import type { PluginJson } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
 import { ErrorMessage, Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { useJson } from '../server.js'
-import { AddToContext, pluginChanges, type Registration, RegistrationActions } from './plugin-forms.js'
-
-const REFRESH_MS = 3000
+import { usePolledJson } from '../server.js'
+import { AddToContext, type Registration, RegistrationActions } from './plugin-forms.js'
 
 /** Shows the plugins that operators have added, and their state in each context. */
 export function Plugins({ state }: { state: State }) {
-  const version = `${Math.floor(state.nowMs / REFRESH_MS)} ${pluginChanges.value}`
-  const { value: plugins, error } = useJson<PluginJson[]>('v1/plugins', version)
+  const { value: plugins, error } = usePolledJson<PluginJson[]>('v1/plugins')
   return (
     <>
       <Heading title="Plugins" note="The plugins that were added to the built-in ones." />
