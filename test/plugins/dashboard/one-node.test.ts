@@ -30,6 +30,9 @@ t.test('one node without access control', withBrowser(), async t => {
     'the node is initialised, and a DCB context is created, browsed and searched, using only the keyboard',
     async () => {
       await page.goto(base)
+      await follow('Storage')
+      await tab.shows(/State store, Journal \d+%.*Quarantine 0/)
+      await follow('Overview')
       await press('Initialise')
       await tab.shows('The cluster is healthy. 1 node, 2 contexts')
       await follow('Contexts')

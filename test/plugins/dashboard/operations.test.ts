@@ -36,6 +36,8 @@ t.test('an operator maintains the storage of a cluster', withBrowser(), async t 
       await run('node-1', `add-node-to-context -c ${context} -n ${node} -r PASSIVE_BACKUP`)
     await cluster.settled('node-1')
   }
+  await run('node-1', 'add-node-to-context -c solo -n node-3 -r MESSAGING_ONLY')
+  await cluster.settled('node-1')
   await cluster.kill('node-3')
   await cluster.start('node-3', {
     properties: {
@@ -57,6 +59,7 @@ t.test('an operator maintains the storage of a cluster', withBrowser(), async t 
     await tab.shows(
       /default node-1 Primary Leader .* default node-3 Passive backup Follower \d+ \d+ 0 2 [\d.]+ \w*B/
     )
+    await tab.shows('solo node-3 Messaging only Stores no events')
     t.same(await tab.accessibilityViolations(), [])
     await tab.go('certificates')
     await tab.shows(

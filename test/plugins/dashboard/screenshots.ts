@@ -14,7 +14,9 @@ const CURVES_MS = 15_000
 const VIEWS = [
   ['context', 'contexts?name=default', 'Size per replica'],
   ['commands', 'commands', 'Ledger$Write'],
-  ['event', 'events?at=12', 'Metadata']
+  ['event', 'events?at=12', 'Metadata'],
+  ['storage', 'storage', 'The quarantine of node-1 is empty'],
+  ['backups', 'backups', 'daily/monday']
 ] as const
 
 t.setTimeout(0)
@@ -40,6 +42,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   const application = new ClientProgram(javaApplication(classPath, [first!.address], 'SteeredMain'))
   t.teardown(() => application.kill())
   await application.printed('ready', 1, 200_000)
+  await cluster.run('node-1', 'backup', 'create', 'daily/monday')
   await tab.page.reload()
   await delay(CURVES_MS)
   await take('overview', 'The cluster is healthy')

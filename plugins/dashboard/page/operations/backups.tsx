@@ -43,11 +43,11 @@ export function Backups({ state }: { state: State }) {
     <>
       <Heading
         title="Backups"
-        note="A node writes backups to its own disk. Verify and restore them with the command myelin backup."
+        note="A node writes backups to its own disk. Verify and restore them on the command line."
       >
         {state.mayAdminister && <StartBackup state={state} />}
       </Heading>
-      <Findings kinds={['backupFailed', 'backupOverdue']} state={state} />
+      <Findings kinds={['backupFailed', 'backupLacksContext', 'backupOverdue']} state={state} />
       <Loaded<BackupStatus> path="v1/backups">
         {status => (
           <>

@@ -8,6 +8,7 @@ import { Findings } from '../views/findings.js'
 import { NodeReports } from './reports.js'
 
 const FINDING_KINDS = [
+  'backupLacksContext',
   'backupMissing',
   'copiesLost',
   'copyIncomplete',

@@ -1,7 +1,7 @@
 import type { ContextState, Group, ReplicationState, State } from '../../state.js'
 import { Heading, NotFound, Status, Tile } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatBytes, formatDuration, formatNames, formatNumber, roleName } from '../format.js'
+import { formatBytes, formatDuration, formatNames, formatNumber, formatPercent, roleName } from '../format.js'
 import { link, route } from '../route.js'
 import {
   CreateContext,
@@ -79,7 +79,7 @@ function QuotaTile({ name, usedBytes, quotaBytes, state }: QuotaTileProps) {
   const finding = state.verdict.findings.find(
     ({ kind, contexts }) => kind.startsWith('quota') && contexts.includes(name)
   )
-  const percent = `${Math.floor((100 * usedBytes) / quotaBytes)}%`
+  const percent = formatPercent(usedBytes, quotaBytes)
   return (
     <Tile
       label={`Storage quota of ${formatBytes(quotaBytes)}`}

@@ -29,6 +29,7 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
         { title: 'State', cell: stateOf },
         {
           title: 'Leads',
+          kind: 'numeric',
           cell: ({ name }) =>
             `${contexts.filter(({ leader }) => leader === name).length} of ${contexts.length}`
         },
@@ -39,12 +40,7 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
           value: ({ process }) => process && state.nowMs - process.startedAtMs,
           format: formatDuration
         },
-        { title: 'Client address', cell: node => formatAddress(node.hostName, node.grpcPort) },
-        {
-          title: 'Internal address',
-          cell: node => formatAddress(node.internalHostName, node.grpcInternalPort)
-        },
-        { title: 'HTTP', cell: node => node.httpPort || NO_VALUE },
+        { title: 'Client address', cell: addressesOf },
         { title: 'Version', cell: node => node.process?.version ?? NO_VALUE },
         { title: 'Last backup', cell: backupOf },
         offersRemoval && {
@@ -54,6 +50,17 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
         }
       ]}
     />
+  )
+}
+
+function addressesOf({ hostName, grpcPort, internalHostName, grpcInternalPort, httpPort }: NodeState) {
+  return (
+    <>
+      {formatAddress(hostName, grpcPort)}
+      <small>
+        internal {formatAddress(internalHostName, grpcInternalPort)}, HTTP {httpPort || NO_VALUE}
+      </small>
+    </>
   )
 }
 
