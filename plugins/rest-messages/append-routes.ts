@@ -13,9 +13,9 @@ import { encodeEvent, type LosslessMessage, parseLossless } from './message-json
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
 
 /** Encoding this many events takes a few milliseconds. */
-const EVENTS_PER_SLICE = 500
+export const EVENTS_PER_SLICE = 500
 
-const APPEND = {
+export const APPEND = {
   method: 'POST',
   group: 'Events',
   headers: ContextHeader,

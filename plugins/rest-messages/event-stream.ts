@@ -50,13 +50,13 @@ export function jsonSse(value: unknown, memory: Reservation, fields = ''): Itera
  */
 export async function* chunksOfEach(
   messages: AsyncIterable<Buffer>,
-  toChunks: (message: Buffer) => Iterable<string>,
+  toChunks: (message: Buffer) => Iterable<string> | AsyncIterable<string>,
   messagesMax = Number.POSITIVE_INFINITY
 ): AsyncGenerator<string> {
   const iterator = messages[Symbol.asyncIterator]()
   async function* chunksOfNext(): AsyncGenerator<string, boolean> {
     const { done, value } = await iterator.next()
-    if (!done) for (const chunk of toChunks(value)) yield chunk
+    if (!done) yield* toChunks(value)
     return !done
   }
   try {

@@ -1,5 +1,6 @@
 import { Clients, Clock, contribute, definePlugin, HttpRoutes } from '../../src/plugin-api.js'
 import { appendRoutes } from './append-routes.js'
+import { dcbRoutes } from './dcb-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
 import { readRoutes } from './read-routes.js'
 import { searchRoute } from './search-route.js'
@@ -12,8 +13,8 @@ export default definePlugin({
   kernel: '*',
   services: [
     contribute(HttpRoutes, { clients: Clients, clock: Clock }, ({ clients, clock }) => ({
-      routes: [readRoutes, appendRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(routes =>
-        routes(clients, clock)
+      routes: [readRoutes, appendRoutes, dcbRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(
+        routes => routes(clients, clock)
       )
     }))
   ]

@@ -5,6 +5,11 @@ export const CHUNK_LENGTH = 64 * 1024
 /** Estimated memory of one member or element, excluding its characters. */
 const MEMBER_BYTES = 128
 
+/** A value that is JSON already, and is produced piece by piece from a message that is charged already. */
+export class RawJson {
+  constructor(readonly texts: Iterable<string>) {}
+}
+
 /**
  * Yields plain data as JSON between `prefix` and `suffix`, in chunks of moderate size. A `bigint` keeps all its digits, and a `Buffer`
  * becomes the string that it holds in UTF-8. Escaping can make a message six times as long, so a large one is never converted as a whole.
@@ -35,7 +40,8 @@ export function* jsonChunks(
 
 function estimateDecodedBytes(value: unknown): number {
   if (typeof value === 'string') return 2 * value.length
-  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return 0
+  if (typeof value !== 'object' || value === null || Buffer.isBuffer(value) || value instanceof RawJson)
+    return 0
   let bytes = 0
   for (const [name, member] of Object.entries(value))
     bytes += MEMBER_BYTES + 2 * name.length + estimateDecodedBytes(member)
@@ -44,6 +50,7 @@ function estimateDecodedBytes(value: unknown): number {
 
 function* jsonTexts(value: unknown): Generator<string> {
   if (typeof value === 'bigint') yield String(value)
+  else if (value instanceof RawJson) yield* value.texts
   else if (typeof value === 'string' || Buffer.isBuffer(value)) yield* stringTexts(value)
   else if (typeof value !== 'object' || value === null) yield JSON.stringify(value)
   else {

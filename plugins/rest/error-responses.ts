@@ -51,7 +51,10 @@ export class ErrorResponses {
       }
     }
     const status = Math.min(error.statusCode ?? 500, 500)
-    if (status === 500) {
+    // Fastify reports a caller that disconnects before the first chunk of a stream as an error.
+    const isAbandoned =
+      request.socket.destroyed && (error as NodeJS.ErrnoException).code === 'ERR_STREAM_PREMATURE_CLOSE'
+    if (status === 500 && !isAbandoned) {
       const path = request.route && this.options.contextPath + request.route.path
       this.options.log.error({ method: request.method, path, error }, 'HTTP request failed')
     }

@@ -5,5 +5,5 @@
 export { readEventContent, readPayload } from './event-content.js'
 export { LastFields } from './scan/last-fields.js'
 export { wrapMessage } from './scan/splice.js'
-export { encodeTypedMap, readTypedList, readTypedMap, type TypedValue } from './scan/typed-values.js'
+export { encodeTypedMap, readMap, readTypedList, readTypedMap, type TypedValue } from './scan/typed-values.js'
 export { ENTRIES_MAX } from './scan/validation.js'

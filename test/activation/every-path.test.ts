@@ -69,8 +69,14 @@ async function read<Request>(
   assertServed(rpc.path, Buffer.concat(encoded).toString(), count)
 }
 
-async function readHttp(path: string, count: number): Promise<void> {
-  const text = await (await fetch(server.url + path)).text()
+const post = (body: object) => ({
+  method: 'POST',
+  headers: { 'Content-Type': 'application/json' },
+  body: JSON.stringify(body)
+})
+
+async function readHttp(path: string, count: number, init?: RequestInit): Promise<void> {
+  const text = await (await fetch(server.url + path, init)).text()
   // The dashboard gets payloads in Base64.
   assertServed(
     path,
@@ -154,6 +160,10 @@ t.test('a DCB context', async () => {
   await read(client, rpcs.DcbSnapshotStore.GetLast, [{ key }], 1)
   await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
   await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a' }], 1)
+
+  const events = [{ event: { name: 'T', payload: data.toString('base64') } }]
+  await fetch(`${server.url}/v2/dcbEvents?context=tagged`, post({ events }))
+  await readHttp('/v2/dcbEvents/source?context=tagged', 5, post([]))
 })
 
 const WITHOUT_CONTENT =

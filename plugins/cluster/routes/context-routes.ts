@@ -56,6 +56,11 @@ const CONTEXT_PROPERTIES = [
   }).map(([key, description]) => ({ key, description, updatable: true }))
 ]
 
+const ContextSummary = Type.Object({
+  contextName: ContextName,
+  dcbContext: Type.Boolean(),
+  replicationGroup: ContextJson.properties.replicationGroup
+})
 const ContextParameter = Type.String({ description: 'Context name', examples: ['orders'] })
 const READ = { method: 'GET', operation: 'AUTHENTICATED', group: 'Contexts' } as const
 const CHANGE = {
@@ -102,6 +107,25 @@ export function contextRoutes(
       },
       handle: ({ rights }) => ({
         json: administration.contexts().filter(({ context }) => rights.may(context))
+      })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v2/contexts',
+      summary: 'List the contexts, and whether each is a DCB context',
+      responses: {
+        200: { description: 'The contexts visible to the caller', schema: Type.Array(ContextSummary) }
+      },
+      handle: ({ rights }) => ({
+        json: administration
+          .contexts()
+          .filter(({ context }) => rights.may(context))
+          // Scripts search the text of the response for the first two members, in this order.
+          .map(({ context, dcbContext = false, replicationGroup }) => ({
+            contextName: context,
+            dcbContext,
+            replicationGroup
+          }))
       })
     }),
     defineRoute({

@@ -11,7 +11,7 @@ import {
   type Variant,
   waitAtMost
 } from './attack.js'
-import { CLASSIC_CONTEXT, type Fixture, SCRATCH_CONTEXT, tokenOf } from './fixture.js'
+import { CLASSIC_CONTEXT, DCB_CONTEXT, type Fixture, SCRATCH_CONTEXT, tokenOf } from './fixture.js'
 import { jsonVariants, type Schema } from './json-variants.js'
 
 /** The part of an OpenAPI Operation Object that determines the attacks. */
@@ -51,6 +51,7 @@ const FIXTURE_NAMES: Readonly<Record<string, string>> = {
 /** Replacements for the values in the documented examples. */
 const FIXTURE_VALUES: Readonly<Record<string, string>> = {
   'com.acme.PlaceOrder': 'place',
+  'com.acme.CourseCreated': 'T',
   'com.acme.FindOrders': 'find',
   'groupby(payloadType, count())': 'select(payloadData)'
 }
@@ -95,7 +96,8 @@ class HttpTarget implements Target {
     this.name = `${method} ${path}`
     this.attacker = leastRoleFor(route['x-operation'])
     // An administrator may delete or reconfigure a context, and so gets one that nobody else needs.
-    this.#context = this.attacker === 'ADMIN' ? SCRATCH_CONTEXT : CLASSIC_CONTEXT
+    const ownContext = path.startsWith('/v2/dcbEvents') ? DCB_CONTEXT : CLASSIC_CONTEXT
+    this.#context = this.attacker === 'ADMIN' ? SCRATCH_CONTEXT : ownContext
     const { example = {} } = route.requestBody?.content['application/json'] ?? {}
     this.#body =
       route.requestBody && JSON.parse(JSON.stringify(example), (name, value) => this.#adapt(name, value))
@@ -182,7 +184,7 @@ class HttpTarget implements Target {
   }: Changes): Buffer {
     let { path } = this
     const search = new URLSearchParams()
-    const headers = new Map([['AxonIQ-Context', this.attacker === 'ADMIN' ? '_admin' : CLASSIC_CONTEXT]])
+    const headers = new Map([['AxonIQ-Context', this.attacker === 'ADMIN' ? '_admin' : this.#context]])
     if (this.attacker === 'VIEW_CONFIGURATION') headers.clear()
     if (this.attacker !== 'NONE') headers.set('AxonIQ-Access-Token', tokenOf(this.attacker))
     if (body !== '') headers.set('Content-Type', 'application/json')
