@@ -114,6 +114,8 @@ export interface Transformations {
 /** The progress of one node in applying the transformations of a context. */
 export interface TransformationProgress extends Omit<TransformationSummary, 'context' | 'newest'> {
   readonly node: string
+  /** The newest transformation that the node knows, to which its progress refers. `myelin erase` reads it. */
+  readonly newestId?: string | undefined
 }
 
 /** The size and append rate of one replica of a context. */

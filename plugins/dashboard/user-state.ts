@@ -102,5 +102,10 @@ function transformationsOf(
     )
     .sort((one, other) => (one.node < other.node ? -1 : 1))
   const listing = replicas.find(({ node }) => node === leader) ?? replicas[0]
-  return listing && { newest: listing.newest, work: replicas.map(({ newest: _, ...work }) => work) }
+  return (
+    listing && {
+      newest: listing.newest,
+      work: replicas.map(({ newest, ...work }) => ({ ...work, newestId: newest[0]?.id }))
+    }
+  )
 }

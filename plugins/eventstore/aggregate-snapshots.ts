@@ -1,4 +1,4 @@
-import { type ContextStore, snapshotFeature } from '../../src/eventstore/index.js'
+import { type ContextStore, isBlankSnapshot, snapshotFeature } from '../../src/eventstore/index.js'
 import { GetAggregateSnapshotsRequest } from '../../src/wire/generated/event.js'
 import { requestDecoder, scanEvent } from '../../src/wire/index.js'
 
@@ -8,10 +8,12 @@ const decodeRequest = requestDecoder('event.GetAggregateSnapshotsRequest', GetAg
 export async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
   const { aggregateId, initialSequence, maxSequence, maxResults } = decodeRequest(request)
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
-  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0; remaining--) {
+  for (let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY; remaining > 0; ) {
     const batch = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, 1)
     if (batch.length === 0) return
     to = scanEvent(batch[0]!).sequenceNumber - 1
-    yield batch
+    const served = batch.filter(snapshot => !isBlankSnapshot(snapshot))
+    remaining -= served.length
+    yield served
   }
 }

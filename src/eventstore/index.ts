@@ -52,7 +52,7 @@ export {
   retentionFeature
 } from './features/retention/retention-feature.js'
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
-export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
+export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
 export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
 export {

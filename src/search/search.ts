@@ -38,8 +38,12 @@ export class Search {
     if (!query.stages.some(term => term.kind === 'call' && term.name === 'limit'))
       stages.push(limitStage(options.defaultLimit, columns))
     this.scope = deriveScanScope(query, options.defaultLimit)
-    const isShown = (column: string) =>
-      column === 'token' ? this.scope.aggregateId === undefined : column !== 'tags' || options.hasTags
+    const shown: Record<string, boolean> = {
+      token: this.scope.aggregateId === undefined,
+      tags: options.hasTags,
+      transformable: false
+    }
+    const isShown = (column: string) => shown[column] ?? true
     this.columns = columns === EVENT_COLUMNS ? columns.filter(isShown) : columns
     this.waiting = new RowBuffer(this.columns, options.rowBytesMax)
     this.#first = stages.reduceRight<RowSink>((next, stage) => stage.connect(next), this.waiting)
@@ -52,11 +56,13 @@ export class Search {
     const { sinceMs, aggregateId } = this.scope
     if (sinceMs !== undefined && event.timestamp < sinceMs) return
     const key = aggregateId === undefined ? token : event.aggregateSequenceNumber
+    // The events of one aggregate arrive in the classic form, however they were appended.
+    const isDcbEvent = aggregateId === undefined ? content.isDcbEvent : undefined
     try {
       this.#first.put({
         id: { key, values: [key] },
         sort: [key],
-        cells: eventColumnReader(tags ? { ...content, tags } : content, key)
+        cells: eventColumnReader({ ...content, tags: tags ?? content.tags, isDcbEvent }, key)
       })
     } catch (error) {
       if (!(error instanceof QueryError)) throw error

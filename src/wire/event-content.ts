@@ -13,6 +13,8 @@ export interface EventContent {
   metaData(entriesMax?: number): Map<string, TypedValue>
   /** The tags, each as `key=value`. */
   readonly tags: readonly string[]
+  /** Whether the event was appended through the DCB API. Undefined if that is not known. */
+  readonly isDcbEvent: boolean | undefined
 }
 
 /**
@@ -40,7 +42,8 @@ export function readEventContent(stored: Buffer, token = 0): EventContent {
       payload: fields.has(ClassicTag.payload) ? readPayload(fields.bytes(ClassicTag.payload)) : undefined
     },
     metaData: entriesMax => readTypedMap(bytes, ClassicTag.metaData >>> 3, entriesMax),
-    tags: hasAggregate ? [`${aggregateType}=${aggregateIdentifier}`] : []
+    tags: hasAggregate ? [`${aggregateType}=${aggregateIdentifier}`] : [],
+    isDcbEvent: false
   }
 }
 
@@ -81,6 +84,7 @@ function readTagged(tagged: Buffer, token: number): EventContent {
     },
     metaData: entriesMax =>
       readMap(event, DcbTag.metaData >>> 3, (start, end) => event.toString('utf8', start, end), entriesMax),
-    tags: readRepeated(tagged, TaggedTag.tag >>> 3).map(readTagText)
+    tags: readRepeated(tagged, TaggedTag.tag >>> 3).map(readTagText),
+    isDcbEvent: true
   }
 }

@@ -19,7 +19,8 @@ const READERS: Readonly<Record<string, (content: EventContent, token: number) =>
   timestamp: ({ event: { timestamp } }) =>
     Math.abs(timestamp) > DATE_MS_MAX ? timestamp : new Date(timestamp),
   metaData: content => new Map([...content.metaData()].map(([key, value]) => [key, fromTyped(value)])),
-  tags: ({ tags }) => [...tags]
+  tags: ({ tags }) => [...tags],
+  transformable: ({ isDcbEvent }) => (isDcbEvent === undefined ? null : !isDcbEvent)
 }
 
 /** The columns of an event, in display order. */

@@ -1,4 +1,4 @@
-import { type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
+import { readEventContent, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeEntry } from '../../core/entry.js'
@@ -29,6 +29,15 @@ export interface SnapshotDeps {
       caller?: Cancellable
     ): Promise<void>
   }
+}
+
+/**
+ * Returns whether a snapshot has the payload type of a deleted event. The protocol cannot delete a snapshot, so erasure overwrites it with a
+ * blank one. That must never be served, because a client would take it for the aggregate's state and skip the events before it.
+ */
+export function isBlankSnapshot(snapshot: Buffer): boolean {
+  // Only the type counts, because an interceptor may have encrypted the empty data.
+  return readEventContent(snapshot).event.payload?.type === 'empty'
 }
 
 /** Implements the snapshot RPCs of the EventStore service. */
@@ -79,9 +88,10 @@ export class SnapshotApi {
     return this.state.read(async ({ stored }) => stored.has(aggregateId))
   }
 
-  /** Returns the newest snapshot with a sequence number of at most `to`, without a read barrier. */
-  newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
-    return this.state.read(({ stored }) => stored.newest(aggregateId, to))
+  /** Returns the newest snapshot with a sequence number of at most `to`, unless it is blank. There is no read barrier. */
+  async newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
+    const newest = await this.state.read(({ stored }) => stored.newest(aggregateId, to))
+    return newest && isBlankSnapshot(newest.event) ? undefined : newest
   }
 
   /** Returns up to `limit` ids of aggregates that have snapshots, in byte order, starting after `after` if it is given. */
