@@ -28,6 +28,14 @@ export class ParsedArguments {
     return text
   }
 
+  /** Returns an option's value as a non-negative integer, or undefined if it is absent. Throws if it is anything else. */
+  integer(name: string): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    if (!/^\d{1,15}$/.test(text)) throw new Error(`--${name} must be a non-negative integer, not "${text}"`)
+    return Number(text)
+  }
+
   /** Returns whether a boolean flag was given. */
   has(name: string): boolean {
     return this.values[name] === true

@@ -99,6 +99,11 @@ export class AdminClient {
     return JSON.parse(await this.#get(path, timeoutMs)) as T
   }
 
+  /** Fetches a plain text response. */
+  getText(path: string, timeoutMs?: number): Promise<string> {
+    return this.#send('GET', path, { headers: { Accept: 'text/plain' }, timeoutMs })
+  }
+
   /** Yields the server-sent events that have data, until the server closes the stream. */
   async *stream(path: string): AsyncGenerator<ServerEvent> {
     const response = await this.#open('GET', path, {

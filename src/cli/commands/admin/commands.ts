@@ -1,5 +1,6 @@
 import type { AdminCommand } from '../../cli-command.js'
 import type { OptionDefinition } from '../../options.js'
+import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
 import { cluster } from './cluster.js'
 import {
@@ -11,11 +12,14 @@ import {
   registerContext,
   updateContext
 } from './contexts.js'
+import { diagnose } from './diagnose/index.js'
+import { erase } from './erase/index.js'
 import { events } from './events.js'
 import { metrics } from './metrics.js'
 import { initCluster, registerNode, unregisterNode, updateLicense } from './nodes.js'
 import { pluginCommands } from './plugins.js'
 import { processors } from './processors.js'
+import { purgeEvents } from './purge-events.js'
 import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
 import { repair } from './repair.js'
@@ -30,6 +34,7 @@ import {
 import { scrub } from './scrub.js'
 import { shred } from './shred.js'
 import { status } from './status.js'
+import { streams } from './streams.js'
 import { deleteUser, registerUser, users } from './users.js'
 
 /** The admin commands by heading, in the order in which the help and the documentation list them. */
@@ -40,6 +45,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     unregisterNode,
     cluster,
     status,
+    diagnose,
     scrub,
     repair,
     quorumRecovery,
@@ -64,7 +70,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     deleteNodeFromReplicationGroup,
     transferLeadership
   ],
-  Events: [events],
+  Events: [events, append, streams, erase, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],
   Plugins: [...pluginCommands, shred],

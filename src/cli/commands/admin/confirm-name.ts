@@ -8,8 +8,12 @@ export const YES_OPTION: OptionDefinition = {
 
 /** On a terminal, shows the warning and throws unless the user types `name`. Does not prompt in scripts or with `--yes`. */
 export async function confirmName(args: ParsedArguments, name: string, warning: string): Promise<void> {
-  if (args.has('yes') || process.stdin.isTTY !== true) return
-  await promptForName(name, `${warning}\nType ${name} to confirm: `)
+  if (isPrompting(args)) await promptForName(name, `${warning}\nType ${name} to confirm: `)
+}
+
+/** Returns whether `confirmName` would prompt. */
+export function isPrompting(args: ParsedArguments): boolean {
+  return !args.has('yes') && process.stdin.isTTY === true
 }
 
 /** Shows a prompt and throws unless the next line of standard input is `name`. */

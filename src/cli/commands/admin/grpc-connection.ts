@@ -21,3 +21,15 @@ export async function connectGrpc(endpoint: GrpcEndpoint, context: string): Prom
   const { connect } = await import('../../../client/entry.js')
   return connect({ ...endpoint, context, name: 'myelin-cli', onError: () => {} })
 }
+
+/** Loads the codecs of all rpcs on demand, for `Client.call`. */
+export async function loadRpcs() {
+  return (await import('../../../client/entry.js')).rpcs
+}
+
+/** Waits for the end of a call, and returns all its responses. */
+export async function responsesOf<Response>(call: AsyncIterable<Response>): Promise<Response[]> {
+  const responses: Response[] = []
+  for await (const response of call) responses.push(response)
+  return responses
+}

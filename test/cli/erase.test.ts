@@ -1,0 +1,226 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import t from 'tap'
+import { type Client, connect, type NewEvent, rpcs } from '../../src/client/entry.js'
+import { TransformationState } from '../../src/wire/generated/event.js'
+import { runMyelin, until } from '../support/cluster-processes.js'
+import { filesWith } from '../support/files-with.js'
+import { killOnExit } from '../support/process-guard.js'
+import { ServerProcess } from '../support/server-process.js'
+import { shippedServer } from '../support/shipped-server.js'
+
+const { CancelTransformation, StartTransformation, Transformations } = rpcs.EventTransformationService
+const ADMIN_TOKEN = 'the-token-of-the-administrator'
+const TOKEN = 'the-token-of-the-data-officer'
+
+// The row limits are far below the number of events that the tests select.
+const server = await ServerProcess.start({
+  properties: {
+    'axoniq.axonserver.accesscontrol.enabled': 'true',
+    'axoniq.axonserver.accesscontrol.admin-token': ADMIN_TOKEN,
+    'axoniq.axonserver.query.limit': '5',
+    'myelin.search.rows-max': '700'
+  }
+})
+t.teardown(() => server.remove())
+
+async function administer(method: string, path: string, body?: object): Promise<void> {
+  const headers = { 'AxonIQ-Access-Token': ADMIN_TOKEN, 'Content-Type': 'application/json' }
+  const response = await fetch(server.url + path, { method, headers, body: JSON.stringify(body ?? {}) })
+  if (!response.ok) throw new Error(await response.text())
+}
+await administer('POST', '/v1/applications', {
+  name: 'officer',
+  token: TOKEN,
+  roles: [{ context: '*', roles: ['TRANSFORM_ADMIN', 'READ_EVENTS', 'PUBLISH_EVENTS'] }]
+})
+
+async function createContext(context: string, dcbContext = false) {
+  await administer('POST', '/v1/context', { context, replicationGroup: 'default', dcbContext })
+  const client = await connect({ servers: [server.address], context, token: TOKEN })
+  t.teardown(() => client.close())
+  const common = ['erase', '-c', context, '-S', server.url, '-t', TOKEN]
+  return { client, common, erase: (...args: string[]) => runMyelin([...common, ...args]) }
+}
+
+async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const found: Item[] = []
+  for await (const item of items) found.push(item)
+  return found
+}
+
+const position = (id: string, sequence: number) => ({ type: 'Customer', id, sequence })
+const eventOf = (id: string, sequence: number, data: string, timestamp?: number): NewEvent => ({
+  type: 'Moved',
+  data,
+  timestamp,
+  metadata: { by: data },
+  aggregate: position(id, sequence)
+})
+const filler = (count: number, data = 'other') =>
+  Array.from({ length: count }, () => ({ type: 'Ticked', data }))
+const typesOf = async (client: Client, id: string) =>
+  (await all(client.events.aggregate(id, { snapshot: true }))).map(({ type }) => type)
+const newest = async (client: Client) => (await all(client.call(Transformations, [{}])))[0]
+
+async function countErased(client: Client): Promise<number> {
+  const head = await client.events.head()
+  let count = 0
+  for await (const event of client.events.stream()) {
+    if (event.type === 'empty') count++
+    if (event.position === head - 1) break
+  }
+  return count
+}
+
+await t.test(
+  'an aggregate is erased from the disks, with its snapshots, and can still be appended to',
+  async t => {
+    const { client, common, erase } = await createContext('customers')
+    const id = 'ada "7" | \\'
+    await client.events.append([eventOf('bob', 0, 'kept-address'), eventOf(id, 0, 'secret-address')])
+    await client.events.append(filler(1500))
+    await client.events.append([eventOf(id, 1, 'secret-address'), ...filler(900)])
+    await client.events.append([eventOf(id, 2, 'secret-address', 1)])
+    await client.events.saveSnapshot({ type: 'State', data: 'kept-address', aggregate: position('bob', 0) })
+    for (const sequence of [0, 2])
+      await client.events.saveSnapshot({
+        type: 'State',
+        data: 'secret-address',
+        aggregate: position(id, sequence)
+      })
+
+    const preview = await erase('-a', id, '--dry-run')
+    t.match(preview, {
+      exitCode: 0,
+      output: /3 events and 2 snapshots.*\n1 .*\n1502 .*\n2403 .*Nothing was changed/s
+    })
+    t.notMatch(preview.output, /secret/)
+    t.match(await erase('-a', id), {
+      exitCode: 1,
+      errors: /Nothing was changed, because the input did not match/
+    })
+    t.equal(await newest(client), undefined, 'neither has started a transformation')
+    t.not(filesWith(server.directory, 'secret-address').length, 0)
+
+    t.match(await runMyelin([...common, '-a', id], undefined, 'customers\n'), {
+      exitCode: 0,
+      output: /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nEarlier backups/
+    })
+    t.same(filesWith(server.directory, 'secret-address'), [])
+    t.equal(await countErased(client), 3)
+    t.same(await typesOf(client, id), ['empty', 'empty', 'empty'])
+    t.same(await typesOf(client, 'bob'), ['State'])
+    t.notMatch((await newest(client))!.description, /ada/)
+    t.match(await erase('-a', id), {
+      exitCode: 0,
+      errors: /Already erased: 3 events/,
+      output: /^Checked the previous/
+    })
+    await t.rejects(client.events.append([eventOf(id, 2, 'again')]), { code: 'AXONIQ-2000' })
+    await client.events.append([eventOf(id, 3, 'new')])
+    t.match(await erase('-a', 'nobody'), { exitCode: 3 })
+  }
+)
+
+await t.test(
+  'a search erases only what matches, and the aggregate is then loaded from its events',
+  async t => {
+    const { client, erase } = await createContext('partly')
+    await client.events.append(['a', 'wrong', 'c'].map((data, sequence) => eventOf('ada', sequence, data)))
+    for (const sequence of [0, 2])
+      await client.events.saveSnapshot({
+        type: 'State',
+        data: sequence,
+        aggregate: position('ada', sequence)
+      })
+    for (const invalid of ['payloadType = "Moved" | limit(1)', 'last hour', 'select(token)', ' '])
+      t.match(await erase(invalid, '--yes'), { exitCode: 1 }, `"${invalid}" is refused`)
+
+    const query = 'aggregateIdentifier = "ada" | payloadData contains "wrong"'
+
+    const { output } = await erase(query, '--yes', '-o', 'json')
+    t.has(JSON.parse(output), { events: 1, snapshots: 1, changed: true })
+    t.same(await typesOf(client, 'ada'), ['Moved', 'empty', 'Moved'])
+    const snapshots = await all(
+      client.call(rpcs.EventStore.ListAggregateSnapshots, [{ aggregateId: 'ada', maxResults: 1 }])
+    )
+    t.match(snapshots, [{ aggregateSequenceNumber: 0 }], 'the snapshot from before the event remains')
+  }
+)
+
+await t.test(
+  'an erasure resumes after it is interrupted or killed, and leaves other transformations alone',
+  async t => {
+    const { client, common, erase } = await createContext('large')
+    const count = 6000
+    await client.events.append([...filler(count, 'doomed'), ...filler(10)])
+    const query = 'payloadData contains "doomed"'
+
+    const [foreign] = await all(client.call(StartTransformation, [{ description: 'fix prices' }]))
+    t.match(await erase(query, '--yes'), { exitCode: 1, errors: /"fix prices"\) is open/ })
+    t.match(await erase('--cancel'), { exitCode: 1 })
+    await all(client.call(CancelTransformation, [foreign!]))
+
+    /** Signals the command once it has prepared more events. */
+    async function stopMidway(signal: NodeJS.Signals): Promise<number | null> {
+      const before = await newest(client)
+      const sequence = before?.state === TransformationState.ACTIVE ? before.sequence : -1
+      const child = spawn(process.execPath, [shippedServer(), ...common, query, '--yes'], {
+        stdio: 'ignore',
+        detached: true
+      })
+      killOnExit(child)
+      const exited = once(child, 'exit')
+      const hasAdvanced = async () => {
+        const now = await newest(client)
+        return now?.state === TransformationState.ACTIVE && now.sequence > sequence
+      }
+      while (child.exitCode === null && !(await hasAdvanced()));
+      child.kill(signal)
+      return (await exited)[0]
+    }
+    t.equal(await stopMidway('SIGINT'), 130)
+    t.match(await erase('token = 1', '--yes'), { exitCode: 1, errors: /of other events is open.*--cancel/ })
+    t.match(await erase('--cancel'), { exitCode: 0 })
+    t.equal(await stopMidway('SIGKILL'), null)
+    t.equal(await countErased(client), 0)
+
+    await client.events.append(filler(1, 'doomed'))
+    t.match(await erase(query, '--yes'), {
+      exitCode: 0,
+      errors: /Continuing erasure/,
+      output: /^Erased 6,001 events/
+    })
+    t.equal(await countErased(client), count + 1)
+    t.same(filesWith(server.directory, '"doomed"'), [])
+  }
+)
+
+await t.test('events with DCB tags are reported, and the others are erased only on request', async t => {
+  const { client, erase } = await createContext('converted')
+  await client.events.append([...filler(2), eventOf('ada', 0, 'classic')])
+  await administer('PUT', '/v1/context/converted/dcb')
+  await until('the context serves DCB calls', () =>
+    all(client.events.source([])).then(
+      () => true,
+      () => false
+    )
+  )
+  await client.events.append([eventOf('ada', 1, 'positioned')])
+  await client.events.append([{ type: 'Tagged', data: 1, tags: { Customer: 'ada' } }])
+  await client.events.append([{ type: 'Tagged', data: 2, tags: { Account: '1', Customer: 'ada' } }])
+
+  const refused = await erase('-a', 'ada', '--yes')
+  t.match(refused, {
+    exitCode: 5,
+    output: /2 events and 0.*2 events with DCB tags.*plugin encryption.*--skip-tagged/s
+  })
+  t.match(await erase('payloadType = "Tagged"', '--yes'), {
+    exitCode: 5,
+    output: /0 events.*2 events with DCB tags/s
+  })
+  t.equal(await newest(client), undefined)
+  t.match(await erase('-a', 'ada', '--yes', '--skip-tagged'), { exitCode: 0 })
+  t.same(await typesOf(client, 'ada'), ['empty', 'empty', 'Tagged', 'Tagged'])
+})

@@ -1,0 +1,107 @@
+import t from 'tap'
+import { connect, rpcs } from '../../src/client/entry.js'
+import { runMyelin, until } from '../support/cluster-processes.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const server = await ServerProcess.start({ properties: { 'axoniq.axonserver.devmode.enabled': 'true' } })
+t.teardown(() => server.remove())
+const myelin = (...args: string[]) => runMyelin([...args, '-S', server.url])
+const client = await connect({ servers: [server.address] })
+t.teardown(() => client.close())
+
+await t.test('append stores the payload as given, and numbers the events of an aggregate', async t => {
+  const payload = '{"amount":12.50,"id":12345678901234567890}'
+  t.match(
+    await myelin(
+      'append',
+      'Placed',
+      payload,
+      '-a',
+      'o1',
+      '--aggregate-type',
+      'Order',
+      '--metadata',
+      'by=ada'
+    ),
+    {
+      exitCode: 0,
+      output: /^Appended Placed \S+ to Order o1 in context default/
+    }
+  )
+  await runMyelin(
+    ['append', 'Paid', '-f', '-', '-a', 'o1', '--revision', '2', '-S', server.url],
+    undefined,
+    '{raw'
+  )
+  for (const [args, errors] of [
+    [['Paid', '-a', 'o1', '--sequence', '1'], /sequence/i],
+    [['Paid', '-a', 'o2'], /has no events.*--aggregate-type/],
+    [['Paid', '{amount:1}'], /not valid JSON/],
+    [['Paid', '--tag', 'a=b'], /DCB/]
+  ] as const)
+    t.match(await myelin('append', ...args), { exitCode: 1, errors })
+  const stored = []
+  for await (const event of client.events.aggregate('o1'))
+    stored.push({ ...event, text: event.bytes.toString() })
+  t.has(stored, [
+    { text: payload, metadata: { by: 'ada' } },
+    { text: '{raw', version: '2', aggregate: { type: 'Order', sequence: 1 } }
+  ])
+  t.equal(await client.events.head(), 2)
+
+  await myelin('register-context', '-c', 'courses', '--dcb')
+  const { output } = await myelin(
+    'append',
+    'Opened',
+    '{}',
+    '-c',
+    'courses',
+    '--tag',
+    'c=1,c=2',
+    '--id',
+    'e',
+    '-o',
+    'json'
+  )
+  t.same(JSON.parse(output), { id: 'e', token: 0 })
+  t.match((await myelin('events', '-c', 'courses')).output, /c=1.*c=2.*Opened/)
+})
+
+await t.test('streams are listed, reset, resized and deleted', async t => {
+  const creation = rpcs.PersistentStreamService.CreateStream
+  const initializationProperties = {
+    segments: 2,
+    streamName: '',
+    filter: '',
+    initialPosition: 0,
+    sequencingPolicy: undefined
+  }
+  for await (const _ of client.call(creation, [{ streamId: 'mail', initializationProperties }]));
+  t.match(
+    (await myelin('streams')).output,
+    /^ID +Segments +Clients +Lag +Failing +Filter\nmail +2 +0 +2 +0\n$/
+  )
+  t.match(await myelin('streams', 'reset', 'mail', '--to', 'head'), { exitCode: 0 })
+  t.match(await myelin('streams', 'resize', 'mail', '--segments', '3'), { output: /from 2 to 3/ })
+  t.match((await myelin('streams', 'list', 'mail')).output, /^Segment.*\n(\d +1 +0 +-\n){3}$/)
+  t.match(await myelin('streams', 'reset', 'mail', '--to', 'yesterday'), {
+    exitCode: 1,
+    errors: /--to must be/
+  })
+  t.match(await myelin('streams', 'delete', 'mail', '--to', 'head'), { exitCode: 1, errors: /expected/ })
+  t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 0 })
+  t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 1, errors: /no persistent stream mail/ })
+})
+
+await t.test('purge-events empties the default context, in development mode only', async t => {
+  t.match(await myelin('purge-events'), { exitCode: 0 })
+  await until('the context is empty', async () => (await client.events.head()) === 0)
+  t.match(await myelin('append', 'Placed', '-a', 'o1', '--aggregate-type', 'Order', '--sequence', '0'), {
+    exitCode: 0
+  })
+  // Under an unknown context path, the node responds as it does without development mode.
+  t.match(await runMyelin(['purge-events', '-S', `${server.url}/other`]), {
+    exitCode: 148,
+    errors: /devmode.enabled=true/
+  })
+})
