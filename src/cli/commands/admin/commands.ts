@@ -1,6 +1,7 @@
 import type { AdminCommand } from '../../cli-command.js'
 import type { OptionDefinition } from '../../options.js'
 import { exportCommand, importCommand } from '../import-export/commands.js'
+import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
 import { cluster } from './cluster.js'
 import {
@@ -12,11 +13,14 @@ import {
   registerContext,
   updateContext
 } from './contexts.js'
+import { diagnose } from './diagnose/index.js'
+import { erase } from './erase/index.js'
 import { events } from './events.js'
 import { metrics } from './metrics.js'
 import { initCluster, registerNode, setNodeRole, unregisterNode, updateLicense } from './nodes.js'
 import { pluginCommands } from './plugins.js'
 import { processors } from './processors.js'
+import { purgeEvents } from './purge-events.js'
 import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
 import { repair } from './repair.js'
@@ -31,6 +35,7 @@ import {
 import { scrub } from './scrub.js'
 import { shred } from './shred.js'
 import { status } from './status.js'
+import { streams } from './streams.js'
 import { deleteUser, registerUser, users } from './users.js'
 
 /** The admin commands by heading, in the order in which the help and the documentation list them. */
@@ -42,6 +47,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     unregisterNode,
     cluster,
     status,
+    diagnose,
     scrub,
     repair,
     quorumRecovery,
@@ -66,7 +72,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     deleteNodeFromReplicationGroup,
     transferLeadership
   ],
-  Events: [events, importCommand, exportCommand],
+  Events: [events, append, importCommand, exportCommand, streams, erase, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: [registerUser, users, deleteUser],
   Plugins: [...pluginCommands, shred],
