@@ -2,14 +2,14 @@ import type { NodeState, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatAddress, formatBytes, formatDuration, formatPairs, NO_VALUE } from '../format.js'
+import { formatAddress, formatBytes, formatDuration, formatPairs, NO_VALUE, roleName } from '../format.js'
 import { sum } from '../history.js'
 import { sendMutation, url } from '../server.js'
 
 export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
   const { contexts, connections } = state
-  const noteOf = ({ name, tags }: NodeState) =>
-    [name === state.node && 'this node', formatPairs(tags)].filter(Boolean).join(', ')
+  const noteOf = ({ name, role, tags }: NodeState) =>
+    [name === state.node && 'this node', role && roleName(role), formatPairs(tags)].filter(Boolean).join(', ')
   const instancesOn = (name: string) => sum(connections, row => (row.node === name ? row.instances : 0))
   return (
     <Table

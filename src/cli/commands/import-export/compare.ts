@@ -15,9 +15,8 @@ export async function* readPairs(
   const cursor = new EventCursor(target.read(range))
   try {
     for await (const batch of source.read(range)) {
-      const pairs: Pair[] = []
-      for (const event of batch) pairs.push({ source: event, target: await cursor.next() })
-      yield pairs
+      const others = await cursor.take(batch.length)
+      yield batch.map((event, i) => ({ source: event, target: others[i]! }))
     }
   } finally {
     await cursor.close()

@@ -45,23 +45,19 @@ export interface EventLog {
 export const BATCH_EVENTS_MAX = 2000
 export const BATCH_BYTES_MAX = 1024 * 1024
 
-/** Reads a log one event at a time. Close it after use. */
+/** Reads a log in batches of a size that the reader chooses. Close it after use. */
 export class EventCursor {
   readonly #batches: AsyncIterator<readonly LogEvent[]>
-  #batch: readonly LogEvent[] = []
-  #index = 0
+  readonly #unread: LogEvent[] = []
 
   constructor(batches: AsyncIterable<readonly LogEvent[]>) {
     this.#batches = batches[Symbol.asyncIterator]()
   }
 
-  /** Returns the next event, which must exist. */
-  async next(): Promise<LogEvent> {
-    if (this.#index === this.#batch.length) {
-      this.#batch = (await this.#batches.next()).value
-      this.#index = 0
-    }
-    return this.#batch[this.#index++]!
+  /** Returns the next `count` events, which must exist. */
+  async take(count: number): Promise<LogEvent[]> {
+    while (this.#unread.length < count) this.#unread.push(...(await this.#batches.next()).value)
+    return this.#unread.splice(0, count)
   }
 
   async close(): Promise<void> {

@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream'
 import { ConnectionError, rpcs } from '../../../client/index.js'
 import { SourceEventsRequest } from '../../../wire/generated/dcb.js'
 import { GetEventsRequest } from '../../../wire/generated/event.js'
-import { encodeMessage, LastFields } from '../../../wire/index.js'
+import { encodeMessage, FieldReader, readEmbeddedMessage } from '../../../wire/index.js'
 import { CallError, type Connection, collect, forEachConcurrently, isRefusal } from './connection.js'
 import {
   BATCH_BYTES_MAX,
@@ -16,12 +16,19 @@ import {
 } from './event-log.js'
 import { recoverOriginal } from './original-api.js'
 
-/** Protobuf tags of `EventWithToken` (event.proto), which are also those of `SequencedEvent` (dcb.proto). */
-const PositionedTag = { token: 8, event: 18 } as const
-const SOURCE_EVENT_TAG = 10
-/** Permits are granted in steps of this size, and at most two steps are outstanding. */
-const PERMIT_STEP = 4096
+const TOKEN_TAG = 8
+const EVENT_FIELD = 2
+const SOURCE_EVENT_FIELD = 1
+const EMPTY: Buffer = Buffer.alloc(0)
+const PERMITS_MAX = 5 * BATCH_EVENTS_MAX
 const TAG_CALLS_MAX = 32
+
+interface EventStream {
+  /** Each is an event with its token. */
+  readonly responses: AsyncIterable<Buffer>
+  /** Lets the server send further events, because those before token `next` have been read. */
+  consumed(next: number): void
+}
 
 /** Reads a context of Axon Server or Myelin through the public protocol. */
 export class ServerLog implements EventLog {
@@ -88,11 +95,12 @@ export class ServerLog implements EventLog {
       if (range.from > 0) this.#first ??= { value: await this.#readFirst() }
       for await (const batch of this.#readThrough('dcb', range)) {
         const tags = await this.#tagsOf(batch)
+        const classicViews = await classic?.take(batch.length)
         const events: LogEvent[] = []
         for (const [i, event] of batch.entries()) {
           const tagged = { ...event, tags: tags[i]! }
           events.push(
-            classic ? recoverOriginal(tagged, (await classic.next()).bytes, this.#first?.value) : tagged
+            classicViews ? recoverOriginal(tagged, classicViews[i]!.bytes, this.#first?.value) : tagged
           )
           if (event.token === 0) this.#first = { value: events[0] }
         }
@@ -158,18 +166,19 @@ export class ServerLog implements EventLog {
       if (next >= to) return
       let batch: LogEvent[] = []
       let batchBytes = 0
-      const call = api === 'aggregate' ? log.#listEvents(next, to, signal) : log.#source(next, signal)
-      for await (const message of call) {
-        const fields = new LastFields(message)
-        const token = fields.int64(PositionedTag.token)
+      const call =
+        api === 'aggregate' ? log.#listEvents({ from: next, to }, signal) : log.#source(next, signal)
+      for await (const message of call.responses) {
+        const { token, bytes } = readPositionedEvent(message)
         if (token !== next + batch.length)
           throw new Error(
             `Expected token ${next + batch.length} from ${log.name}, but got ${token}. If retention is deleting its events, suspend that`
           )
-        batch.push({ token, api, bytes: fields.message(PositionedTag.event), tags: undefined })
+        batch.push({ token, api, bytes, tags: undefined })
         batchBytes += message.length
         if (token + 1 < to && batch.length < BATCH_EVENTS_MAX && batchBytes < BATCH_BYTES_MAX) continue
         next = token + 1
+        call.consumed(next)
         yield batch
         if (next === to) return
         batch = []
@@ -179,37 +188,39 @@ export class ServerLog implements EventLog {
     })
   }
 
-  async *#listEvents(from: number, to: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+  #listEvents({ from, to }: TokenRange, signal: AbortSignal): EventStream {
     const requests = new PassThrough({ objectMode: true })
+    const request = { ...GetEventsRequest.decode(EMPTY), trackingToken: from, componentName: 'myelin-cli' }
     let granted = from
-    const grant = () => {
-      const numberOfPermits = Math.min(PERMIT_STEP, to - granted)
+    const consumed = (next: number) => {
+      const numberOfPermits = Math.min(to, next + PERMITS_MAX) - granted
       granted += numberOfPermits
-      const request = {
-        ...GetEventsRequest.decode(Buffer.alloc(0)),
-        trackingToken: from,
-        numberOfPermits,
-        componentName: 'myelin-cli'
-      }
-      requests.write(encodeMessage(GetEventsRequest, request))
+      if (numberOfPermits > 0)
+        requests.write(encodeMessage(GetEventsRequest, { ...request, numberOfPermits }))
     }
-    grant()
-    let next = from
-    for await (const message of this.connection.client.call(rpcs.EventStore.ListEvents.path, requests, {
-      signal
-    })) {
-      if (granted < to && granted - ++next < PERMIT_STEP) grant()
-      yield message
+    consumed(from)
+    return {
+      responses: this.connection.client.call(rpcs.EventStore.ListEvents.path, requests, { signal }),
+      consumed
     }
   }
 
-  async *#source(fromSequence: number, signal: AbortSignal): AsyncGenerator<Buffer> {
+  #source(fromSequence: number, signal: AbortSignal): EventStream {
     const request = encodeMessage(SourceEventsRequest, { fromSequence, criterion: [] })
-    for await (const message of this.connection.client.call(rpcs.DcbEventStore.Source.path, [request], {
-      signal
-    })) {
-      const fields = new LastFields(message)
-      if (fields.has(SOURCE_EVENT_TAG)) yield fields.message(SOURCE_EVENT_TAG)
+    const call = this.connection.client.call(rpcs.DcbEventStore.Source.path, [request], { signal })
+    async function* events() {
+      for await (const response of call) {
+        const event = readEmbeddedMessage(response, SOURCE_EVENT_FIELD)
+        if (event !== undefined) yield event
+      }
     }
+    return { responses: events(), consumed: () => {} }
   }
+}
+
+/** Reads an `EventWithToken` (event.proto) or a `SequencedEvent` (dcb.proto), which have the same fields. */
+function readPositionedEvent(message: Buffer): { token: number; bytes: Buffer } {
+  const reader = new FieldReader(message)
+  const token = reader.find(TOKEN_TAG) ? reader.int64() : 0
+  return { token, bytes: readEmbeddedMessage(message, EVENT_FIELD) ?? EMPTY }
 }
