@@ -113,6 +113,6 @@ function alreadyInClusterError(cause: unknown): ServerError {
     return cause
   return new ServerError(
     'AXONIQ-2306',
-    'This node already has its own cluster and contexts, and event stores are never merged. Join the other node to this one instead, or start this node with new, empty directories. Keep the old ones, because they may hold the only copy of its events'
+    'This node already has its own cluster and contexts, and event stores are never merged. Join the other node to this one instead, or start this node with new, empty directories and without the properties standalone and standalone-dcb. Keep the old ones, because they may hold the only copy of its events'
   )
 }

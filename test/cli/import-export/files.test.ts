@@ -128,7 +128,7 @@ t.test('a bad file stores nothing from the bad line on', async t => {
   t.has(await importLines('bad', good), { exitCode: 0 })
   t.match(await importLines('bad', [...good, '{"token":2}', line(3, 'a', 2)]), {
     exitCode: 1,
-    stderr: /Line 4 .*id is missing/
+    stderr: /Line 4 .*id is missing.*Nothing from that line on/
   })
   t.equal(await (await Context.open(t, server, 'bad')).head(), 2)
 })

@@ -88,7 +88,7 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
   t.match(await runImport('orders'), {
     exitCode: 0,
     stdout:
-      /verified 704 events.*SHA-256 [\da-f]{64}.*verified 3 snapshots.*mail continues at token 17\..*To switch over.*To go back.*--since 704/s
+      /verified 704 events.*SHA-256 [\da-f]{64}.*verified 3 snapshots.*mail continues at token 17\..*To switch over.*To go back.*--from TARGET/s
   })
   const copy = await assertCopied(t, orders, 'orders')
   for (const id of ['a', 'b']) t.strictSame(await snapshotsOf(copy, id), await snapshotsOf(orders, id))
@@ -102,7 +102,7 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
   })
   t.match(await runImport('orders'), {
     exitCode: 0,
-    stdout: /has the first 704 events already.*verified 705 events.*continues at token 705/s
+    stdout: /already has 704 of them.*verified 705 events.*continues at token 705/s
   })
   t.strictSame(await streams(copy), await streams(orders), 'a second run moves the stream forward')
   await orders.call(rpcs.PersistentStreamService.DeleteStream, { streamId: 'mail' })
@@ -131,7 +131,7 @@ t.test('a converted context keeps the sequence numbers and tags of every form of
   const mixed = await createMixedContext(t, source, 'mixed')
   t.match(await runImport('mixed'), {
     exitCode: 0,
-    stdout: /DCB snapshots.*verified 12 events.*verified 1 snapshots/s
+    stdout: /DCB snapshots.*verified 12 events.*verified 1 snapshot/s
   })
   const copy = await assertCopied(t, mixed, 'mixed')
   for (const aggregateId of ['a', 'b', 'c'])
@@ -144,8 +144,29 @@ t.test('a converted context keeps the sequence numbers and tags of every form of
     sequence: 11,
     tag: [{ key: Buffer.from('Order'), value: Buffer.from('b') }]
   })
-  t.match(await runImport('mixed'), { exitCode: 0, stdout: /The tags of 1 events were updated/ })
+  t.match(await runImport('mixed'), { exitCode: 0, stdout: /The tags of 1 event were updated/ })
   t.strictSame((await copy.views()).tags, (await mixed.views()).tags)
+})
+
+t.test('the way back copies the new events to a server that has only the public protocol', async t => {
+  const args = ['import', '--from', target.address, '-S', source.url, '-c']
+  const mixed = await Context.open(t, target, 'mixed', true)
+  await mixed.append(classicEvent('a', 7), classicEvent('d', 0), classicEvent('a', 8))
+  await mixed.appendTagged({ id: 'late', name: 'Paid', tags: ['Order=d'] })
+  t.match(await myelin(directory, ...args, 'orders,mixed'), {
+    exitCode: 0,
+    stdout: /The copy is complete/,
+    stderr: /cannot be conditional/
+  })
+  for (const [name, isDcb] of [
+    ['orders', false],
+    ['mixed', true]
+  ] as const) {
+    const [original, copy] = await Promise.all(
+      [source, target].map(server => Context.open(t, server, name, isDcb))
+    )
+    t.strictSame(await original!.views({ isExact: false }), await copy!.views({ isExact: false }))
+  }
 })
 
 t.test('imports that run at the same time store each event once, even without sequence numbers', async t => {
@@ -231,7 +252,7 @@ t.test('--until recovers to a point in time, and shows the cut', async t => {
     t.match(await runImport('history', '--into', into, '--until', cut), {
       exitCode: 0,
       stdout:
-        /\n {2}10 {2}2026-03-01T12:00:09.000Z {2}Happened\n.*from token 11 on are left out.*\n {2}11 .*may split a transaction.*verified 1 snapshots/s
+        /\n {2}10 {2}2026-03-01T12:00:09.000Z {2}Happened\n.*from token 11 on are left out.*\n {2}11 .*may split a transaction.*verified 1 snapshot/s
     })
     const copy = await Context.open(t, target, into)
     t.strictSame(await copy.views(), await original.views({ count: 11 }))
@@ -254,7 +275,7 @@ t.test('--until recovers to a point in time, and shows the cut', async t => {
   )
   t.match(
     local,
-    { exitCode: 0, stdout: /verified 1 events.*verified 1 snapshots/s },
+    { exitCode: 0, stdout: /verified 1 event.*verified 1 snapshot/s },
     'the source defaults to the same server'
   )
 })

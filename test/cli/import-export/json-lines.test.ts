@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import fc from 'fast-check'
 import t from 'tap'
-import { collect } from '../../../src/cli/commands/import-export/connection.js'
 import { type LogEvent, sortTags } from '../../../src/cli/commands/import-export/event-log.js'
 import { formatLine } from '../../../src/cli/commands/import-export/format-line.js'
 import { parseLine } from '../../../src/cli/commands/import-export/parse-line.js'
 import { readLines } from '../../../src/cli/commands/import-export/read-lines.js'
 import { encodeKeyValuePair, wrapMessage } from '../../../src/wire/index.js'
+import { collect } from '../../client/support/helpers.js'
 import { testDirectory } from '../../support/test-directory.js'
 
 const text = fc

@@ -24,7 +24,7 @@ export const registerApplication: AdminCommand = {
   name: 'register-application',
   summary: 'register an application, with an access token and roles',
   description:
-    'Prints the token, which is shown only once. If the application already exists, updates its description and roles and keeps its token.',
+    'Prints the token, which is shown only once. If the application already exists, replaces its description and all of its roles, and keeps its token.',
   options: [
     { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
     {

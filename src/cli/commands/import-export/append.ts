@@ -1,6 +1,7 @@
-import { rpcs } from '../../../client/index.js'
+import { MyelinError, rpcs } from '../../../client/index.js'
 import { ClassicTag, encodeInt64Fields, FieldWriter, LastFields } from '../../../wire/index.js'
-import type { Connection } from './connection.js'
+import { responsesOf } from '../admin/grpc-connection.js'
+import { CallError, type Connection, isRefusal } from './connection.js'
 import { BATCH_BYTES_MAX, encodeTaggedEvent, type LogEvent } from './event-log.js'
 
 /** Protobuf tags of `AppendAtRequest` (event-import.proto), and of `AppendEventsRequest` and its response (dcb.proto). */
@@ -12,6 +13,8 @@ export interface Transaction {
   readonly firstToken: number
   readonly api: LogEvent['api']
   readonly messages: readonly Buffer[]
+  /** See `isNumberedByToken`. */
+  readonly numbering: boolean | undefined
 }
 
 /** Takes as many events from `start` on as can be appended together. */
@@ -24,19 +27,64 @@ export function takeTransaction(events: readonly LogEvent[], start: number, even
     const event = events[i]!
     const message = api === 'dcb' ? encodeTaggedEvent(event) : event.bytes
     const own = isNumberedByToken(event)
-    numbering ??= own
     bytes += message.length
-    if (i > start && (bytes > BATCH_BYTES_MAX || (own ?? numbering) !== numbering)) break
+    if (i > start && (bytes > BATCH_BYTES_MAX || (own ?? numbering) !== (numbering ?? own))) break
+    numbering ??= own
     messages.push(message)
   }
-  return { firstToken, api, messages }
+  return { firstToken, api, messages, numbering }
+}
+
+/** Appends transactions to the target, conditionally if the server supports that. */
+export class Appender {
+  #hasAppendAt = true
+
+  constructor(
+    private readonly target: Connection,
+    private readonly warn: (text: string) => void
+  ) {}
+
+  /** Rejects with a `CallError` if the server refuses the transaction. */
+  async append(transaction: Transaction): Promise<void> {
+    const { target } = this
+    if (transaction.api === 'dcb') return appendAt(target, transaction)
+    if (this.#hasAppendAt) {
+      try {
+        return await appendAt(target, transaction)
+      } catch (error) {
+        if (!isRefusal(error) || error.cause.code !== 'AXONIQ-1002') throw error
+      }
+      this.#hasAppendAt = false
+      this.warn(
+        `Warning: ${target.name} is not served by Myelin 0.4 or later, so appends cannot be conditional. Nothing else may write to it. If this command is interrupted, wait a minute before you run it again, so that its last append can finish.`
+      )
+    }
+    await appendUnconditionally(target, transaction)
+  }
+}
+
+/** Uses only calls that Axon Server has. Nothing is retried, because the first attempt may yet be stored. */
+async function appendUnconditionally(
+  target: Connection,
+  { firstToken, messages, numbering }: Transaction
+): Promise<void> {
+  if (numbering === false)
+    throw new Error(
+      `The events from token ${firstToken} on predate the conversion to DCB, and would lose their sequence numbers in ${target.name}. Import them into Myelin 0.4 or later`
+    )
+  try {
+    // Sequence numbers that are tokens have gaps, which one transaction may not have.
+    for (const events of numbering ? messages.map(message => [message]) : [messages])
+      await responsesOf(
+        target.client.call(rpcs.EventStore.AppendEvent.path, events, { signal: target.signal })
+      )
+  } catch (error) {
+    throw error instanceof MyelinError ? new CallError(target.name, error) : error
+  }
 }
 
 /** Appends a transaction if its first event gets its token, and rejects with a `CallError` otherwise. Repeating it never stores it twice. */
-export async function appendAt(
-  target: Connection,
-  { firstToken, api, messages }: Transaction
-): Promise<void> {
+async function appendAt(target: Connection, { firstToken, api, messages }: Transaction): Promise<void> {
   const request = new FieldWriter(messages.reduce((sum, { length }) => sum + length + 8, 32))
   if (api === 'aggregate') request.head(RequestTag.firstToken, firstToken)
   // A condition without criteria fails if any event is at or after its marker.

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Client, ConnectionError, MyelinError, type Rpc } from '../../../client/index.js'
+import { responsesOf } from '../admin/grpc-connection.js'
 
 /** Lost connections, elections, stopping nodes, overload and unknown outcomes. Every call of an import is safe to repeat. */
 const TRANSIENT_CODES = new Set(
@@ -87,7 +88,7 @@ export class Connection {
 
   /** Repeats `attempt` after transient errors, and returns its result. */
   async retrying<T>(attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const [result] = await collect(
+    const [result] = await responsesOf(
       this.resuming(async function* (signal) {
         yield await attempt(signal)
       })
@@ -116,7 +117,7 @@ export class Connection {
     rpc: Rpc<Request, Response>,
     request: Partial<NoInfer<Request>>
   ): Promise<Response[]> {
-    return this.retrying(signal => collect(this.client.call(rpc, [request], { signal })))
+    return this.retrying(signal => responsesOf(this.client.call(rpc, [request], { signal })))
   }
 
   /** Makes a unary call. */
@@ -129,7 +130,7 @@ export class Connection {
 
   /** Like `list`, with encoded messages. */
   listEncoded({ path }: { readonly path: string }, request: Buffer): Promise<Buffer[]> {
-    return this.retrying(signal => collect(this.client.call(path, [request], { signal })))
+    return this.retrying(signal => responsesOf(this.client.call(path, [request], { signal })))
   }
 }
 
@@ -139,12 +140,6 @@ const ENDED = new Error('The attempt has ended')
 /** Returns whether an error is a server's refusal of a call. */
 export function isRefusal(error: unknown): error is CallError {
   return error instanceof CallError && !isTransient(error.cause)
-}
-
-export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const all: T[] = []
-  for await (const item of items) all.push(item)
-  return all
 }
 
 /** Calls `action` for each item, with at most `concurrency` calls in progress. Starts no more once one has failed. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { rpcs } from '../../../client/index.js'
 import type { Progress } from '../../progress.js'
-import { appendAt, shrunkError, type Transaction, takeTransaction } from './append.js'
+import { Appender, shrunkError, type Transaction, takeTransaction } from './append.js'
 import { isSameEvent, type Pair, readPairs } from './compare.js'
 import { type CallError, isRefusal } from './connection.js'
 import {
@@ -25,14 +25,17 @@ export class EventCopier {
   #head: number
   #verified: TokenRange
   readonly #digest = createHash('sha256')
+  readonly #appender: Appender
   #eventsMax = BATCH_EVENTS_MAX
 
   /** @param existing The events that the target already has. Those that the source lacks are left out of the verification. */
   constructor(
     private readonly source: EventLog,
     private readonly target: ServerLog,
-    existing: TokenRange
+    existing: TokenRange,
+    warn: (text: string) => void
   ) {
+    this.#appender = new Appender(target.connection, warn)
     this.#head = existing.to
     this.#verified = { from: existing.from, to: existing.from }
   }
@@ -99,7 +102,7 @@ export class EventCopier {
     while (this.#head < first + events.length) {
       const transaction = takeTransaction(events, this.#head - first, this.#eventsMax)
       try {
-        await appendAt(this.target.connection, transaction)
+        await this.#appender.append(transaction)
         this.#head += transaction.messages.length
       } catch (error) {
         if (!isRefusal(error)) throw error

@@ -18,6 +18,8 @@ export interface FileLogOptions {
   readonly signal: AbortSignal
 }
 
+export class MalformedLineError extends Error {}
+
 /** Reads a file that `myelin export` has written. Its first line determines whether it comes from a DCB context. */
 export class FileLog implements EventLog {
   private constructor(
@@ -104,7 +106,5 @@ export class FileLog implements EventLog {
 }
 
 function rejectLine(path: string, { number }: Line, problem: string): never {
-  throw new Error(
-    `Line ${number} of ${path} is malformed: ${printable(problem)}. Nothing from that line on was stored`
-  )
+  throw new MalformedLineError(`Line ${number} of ${path} is malformed: ${printable(problem)}`)
 }

@@ -26,9 +26,9 @@ export function notCopied({
   return `The protocol cannot list ${formatList(beyondProtocol, 'or')}, so they are not copied. Neither are ${formatList(others, 'or')}.`
 }
 
-/** The steps after a complete import. `head` is the token after a context's last imported event. */
+/** The steps after a complete import. */
 export function switchOver(
-  contexts: readonly { readonly context: string; readonly head: number }[],
+  contexts: readonly { readonly context: string; readonly sourceContext: string }[],
   isEveryContext: boolean
 ): string {
   const names = formatList(contexts.map(({ context }) => context))
@@ -43,6 +43,6 @@ To switch over:
 
 To go back:
   The source is unchanged. Until an application has written to the target, just point the applications to the source again.
-  After that, stop them, and first append the new events to the source in their order. These commands write them to files:
-${contexts.map(({ context, head }) => `    myelin export -c ${context} --since ${head} -f ${context}.jsonl`).join('\n')}`
+  After that, stop them, and first copy the new events back:
+${contexts.map(({ context, sourceContext }) => `    myelin import --from TARGET:8124 -S http://SOURCE:8024 -c ${context}${context === sourceContext ? '' : ` --into ${sourceContext}`}`).join('\n')}`
 }

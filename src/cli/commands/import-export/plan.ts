@@ -1,7 +1,7 @@
 import type { ContextJson, NodeJson, PluginJson } from '../../../api/index.js'
 import { rpcs } from '../../../client/index.js'
 import type { ParsedArguments } from '../../options.js'
-import { formatCount, Progress } from '../../progress.js'
+import { counted, formatCount, Progress } from '../../progress.js'
 import { CallError, type Connection } from './connection.js'
 import type { CommandContext, Connections } from './connections.js'
 import { describeCut, locateCut, parseCut } from './cut.js'
@@ -112,7 +112,7 @@ export class Planner {
     const { existing, uncheckedEvents } = await preflight(source, range, target, progress)
     if (existing.to > 0 && existing.from >= existing.to && !this.args.has('append'))
       throw new Error(
-        `Context ${context} has ${formatCount(existing.to)} events, and ${source.name} has none of them, so nothing shows that the two belong together. If they do, add --append`
+        `Context ${context} has ${counted(existing.to, 'event')}, and ${source.name} has none of them, so nothing shows that the two belong together. If they do, add --append`
       )
     if (cut !== undefined && existing.to > cut)
       throw new Error(
@@ -123,16 +123,16 @@ export class Planner {
         ? 'will be created'
         : existing.to === 0
           ? 'is empty'
-          : `has the first ${formatCount(existing.to)} events already`
+          : `already has ${formatCount(existing.to)} of them`
     const lines = [
-      `${context}: ${formatCount(range.to - range.from)} events in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
+      `${context}: ${counted(range.to - range.from, 'event')} in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
       ...(source instanceof ServerLog ? source.warnings : []),
       ...(cut === undefined ? [] : await describeCut(source, all, cut)),
       ...(target === undefined ? [] : await this.#describePlugins(context))
     ]
     if (uncheckedEvents > 0)
       lines.push(
-        `Warning: there are too many aggregates to check in advance. The sequence numbers of ${formatCount(uncheckedEvents)} events are checked when they are stored.`
+        `Warning: there are too many aggregates to check in advance. The sequence numbers of ${counted(uncheckedEvents, 'event')} are checked when they are stored.`
       )
     return { context, source, target, range, existing, lines }
   }

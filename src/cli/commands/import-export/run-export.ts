@@ -3,8 +3,9 @@ import { existsSync } from 'node:fs'
 import { open, readdir, rename } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { readAggregateKey } from '../../../wire/index.js'
+import { isProcessRunning } from '../../endpoint/endpoint-file.js'
 import type { ParsedArguments } from '../../options.js'
-import { formatCount, Progress } from '../../progress.js'
+import { counted, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { locateCut, parseCut } from './cut.js'
 import { type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
@@ -53,7 +54,7 @@ export async function* runExport(args: ParsedArguments, command: CommandContext)
       )
       const count = await writeFile(partial, selection, signal)
       await rename(partial, file)
-      yield `Exported ${formatCount(count)} events of ${log.name} to ${file}.\n`
+      yield `Exported ${counted(count, 'event')} of ${log.name} to ${file}.\n`
     }
   } catch (error) {
     if (!signal.aborted) throw error
@@ -93,19 +94,11 @@ async function claimPartialFile(prefix: string): Promise<string> {
   const pathOf = (pid: number) => `${prefix}.${pid}.partial`
   for (const name of await readdir(dirname(prefix))) {
     const pid = Number(name.split('.').at(-2))
-    if (name !== basename(pathOf(pid)) || isRunning(pid)) continue
+    if (name !== basename(pathOf(pid)) || isProcessRunning(pid)) continue
     await rename(pathOf(pid), pathOf(process.pid))
     break
   }
   return pathOf(process.pid)
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
-  }
 }
 
 /** Completes the file, which may have the lines of an earlier run. Returns the number of its lines. */

@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ContextJson, CreateContextBody } from '../../../api/index.js'
 import type { ParsedArguments } from '../../options.js'
-import { formatCount, Progress } from '../../progress.js'
+import { counted, formatCount, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { EventCopier } from './event-copier.js'
+import { MalformedLineError } from './file-log.js'
 import { FOLLOWING, notCopied, switchOver, VERIFIED_ONCE } from './instructions.js'
 import { copyPersistentStreams } from './persistent-streams.js'
 import { type Plan, Planner } from './plan.js'
@@ -27,8 +28,10 @@ export async function runImport(args: ParsedArguments, command: CommandContext):
     for await (const line of run.lines()) command.terminal.print(`${line}\n`)
   } catch (error) {
     if (run.isAborted) throw new Error('Interrupted. Run the same command again to resume')
-    if (!run.hasStartedWriting) (error as Error).message += '. Nothing was written'
-    throw error
+    const outcome = run.hasStartedWriting
+      ? error instanceof MalformedLineError && 'Nothing from that line on was stored'
+      : 'Nothing was written'
+    throw outcome ? new Error(`${(error as Error).message}. ${outcome}`, { cause: error }) : error
   } finally {
     await run.close()
   }
@@ -79,7 +82,11 @@ class ImportRun {
     const jobs: Job[] = []
     for (const plan of plans) {
       const target = plan.target ?? (await this.#createContext(plan))
-      const job = { ...plan, target, copier: new EventCopier(plan.source, target, plan.existing) }
+      const job = {
+        ...plan,
+        target,
+        copier: new EventCopier(plan.source, target, plan.existing, this.command.warn)
+      }
       jobs.push(job)
       await job.copier.copy(plan.range.to, this.#progress(`Copying ${plan.context}`))
       await job.copier.verify(this.#progress(`Verifying ${plan.context}`))
@@ -151,10 +158,7 @@ class ImportRun {
       throw new Error(
         `The source has new contexts: ${added.join(', ')}. Do not switch over yet. Run the command again`
       )
-    if (behind.length === 0) {
-      const heads = jobs.map(({ context, copier }) => ({ context, head: copier.verified.to }))
-      return [switchOver(heads, listed !== undefined)]
-    }
+    if (behind.length === 0) return [switchOver(jobs, listed !== undefined)]
     const message = `The source is still receiving events, and has more than the copy (${behind.join(', ')}). Do not switch over yet. Run the command again with --follow, and stop the applications before you press Ctrl-C`
     if (this.args.has('follow')) throw new Error(message)
     return [`${message}.`]
@@ -164,7 +168,7 @@ class ImportRun {
     if (!(source instanceof ServerLog)) return
     const progress = (unit: string) => this.#progress(`Copying the snapshots of ${context}`, unit)
     const { verified, reason } = await copySnapshots(source, target.connection, copier.verified, progress)
-    if (verified > 0 || !source.isDcb) yield `${context}: verified ${formatCount(verified)} snapshots.`
+    if (verified > 0 || !source.isDcb) yield `${context}: verified ${counted(verified, 'snapshot')}.`
     if (reason !== undefined)
       yield `${context}: Warning: some snapshots were not copied, so applications will rebuild them from the events. The first refusal came from ${reason}`
   }
@@ -194,7 +198,7 @@ function describeVerified({ context, copier: { verified, digest, retaggedEvents 
     verified.to > verified.from ? ` (tokens ${verified.from} to ${verified.to - 1}, SHA-256 ${digest})` : ''
   const retagged =
     retaggedEvents > 0
-      ? ` The tags of ${formatCount(retaggedEvents)} events were updated to match the source.`
+      ? ` The tags of ${counted(retaggedEvents, 'event')} were updated to match the source.`
       : ''
-  return `${context}: verified ${formatCount(verified.to - verified.from)} events, which are the same in the source and the target${tokens}.${retagged}`
+  return `${context}: verified ${counted(verified.to - verified.from, 'event')} against the source${tokens}.${retagged}`
 }

@@ -3,7 +3,8 @@ import { ConnectionError, rpcs } from '../../../client/index.js'
 import { SourceEventsRequest } from '../../../wire/generated/dcb.js'
 import { GetEventsRequest } from '../../../wire/generated/event.js'
 import { encodeMessage, FieldReader, readEmbeddedMessage } from '../../../wire/index.js'
-import { CallError, type Connection, collect, forEachConcurrently, isRefusal } from './connection.js'
+import { responsesOf } from '../admin/grpc-connection.js'
+import { CallError, type Connection, forEachConcurrently, isRefusal } from './connection.js'
 import {
   BATCH_BYTES_MAX,
   BATCH_EVENTS_MAX,
@@ -117,7 +118,9 @@ export class ServerLog implements EventLog {
   }
 
   async #readFirst(): Promise<LogEvent | undefined> {
-    return (await this.range()).from === 0 ? (await collect(this.read({ from: 0, to: 1 })))[0]![0] : undefined
+    return (await this.range()).from === 0
+      ? (await responsesOf(this.read({ from: 0, to: 1 })))[0]![0]
+      : undefined
   }
 
   /** Returns whether a DCB context presents an existing event through the aggregate API, which the protocol leaves open. */
@@ -126,7 +129,7 @@ export class ServerLog implements EventLog {
     const result = await this.connection.probe(
       async () =>
         (await this.connection.get(rpcs.EventStore.GetLastToken, {})).token >= token &&
-        (await collect(this.#readThrough('aggregate', { from: token, to: token + 1 }))).length > 0
+        (await responsesOf(this.#readThrough('aggregate', { from: token, to: token + 1 }))).length > 0
     )
     if (result !== true)
       this.warnings.push(
@@ -145,7 +148,8 @@ export class ServerLog implements EventLog {
         forEachConcurrently(events, TAG_CALLS_MAX, async ({ token }, i) => {
           const request = [{ sequence: token }]
           tags[i] ??= sortTags(
-            (await collect(connection.client.call(rpcs.DcbEventStore.GetTags, request, { signal })))[0]!.tag
+            (await responsesOf(connection.client.call(rpcs.DcbEventStore.GetTags, request, { signal })))[0]!
+              .tag
           )
         })
       )

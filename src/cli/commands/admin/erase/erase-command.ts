@@ -3,7 +3,7 @@ import type { AggregatePosition, Client } from '../../../../client/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
 import type { ParsedArguments } from '../../../options.js'
-import { Progress } from '../../../progress.js'
+import { counted, Progress } from '../../../progress.js'
 import type { AdminClient } from '../admin-client.js'
 import { promptForName } from '../confirm-name.js'
 import {
@@ -16,7 +16,7 @@ import {
   startCompaction
 } from './erasure.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
-import { counted, formatPreview } from './preview.js'
+import { formatPreview } from './preview.js'
 import { checkConditions, Scanner, type Selection } from './selection.js'
 import { blankSnapshots, findSnapshots } from './snapshots.js'
 

@@ -1,13 +1,8 @@
-import { formatCount } from '../../../progress.js'
+import { counted, formatCount } from '../../../progress.js'
 import { autoWidthTable } from '../table.js'
 import type { Selection } from './selection.js'
 
 const TYPES_MAX = 10
-
-/** Formats a count with its noun, as in `1 event` and `1,200 events`. */
-export function counted(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
-}
 
 /** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
 export function formatPreview(context: string, selection: Selection, snapshotCount: number): string {
