@@ -26,7 +26,8 @@ cluster:
   internalDomain: ""
   # Applications are redirected to POD.clientDomain. By default, internalDomain.
   clientDomain: ""
-  # Parallel or OrderedReady. Cannot be changed later. With OrderedReady, one pod that cannot start keeps all later pods down.
+  # Parallel or OrderedReady. Cannot be changed later. With OrderedReady, one pod that cannot start keeps all later pods down,
+  # and a rolling update with faulty values does not stop.
   podManagementPolicy: Parallel
   # Allows an upgrade to lower a replicaCount. Unregister the nodes first, or the cluster may lose its quorum.
   allowScaleDown: false
@@ -64,6 +65,7 @@ primaries:
 backupNodes:
   replicaCount: 0
   # PASSIVE_BACKUP or ACTIVE_BACKUP. Appends wait for an active backup, so that role requires two nodes.
+  # It applies only when a node first joins. To change it later, also run `myelin set-node-role`.
   role: PASSIVE_BACKUP
   persistence:
     enabled: true
@@ -127,8 +129,9 @@ monitoring:
 probes:
   # How long a node may take to open its ports, for example while it rebuilds an index, before it is restarted.
   startupTimeoutSeconds: 3600
-  # How long a started node stays unready while it joins the cluster or catches up. Rolling updates and evictions wait for it.
-  # With OrderedReady, at most 30 seconds apply, because the nodes that it waits for may not start until it is ready.
+  # How long a started node stays unready while a context lags or has no leader. Rolling updates and evictions wait for it.
+  # A node that has not fully joined, or is cut off from the others, stays unready without a limit.
+  # With OrderedReady, every wait ends after at most 30 seconds, because the nodes that it waits for may not start until it is ready.
   readinessTimeoutSeconds: 900
 
 # Further properties of all nodes, by their full names. See docs/reference/configuration.md. Put secrets in extraEnv instead.

@@ -26,7 +26,10 @@ const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
   readonly settings: Settings
-  readonly guard: Pick<BootstrapGuard, 'findCluster' | 'bootstrapProvisionally' | 'onDiscarded'>
+  readonly guard: Pick<
+    BootstrapGuard,
+    'findCluster' | 'findMember' | 'bootstrapProvisionally' | 'onDiscarded'
+  >
   readonly fs: FileSystem
   readonly clock: Clock
   readonly log: Logger

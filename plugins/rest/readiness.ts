@@ -4,23 +4,32 @@ import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 /** A context counts as ready if it lags by at most this many entries. Under load, some recent entries are always still being applied. */
 const LAG_ENTRIES_MAX = 1000
 
+export interface ReadinessOptions {
+  /** When to stop waiting, because a context may need other nodes that an orchestrator does not start until this node is ready. */
+  readonly timeoutMs: number
+  /** Whether to keep waiting after the timeout while this node is cut off from its cluster, or has not fully joined it. */
+  readonly requiresCluster: boolean
+}
+
 /**
  * Returns the `readinessState` health component. It is UP from the time all ports are open until shutdown starts. After startup, it first
- * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again. The
- * wait ends after `timeoutMs`, because a context may need other nodes that an orchestrator does not start until this node is ready.
+ * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again.
  */
 export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,
   administration: Administration,
   clock: Clock,
-  timeoutMs: number
+  { timeoutMs, requiresCluster }: ReadinessOptions
 ): HealthCheck {
   let readySinceMs: number | undefined
   let isSettled = false
   const reason = () => {
     if (info.phase !== 'ready') return `The server is ${info.phase}`
     readySinceMs ??= clock.now()
-    const why = isSettled ? undefined : notReadyReason(administration)
+    if (isSettled) return undefined
+    const why = notReadyReason(administration)
+    if (requiresCluster && !isPartOfCluster(administration))
+      return why ?? 'This node is not in a cluster, or is cut off from it'
     isSettled = why === undefined || clock.now() - readySinceMs >= timeoutMs
     return isSettled ? undefined : why
   }
@@ -31,6 +40,13 @@ export function readinessHealth(
       return why === undefined ? { status: 'UP' } : { status: 'OUT_OF_SERVICE', details: { reason: why } }
     }
   }
+}
+
+/** Returns whether this node has all its roles, and knows the leader of at least one context, if it has any. */
+function isPartOfCluster(administration: Administration): boolean {
+  if (!administration.isInitialised || administration.isJoining || administration.isRejoining) return false
+  const contexts = administration.contexts()
+  return contexts.length === 0 || contexts.some(({ leader }) => leader !== null)
 }
 
 /** Returns why a context of this node is not ready yet, or undefined if all are ready. */

@@ -22,7 +22,11 @@ t.test('the first node bootstraps its cluster as soon as its disk has free space
     own,
     contexts: ['default'],
     administration,
-    guard: { findCluster: async () => undefined, bootstrapProvisionally: bootstrap => bootstrap() },
+    guard: {
+      findCluster: async () => undefined,
+      findMember: async () => undefined,
+      bootstrapProvisionally: bootstrap => bootstrap()
+    },
     policy: { peers: [], mayTakeOver: false },
     clock,
     log: silentLogger,

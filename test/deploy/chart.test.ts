@@ -57,6 +57,10 @@ t.test('unsafe values are refused', options, async t => {
     [{ cluster: { dcbContexts: ['orders'] } }, /add it to cluster.contexts/],
     [{ properties: { 'axoniq.axonserver.standalone': true } }, /controls the property/],
     [{ properties: { 'myelin.autocluster.requireAllPeers': false } }, /controls the property/],
+    [{ properties: { 'myelin.cluster.continue-alone': 'id' } }, /every pod would recover/],
+    [{ extraEnv: [{ name: 'MYELIN_CLUSTER_CONTINUE_ALONE', value: 'id' }] }, /every pod would recover/],
+    [{ extraEnv: [{ name: 'AXONIQ_AXONSERVER_EVENT_STORAGE', value: '/tmp' }] }, /controls the property/],
+    [{ backupNodes: { backups: { schedule: 'daily' } } }, /backups.schedule/],
     [{ fullnameOverride: 'a'.repeat(46) }, /at most 45/]
   ]
   for (const [values, message] of cases) t.throws(() => render(values), message, JSON.stringify(values))
@@ -118,6 +122,12 @@ t.test('the peers are all nodes of the cluster', options, async t => {
     ...['0', '1', '2', 'backup-0'].map(pod => `myelin-${pod}.myelin-nodes.events.svc.cluster.local`),
     'remote.example.com:9224'
   ])
+})
+
+t.test('a pod that is cut off stops a rollout, unless pods start in order', options, async t => {
+  const requiresCluster = (podManagementPolicy: string) =>
+    properties(render({ cluster: { podManagementPolicy } }))['myelin.readiness.require-cluster']
+  t.same(['Parallel', 'OrderedReady'].map(requiresCluster), [true, false])
 })
 
 t.test('properties keep their values', options, async t => {

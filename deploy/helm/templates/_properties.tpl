@@ -19,7 +19,10 @@ axoniq.axonserver.autocluster.dcb: {{ join "," . | quote }}
 {{- end }}
 # A pod that is not running has no DNS name, but its volume may hold the cluster.
 myelin.autocluster.require-all-peers: true
-myelin.readiness.timeout: {{ min .Values.probes.readinessTimeoutSeconds (ternary 30 .Values.probes.readinessTimeoutSeconds (eq $cluster.podManagementPolicy "OrderedReady")) }}s
+{{- $isOrdered := eq $cluster.podManagementPolicy "OrderedReady" }}
+myelin.readiness.timeout: {{ min .Values.probes.readinessTimeoutSeconds (ternary 30 .Values.probes.readinessTimeoutSeconds $isOrdered) }}s
+# Stops a rolling update at the first pod that cannot reach the others. Pods that start in order would deadlock.
+myelin.readiness.require-cluster: {{ not $isOrdered }}
 # Probes and Prometheus use a port of their own, which the client service does not expose.
 management.server.port: 8081
 {{- if $set.backups.enabled }}
@@ -51,20 +54,27 @@ server.ssl.client-auth: none
 {{- end }}
 {{- end }}
 
-{{/* Adds the `properties` value to "myelin.properties", and refuses a property that would override one of the chart's or break the pod. */}}
+{{/* Adds the `properties` value to "myelin.properties", and refuses a property or variable that would override one of the chart's or break the pod. */}}
 {{- define "myelin.configuration" -}}
 {{- $own := include "myelin.properties" . -}}
 {{- $reserved := list "myelin.autocluster.peers" "myelin.autocluster.role" "server.port" "myelin.journal.directory" -}}
 {{- range list "autocluster.first" "name" "hostname" "internal-hostname" "port" "internal-port" "standalone" "standalone-dcb" "clustertemplate.path" "event.storage" "controldb-path" "replication.log-storage-folder" "accesscontrol.enabled" "ssl.enabled" -}}
 {{- $reserved = append $reserved (printf "axoniq.axonserver.%s" .) -}}
 {{- end -}}
-{{- /* The server ignores case, dashes and underscores in names. */ -}}
-{{- $ids := regexReplaceAll "[-_]" (concat $reserved (keys (fromYaml $own)) | join " ") "" | splitList " " -}}
+{{- /* Without case and separators, the name of a property equals that of its environment variable. */ -}}
+{{- $ids := regexReplaceAll "[-_.]" (concat $reserved (keys (fromYaml $own)) | join " ") "" | splitList " " -}}
+{{- $names := keys .root.Values.properties -}}
+{{- range .root.Values.extraEnv }}{{ $names = append $names (toString .name) }}{{ end -}}
+{{- range $name := $names -}}
+{{- $id := regexReplaceAll "[-_.]" (lower $name) "" -}}
+{{- if eq $id "myelinclustercontinuealone" -}}
+{{- fail (printf "With %s, every pod would recover a cluster of its own. Remove it, and run \"myelin continue-alone\" in one pod" $name) -}}
+{{- else if has $id $ids -}}
+{{- fail (printf "The chart controls the property %s. Remove it from properties or extraEnv, and see values.yaml for the value to set instead" $name) -}}
+{{- end -}}
+{{- end -}}
 {{ $own }}
 {{- range $name, $value := .root.Values.properties }}
-{{- if has (regexReplaceAll "[-_]" (lower $name) "") $ids }}
-{{- fail (printf "The chart controls the property %s. Remove it from properties, and see values.yaml for the value to set instead" $name) }}
-{{- end }}
 {{ toJson $name }}: {{ toJson $value }}
 {{- end }}
 {{- end }}

@@ -57,12 +57,10 @@ export class Actuator {
         ...(options.livenessState ? [alwaysUp('livenessState')] : []),
         ...(options.readinessState
           ? [
-              readinessHealth(
-                info,
-                this.administration,
-                this.clock,
-                settings.number('myelin.readiness.timeout')
-              )
+              readinessHealth(info, this.administration, this.clock, {
+                timeoutMs: settings.number('myelin.readiness.timeout'),
+                requiresCluster: settings.boolean('myelin.readiness.require-cluster')
+              })
             ]
           : [])
       ],

@@ -30,7 +30,7 @@ export interface AutoclusterOptions {
     initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
     join(request: JoinOptions): Promise<void>
   }
-  readonly guard: Pick<BootstrapGuard, 'findCluster' | 'bootstrapProvisionally'>
+  readonly guard: Pick<BootstrapGuard, 'findCluster' | 'findMember' | 'bootstrapProvisionally'>
   readonly policy: BootstrapPolicy
   readonly clock: Clock
   readonly log: Logger
@@ -50,12 +50,18 @@ const REPEAT_LOG_MS = 60_000
  */
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
   const { first, own, contexts, role, administration, guard, clock, log } = options
-  const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
+  const isOwn = (address: PeerAddress) => isSameAddress(address, own)
   const join = (through: PeerAddress) =>
     administration.join({ first: through, contexts, role, isAutomatic: true })
-  // Nodes that start together routinely wait for each other, which does not merit a warning.
-  if (!isOwn(first)) return retryUntilJoined(options, 'info', () => join(first))
   const policy = { ...options.policy, peers: options.policy.peers.filter(peer => !isOwn(peer)) }
+  // The first node may be down, or gone for good after a failover.
+  const joinThroughPeer = async (error: unknown) => {
+    const member = await guard.findMember(policy.peers)
+    if (member === undefined || isSameAddress(member, first)) throw error
+    await join(member)
+  }
+  // Nodes that start together routinely wait for each other, which does not merit a warning.
+  if (!isOwn(first)) return retryUntilJoined(options, 'info', () => join(first).catch(joinThroughPeer))
   await sleep(clock, LISTEN_MS)
   // All other nodes depend on this one, so retry after any failure. The disk may be only temporarily full, for example.
   await retryUntilJoined(options, 'warn', async () => {
@@ -74,6 +80,10 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
       options.bootstrap ?? (() => administration.initialise(names, options.dcbContexts))
     )
   })
+}
+
+function isSameAddress(one: PeerAddress, other: PeerAddress): boolean {
+  return isSameHost(one.host, other.host) && one.port === other.port
 }
 
 /** Repeats `attempt` until this node is in a cluster. Failures are logged at `firstLevel` for one minute, and then as warnings. */

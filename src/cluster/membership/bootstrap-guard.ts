@@ -95,6 +95,12 @@ export class BootstrapGuard {
     return undefined
   }
 
+  /** Resolves with the first of the peers that is in a cluster, if any. */
+  async findMember(peers: readonly PeerAddress[]): Promise<PeerAddress | undefined> {
+    const states = await Promise.all(peers.map(peer => this.#probe(peer)))
+    return peers.find((_, i) => states[i] === 'member')
+  }
+
   /**
    * Runs `bootstrap`, and records that the cluster was bootstrapped automatically and may yet turn out to be a duplicate. The `founding`
    * marker is written first, so that `open` can complete the record after a crash.

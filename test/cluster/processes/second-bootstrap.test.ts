@@ -34,6 +34,18 @@ t.test('with a list of peers, an empty first node does not bootstrap while they 
   await cluster.untilRejoined()
 })
 
+t.test('an empty node joins through one of its peers while the first node is down', async t => {
+  const cluster = await afterOutage(t, [])
+  const ports = await Promise.all(OTHERS.map(name => cluster.nodes.ports(name)))
+  await Promise.all(OTHERS.map(name => cluster.start(name)))
+  await cluster.start('node-4', {
+    'myelin.autocluster.peers': ports.map(({ internal }) => `localhost:${internal}`).join()
+  })
+  await t.resolves(
+    until('it is a member', async () => /node-4/.test((await cluster.nodes.run(SECOND, 'cluster')).output))
+  )
+})
+
 t.test('a first node that still has event files does not bootstrap', async t => {
   const cluster = await afterOutage(t, ['data/state', 'data/_journal'])
   await cluster.start(FIRST)

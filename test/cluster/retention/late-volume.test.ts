@@ -16,7 +16,11 @@ async function startEmpty({ nodes }: TieredNodes, name: string): Promise<string 
     own: { host: name, port: 8224 },
     contexts: [],
     administration,
-    guard: { findCluster: async () => undefined, bootstrapProvisionally: bootstrap => bootstrap() },
+    guard: {
+      findCluster: async () => undefined,
+      findMember: async () => undefined,
+      bootstrapProvisionally: bootstrap => bootstrap()
+    },
     policy: { peers: [], mayTakeOver: false },
     clock: virtualTime,
     log: silentLogger,

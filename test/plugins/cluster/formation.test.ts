@@ -15,6 +15,7 @@ async function form(argv: string[], administration = new MemoryAdministration('n
   await startFormation(administration, {
     settings: loadConfiguration({ argv, env: {}, cwd: '/nowhere' }).settings,
     guard: {
+      findMember: async () => undefined,
       findCluster: async () => undefined,
       bootstrapProvisionally: found => found(),
       onDiscarded: () => {}

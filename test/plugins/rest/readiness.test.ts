@@ -3,11 +3,11 @@ import { readinessHealth } from '../../../plugins/rest/readiness.js'
 import { type KernelPhase, ManualClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
-function start() {
+function start(requiresCluster = false) {
   const administration = new MemoryAdministration('node-1')
   const clock = new ManualClock()
   const info: { phase: KernelPhase } = { phase: 'starting' }
-  const { check } = readinessHealth(info, administration, clock, 30_000)
+  const { check } = readinessHealth(info, administration, clock, { timeoutMs: 30_000, requiresCluster })
   return { administration, clock, info, check }
 }
 
@@ -63,4 +63,21 @@ t.test('a node that joins a cluster is not ready until its roles have taken effe
   t.match(check(), because(/not fully joined/))
   administration.isJoining = false
   t.same(check(), { status: 'UP' })
+})
+
+t.test('if readiness requires the cluster, the timeout applies only once the node is part of it', async t => {
+  const { administration, clock, info, check } = start(true)
+  info.phase = 'ready'
+  t.match(check(), because(/not in a cluster/))
+  await administration.initialise(['default'])
+  for (const context of ['_admin', 'default']) administration.disturb(context, { leader: null })
+  clock.advance(31_000)
+  t.match(check(), because(/no leader/), 'not while it is cut off')
+  administration.disturb('_admin', { leader: 'node-1' })
+  for (const state of ['isJoining', 'isRejoining'] as const) {
+    administration[state] = true
+    t.match(check(), because(/not fully/), `not while it ${state}`)
+    administration[state] = false
+  }
+  t.same(check(), { status: 'UP' }, 'one context without a leader does not keep it from serving the others')
 })

@@ -107,10 +107,15 @@ export const MYELIN_PROPERTIES = [
       '30s',
       'How long after startup `/actuator/health/readiness` waits for this node to join its cluster and catch up. The node then reports that it is ready regardless, in case the nodes that it needs do not start until it does.'
     ),
+    flag(
+      '.readiness.require-cluster',
+      false,
+      'Stay unready after `myelin.readiness.timeout` while this node has not fully joined its cluster, or knows no leader of any context. A rolling update with a faulty configuration then stops at the first node. Do not set this if nodes start only after others are ready.'
+    ),
     list(
       '.autocluster.peers',
       null,
-      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it does not already belong to a cluster. This prevents split brain. See [Form a cluster](../how-to/form-a-cluster.md).'
+      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it does not already belong to a cluster. This prevents split brain. Any other node joins through a peer if it cannot join through the first node. See [Form a cluster](../how-to/form-a-cluster.md).'
     ),
     choice(
       '.autocluster.role',
