@@ -28,6 +28,11 @@ export class ParsedArguments {
     return text
   }
 
+  /** Returns an option's value, or `fallback` if it is absent. Throws if it is empty, as it is when a script's variable is unset. */
+  nonEmpty(name: string, fallback: string): string {
+    return this.values[name] === undefined ? fallback : this.required(name)
+  }
+
   /** Returns an option's value as a non-negative integer, or undefined if it is absent. Throws if it is anything else. */
   integer(name: string): number | undefined {
     const text = this.text(name)

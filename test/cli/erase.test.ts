@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { type AddressInfo, createConnection, createServer } from 'node:net'
 import t from 'tap'
 import { type Client, connect, type NewEvent, rpcs } from '../../src/client/entry.js'
 import { TransformationState } from '../../src/wire/generated/event.js'
@@ -9,7 +10,8 @@ import { killOnExit } from '../support/process-guard.js'
 import { ServerProcess } from '../support/server-process.js'
 import { shippedServer } from '../support/shipped-server.js'
 
-const { CancelTransformation, StartTransformation, Transformations } = rpcs.EventTransformationService
+const { ApplyTransformation, CancelTransformation, StartTransformation, TransformEvents, Transformations } =
+  rpcs.EventTransformationService
 const ADMIN_TOKEN = 'the-token-of-the-administrator'
 const TOKEN = 'the-token-of-the-data-officer'
 
@@ -36,7 +38,8 @@ await administer('POST', '/v1/applications', {
 })
 
 async function createContext(context: string, dcbContext = false) {
-  await administer('POST', '/v1/context', { context, replicationGroup: 'default', dcbContext })
+  if (context !== 'default')
+    await administer('POST', '/v1/context', { context, replicationGroup: 'default', dcbContext })
   const client = await connect({ servers: [server.address], context, token: TOKEN })
   t.teardown(() => client.close())
   const common = ['erase', '-c', context, '-S', server.url, '-t', TOKEN]
@@ -197,6 +200,43 @@ await t.test(
   }
 )
 
+await t.test('the preview and the exit code are true to what is on the disks', async t => {
+  const { client, erase } = await createContext('truthful')
+  await client.events.append([eventOf('ada', 0, 'deleted-elsewhere')])
+  const [transformationId] = await all(client.call(StartTransformation, [{ description: 'by a program' }]))
+  const request = { $case: 'deleteEvent', value: { token: 0 } } as const
+  for await (const _ of client.call(TransformEvents, [{ transformationId, sequence: 0, request }])) break
+  await all(client.call(ApplyTransformation, [{ transformationId, lastSequence: 0 }]))
+  t.match(await erase('-a', 'ada'), { exitCode: 0 })
+  t.same(filesWith(server.directory, 'deleted-elsewhere'), [], 'blank events that were never compacted')
+
+  // Any new transformation makes the members report that they need another compaction.
+  await all(client.call(CancelTransformation, await all(client.call(StartTransformation, [{}]))))
+  t.match(await erase('-a', 'misspelled'), { exitCode: 3, output: /^No events match/ })
+})
+
+await t.test('nothing is erased in a context or on a server that the user may not have meant', async t => {
+  const { client, erase } = await createContext('default')
+  await client.events.append([eventOf('ada', 0, 'kept'), ...filler(1)])
+  t.match(await erase('-a', 'ada', '--yes', '-c', ''), { exitCode: 1, errors: /--context .*empty/ })
+
+  // As with `docker run -p`, the gRPC port that the node reports may belong to another node on this machine.
+  const mapping = createServer(socket => {
+    const node = createConnection(server.httpPort, '127.0.0.1').on('error', () => {})
+    socket
+      .on('error', () => node.destroy())
+      .pipe(node)
+      .pipe(socket)
+  })
+  await once(mapping.listen(0, '127.0.0.1').unref(), 'listening')
+  const url = `http://127.0.0.1:${(mapping.address() as AddressInfo).port}`
+  t.match(await erase('-a', 'ada', '--yes', '-S', url), { exitCode: 1, errors: /--grpc/ })
+  t.match(await erase('-a', 'ada', '--dry-run', '-S', url, '--grpc', server.address), {
+    exitCode: 0,
+    output: `context default at ${url}: 1 event`
+  })
+})
+
 await t.test('events with DCB tags are reported, and the others are erased only on request', async t => {
   const { client, erase } = await createContext('converted')
   await client.events.append([...filler(2), eventOf('ada', 0, 'classic')])
@@ -221,6 +261,6 @@ await t.test('events with DCB tags are reported, and the others are erased only 
     output: /0 events.*2 events with DCB tags/s
   })
   t.equal(await newest(client), undefined)
-  t.match(await erase('-a', 'ada', '--yes', '--skip-tagged'), { exitCode: 0 })
+  t.match(await erase('-a', 'ada', '--yes', '--skip-tagged'), { exitCode: 0, output: /Not erased: 2 events/ })
   t.same(await typesOf(client, 'ada'), ['empty', 'empty', 'Tagged', 'Tagged'])
 })

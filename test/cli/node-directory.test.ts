@@ -1,4 +1,12 @@
-import { appendFileSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  writeFileSync
+} from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -92,6 +100,8 @@ t.test('commands find a node that differs from the defaults in every way', async
   await t.test('after a crash, commands say so instead of trying the default port', async t => {
     await server.stop('SIGKILL')
     t.match(await contexts(), { exitCode: 1, stderr: /node in this directory is not running/ })
+    t.match(await myelin(directory, 'status', '-o', 'json'), { exitCode: 3, stdout: /UNKNOWN.*not running/ })
+    t.match(await myelin(directory, 'diagnose'), { exitCode: 0, stdout: /^Wrote/, stderr: /not running/ })
     t.match(await myelin(directory, 'backup', 'verify', 'none'), { stderr: /^(?!.*not running)/s })
   })
 })
@@ -147,6 +157,12 @@ t.test('an endpoint file is checked before it is used', async t => {
   t.same(await outcome(), ignored, 'malformed')
   write({ http: { ...endpoint.http, host: '203.0.113.1' } })
   await t.rejects(outcome(), /not on this machine/)
+  write({ grpc: { host: '203.0.113.1', port: 8124 } })
+  await t.rejects(resolve(directory, { 'access-token': 'mine' }), /not on this machine/)
+  write({})
+  chmodSync(join(directory, FILE), 0o666)
+  t.same(await outcome(), ignored, 'writable by anyone')
+  chmodSync(join(directory, FILE), 0o640)
 
   await t.test('of another user', { skip: process.getuid?.() !== 0 && 'needs root' }, async t => {
     write({})
@@ -158,5 +174,9 @@ t.test('an endpoint file is checked before it is used', async t => {
     t.same(await outcome(), found, 'who owns the directory')
     write({ tokenFile: join(directory, 'private') })
     t.same(await outcome(), { ...found, token: undefined }, 'who may not read the token')
+    mkdirSync(join(directory, 'home'), { mode: 0o700 })
+    writeFileSync(join(directory, 'home/token'), 'root only', { mode: 0o644 })
+    write({ tokenFile: join(directory, 'home/token') })
+    t.same(await outcome(), { ...found, token: undefined }, "who may not enter the token's directory")
   })
 })

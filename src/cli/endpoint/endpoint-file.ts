@@ -1,6 +1,17 @@
-import { readFileSync, renameSync, rmSync, type Stats, statSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync
+} from 'node:fs'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { LocalTls } from '../../wire/index.js'
 
 /** How commands reach a running node. A newer or older command may read it, so members are only ever added. It contains no secret. */
@@ -36,8 +47,10 @@ export interface EndpointFile {
 }
 
 const FILE_NAME = 'myelin-endpoint.json'
-const GROUP_READABLE = 0o040
-const WORLD_READABLE = 0o004
+/** The permission bits for others. Those for the group are three bits higher. */
+const READ = 0o4
+const WRITE = 0o2
+const SEARCH = 0o1
 
 /** Returns the locations of the file, in order. The second is for containers, whose working directory is read-only. */
 function pathsIn(directory: string): string[] {
@@ -73,6 +86,8 @@ function readEndpointFile(path: string, directory: string): EndpointFile | undef
     const writer = statSync(path)
     // The file decides where tokens are sent, and in a directory such as /tmp, anyone can create it.
     if (![process.getuid?.() ?? writer.uid, statSync(directory).uid].includes(writer.uid)) return undefined
+    // Windows has no such bit, and reports it as set.
+    if (process.platform !== 'win32' && (writer.mode & WRITE) !== 0) return undefined
     const endpoint = JSON.parse(readFileSync(path, 'utf8')) as NodeEndpoint
     const { machine, pid, http } = endpoint
     if (machine !== hostname() || !(pid > 0) || typeof http.host !== 'string') return undefined
@@ -84,12 +99,20 @@ function readEndpointFile(path: string, directory: string): EndpointFile | undef
 
 /** Checks the writer's access, so that a compromised node cannot make `sudo myelin` send it a file that only root may read. */
 function readOnBehalfOf(writer: Stats, path: string): Buffer | undefined {
+  const grants = ({ uid, gid, mode }: Stats, bit: number) =>
+    uid === writer.uid || (mode & (bit | (gid === writer.gid ? bit << 3 : 0))) !== 0
+  const isReachable = (file: string): boolean =>
+    dirname(file) === file || (grants(statSync(dirname(file)), SEARCH) && isReachable(dirname(file)))
   try {
-    const { uid, gid, mode } = statSync(path)
-    const mayRead =
-      [uid, 0, process.getuid?.()].includes(writer.uid) ||
-      (mode & (WORLD_READABLE | (gid === writer.gid ? GROUP_READABLE : 0))) !== 0
-    return mayRead ? readFileSync(path) : undefined
+    if ([0, process.getuid?.()].includes(writer.uid)) return readFileSync(path)
+    const real = realpathSync(path)
+    // The open file is checked, because the writer could replace it with a link between a check by name and the read.
+    const descriptor = openSync(real, 'r')
+    try {
+      return grants(fstatSync(descriptor), READ) && isReachable(real) ? readFileSync(descriptor) : undefined
+    } finally {
+      closeSync(descriptor)
+    }
   } catch {
     return undefined
   }

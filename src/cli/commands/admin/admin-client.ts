@@ -21,6 +21,8 @@ export interface AdminClientOptions {
   readonly token: string | undefined
   /** The file from which `token` was read, if it is the node's system token. That token is never sent to another machine. */
   readonly tokenFile?: string | undefined
+  /** Why the server cannot be reached, if that is known in advance. Every request then fails with this message, and sends nothing. */
+  readonly unreachable?: string | undefined
   /** Whether to print lists as the raw JSON from the server. */
   readonly isJson: boolean
   /** Timeout for list requests. A healthy server responds quickly, because it waits at most 2 s for other nodes. */
@@ -86,8 +88,13 @@ export class AdminClient {
   /** Connects to a context over gRPC, with the command's TLS options and token. The caller must close the client. */
   async connect(context: string): Promise<Client> {
     const { server, grpcAddress, tls, grpcTls = tls, token, tokenFile } = this.options
-    const { grpcPort, ssl } = await this.get<LocalNodeJson>('/v1/public/me')
-    const address = grpcAddress ?? `${new URL(server).hostname}:${grpcPort}`
+    const { grpcPort, httpPort, ssl } = await this.get<LocalNodeJson>('/v1/public/me')
+    const url = new URL(server)
+    const address = grpcAddress ?? `${url.hostname}:${grpcPort}`
+    if (grpcAddress === undefined && portOf(url) !== httpPort)
+      throw new Error(
+        `${url.host} is forwarded to port ${httpPort} of the node, so ${address} may belong to another server. Give the node's gRPC address with --grpc`
+      )
     const isSystemToken = tokenFile !== undefined
     if (isSystemToken && !(await isThisMachine(parseAddress(address)?.host ?? address)))
       throw new Error(
@@ -194,6 +201,7 @@ export class AdminClient {
   ): Promise<IncomingMessage> {
     // Without a leading slash, the path could alter the host name and send the token elsewhere.
     if (!path.startsWith('/')) throw new Error(`The path ${path} must start with a slash`)
+    if (this.options.unreachable !== undefined) throw new Error(this.options.unreachable)
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
     const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
@@ -216,6 +224,10 @@ export class AdminClient {
     const advice = this.#tokenAdvice(status, text)
     throw new HttpStatusError(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}${advice}`, status, url.href)
   }
+}
+
+export function portOf(url: URL): number {
+  return Number(url.port || (url.protocol === 'https:' ? 443 : 80))
 }
 
 async function request(

@@ -37,7 +37,7 @@ export const append: AdminCommand = {
   ],
   example: `append OrderPlaced '{"amount":12.50}' -a order-17 --aggregate-type Order`,
   async run(args, server) {
-    const context = args.text('context') ?? 'default'
+    const context = args.nonEmpty('context', 'default')
     const event = await readEvent(args)
     const client = await server.connect(context)
     try {

@@ -4,13 +4,13 @@ import { formatAddress, isSameHost, lookupAddresses, stripIpv6Brackets } from '.
 import type { LocalTls } from '../../../wire/index.js'
 import { type EndpointFile, findEndpointFile, type NodeEndpoint } from '../../endpoint/endpoint-file.js'
 import type { ParsedArguments } from '../../options.js'
-import type { AdminClientOptions } from './admin-client.js'
+import { type AdminClientOptions, portOf } from './admin-client.js'
 import { isThisMachine } from './this-machine.js'
 import { type ClientTls, tlsOptions } from './tls-options.js'
 
 type Connection = Pick<
   AdminClientOptions,
-  'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'token' | 'tokenFile'
+  'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'token' | 'tokenFile' | 'unreachable'
 >
 
 /** Where the system token is if no endpoint file names it, as with a node of an earlier release. */
@@ -18,8 +18,8 @@ const DEFAULT_TOKEN_FILE = 'security/.token'
 
 /**
  * Decides where a command connects to, and with which credentials. Options and their environment variables win. The rest comes from the
- * node that runs in `directory`, but only if the command is addressed to that node. Throws if the command is meant for that node, and the
- * node has been killed: the default port may belong to another one.
+ * node that runs in `directory`, but only if the command is addressed to that node. If the command is meant for that node, and the
+ * node has been killed, the connection is unreachable: its port, or the default one, may belong to another node.
  */
 export async function resolveConnection(
   args: ParsedArguments,
@@ -27,10 +27,6 @@ export async function resolveConnection(
 ): Promise<Connection> {
   const file = directory === undefined ? undefined : findEndpointFile(directory)
   const explicit = args.text('server')
-  if (explicit === undefined && file?.isRunning === false)
-    throw new Error(
-      `the node in this directory is not running, or is still starting: process ${file.endpoint.pid}, which wrote ${file.path}, has ended. Start the node, specify another one with -S, or delete that file`
-    )
   const server = explicit ?? defaultServer(file?.endpoint, args.has('https'))
   if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server))
     throw new Error(
@@ -44,8 +40,17 @@ export async function resolveConnection(
     token: args.text('access-token')
   }
   if (directory === undefined) return given
-  if (file?.isRunning && (await leadsTo(url, file.endpoint)))
+  if (explicit === undefined && file?.isRunning === false)
+    return {
+      ...given,
+      unreachable: `the node in this directory is not running, or is still starting: process ${file.endpoint.pid}, which wrote ${file.path}, has ended. Start the node, specify another one with -S, or delete that file`
+    }
+  if (file?.isRunning && (await leadsTo(url, file.endpoint))) {
+    const { grpc } = file.endpoint
+    if (grpc && !(await isThisMachine(grpc.host)))
+      throw new Error(`${file.path} names ${grpc.host}, which is not on this machine. Delete that file`)
     return completeFrom(file, given, explicit === undefined)
+  }
   if (explicit === undefined && file !== undefined)
     throw new Error(
       `${file.path} names ${url.host}, which is not on this machine. Specify the server with -S`
@@ -62,8 +67,7 @@ function defaultServer(endpoint: NodeEndpoint | undefined, isHttps: boolean): st
 
 /** Returns whether a URL is on this machine, and on the HTTP port of this endpoint. */
 async function leadsTo(url: URL, { http }: NodeEndpoint): Promise<boolean> {
-  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80))
-  if (port !== http.port || !(await isThisMachine(url.hostname))) return false
+  if (portOf(url) !== http.port || !(await isThisMachine(url.hostname))) return false
   if (http.isWildcard) return true
   const [requested, bound] = await Promise.all([
     lookupAddresses(stripIpv6Brackets(url.hostname)),

@@ -6,7 +6,8 @@ import type { ClientTls } from './tls-options.js'
 export const GRPC_OPTION: OptionDefinition = {
   flags: '--grpc <host:port>',
   variable: 'MYELIN_GRPC',
-  description: "the server's gRPC address, if it is not on the host of -S or its port is mapped"
+  description:
+    "the server's gRPC address, required if it is not on the host of -S, or if a proxy or a port mapping changes a port"
 }
 
 export interface GrpcEndpoint {

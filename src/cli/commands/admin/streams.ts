@@ -38,7 +38,7 @@ export const streams: AdminCommand = {
     const [action = 'list', id, ...rest] = args.operands
     if (rest.length > 0 || (action !== 'list' && id === undefined)) throw new Error(USAGE)
     const change = action === 'list' ? undefined : await parseChange(action, args)
-    const context = args.text('context') ?? 'default'
+    const context = args.nonEmpty('context', 'default')
     const client = await server.connect(context)
     try {
       const { ListStreams } = (await loadRpcs()).PersistentStreamService

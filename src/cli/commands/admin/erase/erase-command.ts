@@ -36,7 +36,7 @@ interface Result {
 interface Plan {
   readonly selection: Selection
   readonly snapshots: readonly AggregatePosition[]
-  /** The newest transformation, if it is an erasure. */
+  /** The newest transformation, if it may have left old content of the selection on the disks. */
   readonly earlier: Transformation | undefined
   /** The tokens of `earlier`, if it was interrupted before it was applied. */
   readonly resumed: readonly number[] | undefined
@@ -54,7 +54,7 @@ export async function eraseCommand(
     throw new Error('give exactly one of --aggregate, conditions in quotes, and --cancel')
   if (args.has('cancel') && args.has('dry-run')) throw new Error('--cancel has no --dry-run')
   if (conditions[0] !== undefined) await checkConditions(conditions[0])
-  const context = args.text('context') ?? 'default'
+  const context = args.nonEmpty('context', 'default')
   const waitMs = 1000 * (args.integer('wait') ?? DEFAULT_WAIT_SECONDS)
   const client = await server.connect(context)
   try {
@@ -89,7 +89,7 @@ class EraseRun {
   }
 
   async erase(conditions: string | undefined): Promise<Result> {
-    const { args, context, warn, terminal } = this.deps
+    const { args, server, context, warn, terminal } = this.deps
     const plan = await this.#plan(conditions)
     const { tokens, taggedCount, blankCount } = plan.selection
     const counts = {
@@ -99,10 +99,11 @@ class EraseRun {
       alreadyErased: blankCount
     }
     const hasWork = tokens.length + plan.snapshots.length > 0 || plan.resumed !== undefined
-    const isMatching = tokens.length + taggedCount + blankCount > 0
+    const isMatching = tokens.length + counts.snapshots + taggedCount + blankCount > 0
+    const place = `context ${context} at ${server.server}`
     const preview = isMatching
-      ? formatPreview(context, plan.selection, counts.snapshots)
-      : `No events match in context ${context}.`
+      ? formatPreview(place, plan.selection, counts.snapshots)
+      : `No events match in ${place}.`
     const isRefused = taggedCount > 0 && !args.has('skip-tagged')
     const selectionCode = isRefused ? EXIT_CODES.tagged : isMatching ? 0 : EXIT_CODES.noMatch
     if (isRefused || args.has('dry-run') || (!hasWork && plan.earlier === undefined)) {
@@ -123,11 +124,13 @@ class EraseRun {
       const lines = [
         hasWork
           ? `Erased ${counted(counts.events, 'event')} and ${counted(counts.snapshots, 'snapshot')} in context ${context}.`
-          : `Checked the previous erasure, ${id}.`,
+          : `${isMatching ? '' : 'No events match. '}Checked the previous erasure, ${id}.`,
+        ...(taggedCount > 0 ? [`Not erased: ${counted(taggedCount, 'event')} with DCB tags.`] : []),
         ...describeMembers(unfinished)
       ]
       // A search no longer matches what it has erased, which is no failure for the run that finishes the work.
-      const exitCode = unfinished?.length !== 0 ? EXIT_CODES.unfinished : wasFinished ? selectionCode : 0
+      const finishedCode = hasWork || (conditions !== undefined && !wasFinished) ? 0 : selectionCode
+      const exitCode = unfinished?.length === 0 ? finishedCode : EXIT_CODES.unfinished
       return this.#result(exitCode, lines, { ...counts, changed: hasWork, transformation: id, unfinished })
     } catch (error) {
       const advice = 'The erasure is not finished. Repeat the command to continue it.'
@@ -161,7 +164,8 @@ class EraseRun {
       return {
         selection,
         snapshots,
-        earlier: newest && isErasure(newest) ? newest : undefined,
+        // Whoever blanked the events may not have compacted the context.
+        earlier: newest && (isErasure(newest) || selection.blankCount > 0) ? newest : undefined,
         resumed: undefined
       }
     const resumed = resumedTokens(newest, selection.tokens)

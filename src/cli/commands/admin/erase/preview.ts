@@ -10,10 +10,10 @@ export function counted(count: number, noun: string): string {
 }
 
 /** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
-export function formatPreview(context: string, selection: Selection, snapshotCount: number): string {
+export function formatPreview(place: string, selection: Selection, snapshotCount: number): string {
   const { tokens, sample, countsByType, blankCount, taggedCount } = selection
   const lines = [
-    `To erase in context ${context}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
+    `To erase in ${place}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
   ]
   if (tokens.length > 0) {
     const types = [...countsByType].sort(([, one], [, other]) => other - one)
