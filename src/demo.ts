@@ -152,6 +152,7 @@ function describeDemo(kernel: Kernel, address: string, directory: string): strin
   Sample code     ${join(readProduct().directory, 'examples/university')}
   Node directory  ${directory}
 
-${warning}Commands such as "myelin status" find the node in its directory. Press Ctrl-C to stop the demo and remove its data.
+${warning}To try commands such as "myelin status", change to the node directory in another terminal.
+Press Ctrl-C to stop the demo and remove its data.
 `
 }

@@ -5,6 +5,8 @@ export interface OptionDefinition {
   /** The environment variable to use if the option is not given. */
   readonly variable?: string
   readonly isRequired?: boolean
+  /** Whether the option takes one value at a time, and collects them in a list. Unlike `<values...>`, it may precede the operands. */
+  readonly isRepeatable?: boolean
 }
 
 /** The parsed arguments of one invocation. Options are identified by their long name, without the leading dashes. */
@@ -39,6 +41,11 @@ export class ParsedArguments {
     if (text === undefined) return undefined
     if (!/^\d{1,15}$/.test(text)) throw new Error(`--${name} must be a non-negative integer, not "${text}"`)
     return Number(text)
+  }
+
+  /** Returns whether an option was given, even with an empty value. */
+  isGiven(name: string): boolean {
+    return this.values[name] !== undefined
   }
 
   /** Returns whether a boolean flag was given. */

@@ -52,12 +52,14 @@ await t.test('append stores the payload as given, and numbers the events of an a
   await myelin('register-context', '-c', 'courses', '--dcb')
   const { output } = await myelin(
     'append',
+    '--tag',
+    'c=1',
+    '--tag',
+    'c=2',
     'Opened',
     '{}',
     '-c',
     'courses',
-    '--tag',
-    'c=1,c=2',
     '--id',
     'e',
     '-o',

@@ -69,6 +69,8 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
     ['b', 0]
   ] as const)
     await orders.call(rpcs.EventStore.AppendSnapshot, classicEvent(id, sequence))
+  const blank = classicEvent('a', 0, { payload: { type: 'empty', revision: '', data: Buffer.alloc(0) } })
+  await orders.call(rpcs.EventStore.AppendSnapshot, blank)
   const sequencingPolicy = { policyName: 'SequentialPolicy', parameter: [] }
   const initializationProperties = {
     segments: 2,
@@ -91,7 +93,11 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
       /verified 704 events.*SHA-256 [\da-f]{64}.*verified 3 snapshots.*mail continues at token 17\..*To switch over.*To go back.*--from TARGET/s
   })
   const copy = await assertCopied(t, orders, 'orders')
-  for (const id of ['a', 'b']) t.strictSame(await snapshotsOf(copy, id), await snapshotsOf(orders, id))
+  for (const id of ['a', 'b'])
+    t.strictSame(
+      await snapshotsOf(copy, id),
+      (await snapshotsOf(orders, id)).filter(({ payload }) => payload!.type !== 'empty')
+    )
   const streams = (context: Context) => context.call(rpcs.PersistentStreamService.ListStreams, {})
   t.strictSame(await streams(copy), await streams(orders))
 
@@ -322,6 +328,8 @@ t.test('bad requests are refused before anything is written', async t => {
   await refused(/is classic. Convert it.*Nothing was written/, runImport('fine,other-kind'))
   await refused(/Cannot connect to context missing/, runImport('fine,missing'))
   await refused(/apply to one context/, runImport('fine,other-kind', '--into', 'x'))
+  await refused(/--context must not be empty/, runImport(''))
+  await refused(/--until must not be empty/, runImport('fine', '--until', ''))
   await refused(/not a valid name/, runImport('fine', '--into', '_admin'))
   await refused(/--until 2 is outside .*tokens 0 to 1/, runImport('fine', '--until', '2'))
   await refused(/a time with its zone/, runImport('fine', '--until', '2026-02-30T12:00Z'))

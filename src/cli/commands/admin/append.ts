@@ -29,8 +29,12 @@ export const append: AdminCommand = {
       flags: '--sequence <number>',
       description: "fail unless this is the aggregate's next sequence number (default: whichever is next)"
     },
-    { flags: '--tag <tags...>', description: 'tags as key=value, separated by commas' },
-    { flags: '--metadata <entries...>', description: 'metadata as key=value, separated by commas' },
+    { flags: '--tag <tags>', description: 'tags as key=value, separated by commas', isRepeatable: true },
+    {
+      flags: '--metadata <entries>',
+      description: 'metadata as key=value, separated by commas',
+      isRepeatable: true
+    },
     { flags: '--revision <version>', description: "version of the payload's format" },
     { flags: '--id <id>', description: 'identifier of the event (default: a random UUID)' },
     GRPC_OPTION
@@ -88,8 +92,7 @@ function parseTags(entries: readonly string[]): Record<string, string[]> | undef
   const tags = new Map<string, string[]>()
   for (const entry of entries) {
     const end = entry.indexOf('=')
-    if (end < 1)
-      throw new Error(`"${entry}" is not a valid tag; use key=value, and put --tag after the payload`)
+    if (end < 1) throw new Error(`"${entry}" is not a valid tag; use key=value`)
     const key = entry.slice(0, end)
     tags.set(key, [...(tags.get(key) ?? []), entry.slice(end + 1)])
   }

@@ -97,9 +97,16 @@ function optionsOf(command: NamedCommand): Option[] {
   return [...own, ...common]
 }
 
-function toOption({ flags, description, variable, isRequired = false }: OptionDefinition): Option {
+function toOption({
+  flags,
+  description,
+  variable,
+  isRequired = false,
+  isRepeatable
+}: OptionDefinition): Option {
   const option = new Option(flags.replace(/^-prop, /, ''), description).makeOptionMandatory(isRequired)
   option.flags = flags
+  if (isRepeatable) option.argParser((value, earlier: string[] = []) => [...earlier, value])
   return variable === undefined ? option : option.env(variable)
 }
 

@@ -12,8 +12,8 @@ const TIME = /^(\d{4}-\d\d-(\d\d))[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\
 const SHOWN_EVENTS = 5
 
 export function parseCut(args: ParsedArguments, option: Cut['option']): Cut | undefined {
-  const text = args.text(option)
-  if (text === undefined) return undefined
+  if (!args.isGiven(option)) return undefined
+  const text = args.required(option)
   if (/^\d{1,15}$/.test(text)) return { option, token: Number(text) }
   const [, date, day] = TIME.exec(text) ?? []
   const instantMs = Date.parse(text.replace(' ', 'T'))

@@ -48,7 +48,7 @@ export class Planner {
         `--into, --file and --until apply to one context. Choose one of ${names.join(', ')} with -c`
       )
     for (const name of names) {
-      const context = args.text('into') ?? name
+      const context = args.nonEmpty('into', name)
       if (!/^[a-zA-Z][\w-]*$/.test(context))
         throw new Error(`"${context}" is not a valid name for a context that stores events`)
       const source = await this.#openSource(name)
@@ -160,6 +160,9 @@ export class Planner {
 }
 
 function checkOptions(args: ParsedArguments): void {
+  // An unset variable in a script must not select all contexts, or another server.
+  for (const name of ['context', 'from'])
+    if (args.isGiven(name) && args.list(name).length === 0) throw new Error(`--${name} must not be empty`)
   const [hasFile, hasFrom] = [args.text('file') !== undefined, args.list('from').length > 0]
   if (hasFile && hasFrom) throw new Error('Give either --from or --file')
   if (!hasFile && !hasFrom && args.text('into') === undefined)

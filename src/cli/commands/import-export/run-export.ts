@@ -23,7 +23,7 @@ interface Selection {
 /** Implements `myelin export`, and yields its standard output. */
 export async function* runExport(args: ParsedArguments, command: CommandContext): AsyncGenerator<string> {
   const [since, until] = [parseCut(args, 'since'), parseCut(args, 'until')]
-  const context = args.text('context') ?? 'default'
+  const context = args.nonEmpty('context', 'default')
   const file = args.text('file')
   if (file !== undefined && existsSync(file))
     throw new Error(`${file} already exists. Remove it, or choose another name`)

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { rpcs } from '../../../client/index.js'
 import { GetAggregateSnapshotsRequest } from '../../../wire/generated/event.js'
-import { encodeMessage, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
+import { encodeMessage, readPayloadType, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import type { Progress } from '../../progress.js'
 import { type Connection, forEachConcurrently, isRefusal } from './connection.js'
 import type { TokenRange } from './event-log.js'
@@ -97,7 +97,8 @@ async function copyAggregate(
       stored = await digests(target, id)
       highest = (await target.get(rpcs.EventStore.ReadHighestSequenceNr, { aggregateId: id })).toSequenceNr
     }
-    if (sequence > highest) continue
+    // Myelin treats a snapshot of the type `empty` as erased, and never returns it.
+    if (sequence > highest || readPayloadType(snapshot).toString() === 'empty') continue
     const digest = digestOf(snapshot)
     if (stored.get(sequence) === digest) counts.verified++
     else {
