@@ -248,8 +248,12 @@ else {
     }
     await until('all nodes have joined', async () => String(await members()) === '3,3')
     await t.rejects(
-      nodes.runLocally('axonserver-1', 'contexts', ...server),
+      nodes.runLocally('axonserver-2', 'contexts', ...server),
       /specify one with --cert and --key/
+    )
+    await t.resolves(
+      nodes.runLocally('axonserver-1', 'contexts'),
+      "in the node's own directory, a command presents the node's certificate"
     )
 
     const register = [
