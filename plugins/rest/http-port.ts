@@ -130,6 +130,7 @@ export class HttpPort {
       await main.close()
       throw error
     })
+    this.endpoint.actuatorPort = own.port
   }
 
   async close(): Promise<void> {

@@ -5,6 +5,7 @@ import { readLogRecords } from '../../src/cli/commands/admin/diagnose/log-record
 import { connect } from '../../src/client/entry.js'
 import { formatTextLine } from '../../src/kernel/logging/text-layout.js'
 import { runMyelin, until } from '../support/cluster-processes.js'
+import { freePorts } from '../support/free-ports.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
 
@@ -37,7 +38,12 @@ logging.file.name=node.log
 logging.level.root=DEBUG
 `
     })
-    const server = await ServerProcess.start({ directory })
+    // As in the Helm chart, health and metrics have a port of their own.
+    const [actuatorPort] = await freePorts(1)
+    const server = await ServerProcess.start({
+      directory,
+      properties: { 'management.server.port': `${actuatorPort}` }
+    })
     t.teardown(() => server.stop('SIGKILL'))
     const myelin = async (...args: string[]) => {
       const outcome = await runMyelin([...args, '-S', server.url], directory)

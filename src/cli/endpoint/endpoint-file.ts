@@ -25,6 +25,8 @@ export interface NodeEndpoint {
     readonly isWildcard: boolean
   }
   readonly grpc?: LocalPort | undefined
+  /** Set if the actuator has a port of its own. */
+  readonly actuator?: LocalPort | undefined
   /** The absolute path of the system token, if access control is enabled. */
   readonly tokenFile?: string | undefined
 }

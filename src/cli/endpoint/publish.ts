@@ -38,7 +38,7 @@ export function publishEndpoint(kernel: Kernel, directory: string, log: Logger):
 
 /** Returns undefined if the node has no HTTP port, which every command needs. */
 export function describeEndpoint({ settings, resolve }: Kernel): NodeEndpoint | undefined {
-  const httpPort = resolve(optional(HttpEndpoint))?.port
+  const { port: httpPort, actuatorPort } = resolve(optional(HttpEndpoint)) ?? {}
   if (httpPort === undefined) return undefined
   const grpc = resolve(optional(GrpcEndpoint))
   const tls = resolve(optional(Tls))
@@ -58,6 +58,14 @@ export function describeEndpoint({ settings, resolve }: Kernel): NodeEndpoint | 
       port: grpc.port,
       tls: tls?.describeLocally?.('grpc')
     },
+    actuator:
+      actuatorPort === undefined
+        ? undefined
+        : {
+            host: localHostOf(settings.string('management.server.address') || httpAddress),
+            port: actuatorPort,
+            tls: tls?.describeLocally?.('actuator')
+          },
     tokenFile: settings.boolean('axoniq.axonserver.accesscontrol.enabled')
       ? systemTokenFile(settings)
       : undefined

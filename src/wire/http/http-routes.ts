@@ -14,6 +14,8 @@ export const HttpRoutes = extensionPoint<HttpRoutes>('wire/HttpRoutes@1')
 export interface HttpEndpoint {
   /** The bound port, even if port 0 was configured. Set by the plugin that opens the port, once it is listening. */
   port?: number
+  /** The bound port of the actuator, if it has one of its own. */
+  actuatorPort?: number
 }
 
 export const HttpEndpoint = token<HttpEndpoint>('wire/HttpEndpoint@1')

@@ -18,6 +18,8 @@ export interface AdminClientOptions {
   readonly tls: ClientTls
   /** The TLS options for gRPC, whose port may have another certificate. Defaults to `tls`. */
   readonly grpcTls?: ClientTls | undefined
+  /** Where requests for `/actuator` go, if that has a port of its own. */
+  readonly actuator?: { readonly server: string; readonly tls: ClientTls } | undefined
   readonly token: string | undefined
   /** The file from which `token` was read, if it is the node's system token. That token is never sent to another machine. */
   readonly tokenFile?: string | undefined
@@ -202,8 +204,9 @@ export class AdminClient {
     // Without a leading slash, the path could alter the host name and send the token elsewhere.
     if (!path.startsWith('/')) throw new Error(`The path ${path} must start with a slash`)
     if (this.options.unreachable !== undefined) throw new Error(this.options.unreachable)
-    const url = new URL(this.options.server.replace(/\/+$/, '') + path)
-    const { token, tls, listMsMax = LIST_MS_MAX } = this.options
+    const { token, actuator, listMsMax = LIST_MS_MAX } = this.options
+    const { server, tls } = actuator !== undefined && path.startsWith('/actuator/') ? actuator : this.options
+    const url = new URL(server.replace(/\/+$/, '') + path)
     const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
       ? STREAM_START_MS_MAX
       : (timeoutMs ?? listMsMax)

@@ -10,7 +10,7 @@ import { type ClientTls, tlsOptions } from './tls-options.js'
 
 type Connection = Pick<
   AdminClientOptions,
-  'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'token' | 'tokenFile' | 'unreachable'
+  'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'actuator' | 'token' | 'tokenFile' | 'unreachable'
 >
 
 /** Where the system token is if no endpoint file names it, as with a node of an earlier release. */
@@ -46,9 +46,9 @@ export async function resolveConnection(
       unreachable: `the node in this directory is not running, or is still starting: process ${file.endpoint.pid}, which wrote ${file.path}, has ended. Start the node, specify another one with -S, or delete that file`
     }
   if (file?.isRunning && (await leadsTo(url, file.endpoint))) {
-    const { grpc } = file.endpoint
-    if (grpc && !(await isThisMachine(grpc.host)))
-      throw new Error(`${file.path} names ${grpc.host}, which is not on this machine. Delete that file`)
+    for (const port of [file.endpoint.grpc, file.endpoint.actuator])
+      if (port && !(await isThisMachine(port.host)))
+        throw new Error(`${file.path} names ${port.host}, which is not on this machine. Delete that file`)
     return completeFrom(file, given, explicit === undefined)
   }
   if (explicit === undefined && file !== undefined)
@@ -78,7 +78,7 @@ async function leadsTo(url: URL, { http }: NodeEndpoint): Promise<boolean> {
 
 /** Fills in what the user has left out. If the user has named a host, the certificate must be valid for that name. */
 function completeFrom(file: EndpointFile, given: Connection, isDefaultServer: boolean): Connection {
-  const { http, grpc, tokenFile } = file.endpoint
+  const { http, grpc, actuator, tokenFile } = file.endpoint
   const token = given.token === undefined && tokenFile ? firstLine(file.read(tokenFile)) : undefined
   const complete = (local: LocalTls | undefined, isDefaultHost: boolean): ClientTls => {
     if (local === undefined) return given.tls
@@ -97,6 +97,10 @@ function completeFrom(file: EndpointFile, given: Connection, isDefaultServer: bo
     tls: complete(http.tls, isDefaultServer),
     grpcAddress: given.grpcAddress ?? (grpc && formatAddress(grpc.host, grpc.port)),
     grpcTls: complete(grpc?.tls, given.grpcAddress === undefined),
+    actuator: actuator && {
+      server: `${actuator.tls ? 'https' : 'http'}://${formatAddress(actuator.host, actuator.port)}`,
+      tls: complete(actuator.tls, true)
+    },
     ...(token !== undefined && { token, tokenFile })
   }
 }

@@ -9,7 +9,7 @@ export const metrics: AdminCommand = {
   name: 'metrics',
   summary: 'list a node\'s metrics whose names start with "axon"',
   description:
-    'Each line shows the count or value, summed over all tags and truncated to an integer. With -o json, prints an object with the exact values. If the actuator has its own port (management.server.port), specify that port with -S.',
+    "Each line shows the count or value, summed over all tags and truncated to an integer. With -o json, prints an object with the exact values. If the actuator has its own port (management.server.port), run the command in the node's directory, or specify that port with -S.",
   options: [{ flags: '--all', description: 'list all metrics, regardless of name' }],
   run: async (args, client, warn) => {
     const { names } = await client.get<MetricNames>(PATH)
