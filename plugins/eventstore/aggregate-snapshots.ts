@@ -12,8 +12,9 @@ export async function* aggregateSnapshots(store: ContextStore, request: Buffer):
     const batch = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, 1)
     if (batch.length === 0) return
     to = scanEvent(batch[0]!).sequenceNumber - 1
-    const served = batch.filter(snapshot => !isBlankSnapshot(snapshot))
-    remaining -= served.length
-    yield served
+    // A suspended generator retains its variables, so only the batch may refer to the snapshot. The consumer empties it.
+    if (isBlankSnapshot(batch[0]!)) batch.pop()
+    remaining -= batch.length
+    yield batch
   }
 }
