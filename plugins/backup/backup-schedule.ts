@@ -4,6 +4,7 @@ import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../src
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 import type { BackupService } from './backup-service.js'
 import { replaceFile } from './files.js'
+import { formatTime } from './format-time.js'
 
 export interface BackupScheduleOptions {
   /** `myelin.backup.schedule`. */
@@ -161,8 +162,4 @@ export class BackupSchedule {
         log.warn({ reason: reasonOf(error) }, 'failed to save the state of the backup schedule')
       )
   }
-}
-
-function formatTime(atMs: number): string {
-  return new Date(atMs).toISOString().replace(/\.\d+/, '')
 }

@@ -1,5 +1,6 @@
 import { readFile, readlink } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { isProcessRunning } from '../../src/kernel/index.js'
 
 /**
  * Identifies a process in the lock file, where it is stored as JSON. The pid alone is not enough, because pids are reused: a server in a
@@ -24,7 +25,7 @@ export async function currentProcessIdentity(): Promise<ProcessIdentity> {
 export async function isRunning({ pid, started }: ProcessIdentity): Promise<boolean> {
   if (!Number.isInteger(pid) || pid <= 0) return false
   const stat = await readProcessStat(pid)
-  if (stat === undefined) return process.platform !== 'linux' && acceptsSignals(pid)
+  if (stat === undefined) return process.platform !== 'linux' && isProcessRunning(pid)
   return stat.state !== 'Z' && stat.started === started
 }
 
@@ -50,15 +51,6 @@ async function readProcessStat(
   if (stat === undefined) return undefined
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return { state: fields[0] ?? '', started: fields[19] ?? '' }
-}
-
-function acceptsSignals(pid: number): boolean {
-  try {
-    process.kill(pid, 0)
-    return true
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
-  }
 }
 
 /** Resolves to undefined if the process has exited in the meantime (ESRCH), or if /proc is unavailable. */

@@ -1,8 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import type { Logger } from '../kernel/index.js'
-import { isProcessRunning } from './endpoint/endpoint-file.js'
+import { isProcessRunning, type Logger } from '../kernel/index.js'
 
 const FILE_NAME = 'AxonIQ.pid'
 

@@ -84,6 +84,7 @@ export {
   type Plugin,
   type PropertyDeclaration
 } from './plugin.js'
+export { isProcessRunning } from './process-running.js'
 export { readBundledFile, readProduct } from './product.js'
 export { RateMeter } from './rate-meter.js'
 export { type PluginSettings, Settings } from './settings.js'

@@ -1,5 +1,6 @@
 import type { BackupEntry, BackupList } from '../../../src/api/index.js'
 import { autoWidthTable, type NamedCommand } from '../../../src/cli/index.js'
+import { formatTime } from '../format-time.js'
 import { joinLines } from './output.js'
 
 /** The node reads every manifest the first time. */
@@ -24,8 +25,4 @@ export const listCommand: NamedCommand['run'] = async (_options, server, warn) =
 function toRow({ folder, takenAtMs, node = '-', state, bytes, contexts }: BackupEntry): unknown[] {
   if (takenAtMs === undefined || bytes === undefined) return [folder, '-', node, state, '-', '-']
   return [folder, formatTime(takenAtMs), node, state, `${(bytes / 1e6).toFixed(1)} MB`, contexts.length]
-}
-
-function formatTime(atMs: number): string {
-  return new Date(atMs).toISOString().replace(/\.\d+/, '')
 }

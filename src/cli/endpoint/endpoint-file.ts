@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
+import { isProcessRunning } from '../../kernel/index.js'
 import type { LocalTls } from '../../wire/index.js'
 
 /** How commands reach a running node. A newer or older command may read it, so members are only ever added. It contains no secret. */
@@ -117,14 +118,5 @@ function readOnBehalfOf(writer: Stats, path: string): Buffer | undefined {
     }
   } catch {
     return undefined
-  }
-}
-
-/** Returns whether a process exists on this machine, even if it belongs to another user. */
-export function isProcessRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
 }

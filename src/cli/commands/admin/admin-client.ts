@@ -72,6 +72,15 @@ export class HttpStatusError extends Error {
   }
 }
 
+/** Returns an error handler that gives this message to a 404 for a route that the node does not serve, and rethrows any other error. */
+export function explainMissingRoute(message: string): (error: unknown) => never {
+  return error => {
+    const isMissing =
+      error instanceof HttpStatusError && error.status === 404 && !error.message.includes('AXONIQ-')
+    throw isMissing ? new HttpStatusError(message, 404, error.url) : error
+  }
+}
+
 /** The client through which a command calls the server's REST API. */
 export class AdminClient {
   readonly #missingNodes = new Set<string>()

@@ -1,7 +1,7 @@
 import type { ContextStatus } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { formatCount } from '../../progress.js'
-import { type AdminClient, HttpStatusError } from './admin-client.js'
+import { type AdminClient, explainMissingRoute } from './admin-client.js'
 import { confirmName, isPrompting, YES_OPTION } from './confirm-name.js'
 
 const CONTEXT = 'default'
@@ -19,7 +19,13 @@ export const purgeEvents: AdminCommand = {
         CONTEXT,
         `This permanently deletes ${await describeEvents(client)} and all snapshots of context ${CONTEXT} at ${client.server}.`
       )
-    await client.change('DELETE', '/v1/devmode/purge-events').catch(explainMissingRoute)
+    await client
+      .change('DELETE', '/v1/devmode/purge-events')
+      .catch(
+        explainMissingRoute(
+          'Nothing was deleted, because the node does not run with axoniq.axonserver.devmode.enabled=true. In production, use "myelin erase" or "myelin delete-context"'
+        )
+      )
     return undefined
   }
 }
@@ -30,15 +36,5 @@ function describeEvents(client: AdminClient): Promise<string> {
     ({ nrOfEvents, eventRate }) =>
       eventRate === null ? 'all events' : `all events (${formatCount(nrOfEvents + 1)})`,
     () => 'all events'
-  )
-}
-
-function explainMissingRoute(error: unknown): never {
-  if (!(error instanceof HttpStatusError) || error.status !== 404 || error.message.includes('AXONIQ-'))
-    throw error
-  throw new HttpStatusError(
-    'Nothing was deleted, because the node does not run with axoniq.axonserver.devmode.enabled=true. In production, use "myelin erase" or "myelin delete-context"',
-    404,
-    error.url
   )
 }

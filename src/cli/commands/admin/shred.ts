@@ -1,6 +1,6 @@
 import { formatList } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { HttpStatusError } from './admin-client.js'
+import { explainMissingRoute } from './admin-client.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
 
 /** The response of the route in plugins/encryption/shred-route.ts. */
@@ -41,7 +41,7 @@ export const shred: AdminCommand = {
     const body = { subjects, ...(wait !== undefined && { waitSeconds: Number(wait) }) }
     const response = await client
       .change('POST', `/v1/encryption/shred?${new URLSearchParams({ context })}`, body)
-      .catch(explainMissingRoute)
+      .catch(explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"'))
     const { outcomes, unfinished } = JSON.parse(response) as ShredResult
     const lines = [
       ...subjects.map((subject, i) => `${subject}: ${OUTCOMES[outcomes[i]!]}`),
@@ -60,14 +60,4 @@ export const shred: AdminCommand = {
           : 0
     }
   }
-}
-
-function explainMissingRoute(error: unknown): never {
-  if (!(error instanceof HttpStatusError) || error.status !== 404 || error.message.includes('AXONIQ-'))
-    throw error
-  throw new HttpStatusError(
-    'The node has not loaded the plugin encryption; see "myelin plugins"',
-    404,
-    error.url
-  )
 }

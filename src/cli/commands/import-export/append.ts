@@ -14,7 +14,7 @@ export interface Transaction {
   readonly api: LogEvent['api']
   readonly messages: readonly Buffer[]
   /** See `isNumberedByToken`. */
-  readonly numbering: boolean | undefined
+  readonly areNumberedByToken: boolean | undefined
 }
 
 /** Takes as many events from `start` on as can be appended together. */
@@ -22,17 +22,18 @@ export function takeTransaction(events: readonly LogEvent[], start: number, even
   const { token: firstToken, api } = events[start]!
   const messages: Buffer[] = []
   let bytes = 0
-  let numbering: boolean | undefined
+  let areNumberedByToken: boolean | undefined
   for (let i = start; messages.length < eventsMax && events[i]?.api === api; i++) {
     const event = events[i]!
     const message = api === 'dcb' ? encodeTaggedEvent(event) : event.bytes
     const own = isNumberedByToken(event)
     bytes += message.length
-    if (i > start && (bytes > BATCH_BYTES_MAX || (own ?? numbering) !== (numbering ?? own))) break
-    numbering ??= own
+    if (i > start && (bytes > BATCH_BYTES_MAX || (own ?? areNumberedByToken) !== (areNumberedByToken ?? own)))
+      break
+    areNumberedByToken ??= own
     messages.push(message)
   }
-  return { firstToken, api, messages, numbering }
+  return { firstToken, api, messages, areNumberedByToken }
 }
 
 /** Appends transactions to the target, conditionally if the server supports that. */
@@ -66,15 +67,15 @@ export class Appender {
 /** Uses only calls that Axon Server has. Nothing is retried, because the first attempt may yet be stored. */
 async function appendUnconditionally(
   target: Connection,
-  { firstToken, messages, numbering }: Transaction
+  { firstToken, messages, areNumberedByToken }: Transaction
 ): Promise<void> {
-  if (numbering === false)
+  if (areNumberedByToken === false)
     throw new Error(
       `The events from token ${firstToken} on predate the conversion to DCB, and would lose their sequence numbers in ${target.name}. Import them into Myelin 0.4 or later`
     )
   try {
     // Sequence numbers that are tokens have gaps, which one transaction may not have.
-    for (const events of numbering ? messages.map(message => [message]) : [messages])
+    for (const events of areNumberedByToken ? messages.map(message => [message]) : [messages])
       await responsesOf(
         target.client.call(rpcs.EventStore.AppendEvent.path, events, { signal: target.signal })
       )

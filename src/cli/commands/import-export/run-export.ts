@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, readdir, rename } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
+import { isProcessRunning } from '../../../kernel/index.js'
 import { readAggregateKey } from '../../../wire/index.js'
-import { isProcessRunning } from '../../endpoint/endpoint-file.js'
 import type { ParsedArguments } from '../../options.js'
 import { counted, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
@@ -43,6 +43,7 @@ export async function* runExport(args: ParsedArguments, command: CommandContext)
       isSelected,
       progress: new Progress(command.terminal, `Exporting ${context}`, 'events')
     }
+    // The log finds out which APIs the server has when it first reads an event.
     await readAll(log, { from: range.from, to: Math.min(range.to, range.from + 1) })
     for (const warning of log.warnings) command.warn(warning)
     if (file === undefined) for await (const lines of selectLines(selection, range.from)) yield lines.join('')
