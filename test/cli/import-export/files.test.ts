@@ -154,4 +154,12 @@ t.test('an interrupted export resumes', async t => {
 
   await Promise.all([1, 2].map(() => run('export', '-c', 'many', '-f', 'twice.out')))
   t.equal(tokensOf(read('twice.out')).length, count, 'two exports do not write to one file')
+
+  const late = new RunningCommand(directory, 'export', '-c', 'many', '-f', 'taken.out', '-S', server.url)
+  await late.until('the export has started', () =>
+    readdirSync(directory).some(name => name.startsWith('taken.out.'))
+  )
+  writeFileSync(join(directory, 'taken.out'), 'other events')
+  t.match(await late.finished, { exitCode: 1, stderr: /was created during the export/ })
+  t.equal(read('taken.out'), 'other events')
 })

@@ -54,6 +54,9 @@ export async function* runExport(args: ParsedArguments, command: CommandContext)
         `${file}.${createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8)}`
       )
       const count = await writeFile(partial, selection, signal)
+      // An export can take hours, and `rename` would replace a file that has been created meanwhile.
+      if (existsSync(file))
+        throw new Error(`${file} was created during the export, so the events were left in ${partial}`)
       await rename(partial, file)
       yield `Exported ${counted(count, 'event')} of ${log.name} to ${file}.\n`
     }
