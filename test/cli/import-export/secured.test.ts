@@ -103,7 +103,7 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   t.match(await command.signal('SIGINT'), {
     exitCode: 0,
     stdout:
-      /verified 1 snapshot.*every event of courses and default. The source has no other contexts.*To switch over/s
+      /verified 1 snapshot.*every event of courses and default. The source lists no other contexts for this token.*To switch over/s
   })
   t.strictSame(await (await target!.open('default')).views(), await orders.views())
   t.strictSame(await (await target!.open('courses', true)).views(), await courses.views())

@@ -33,7 +33,7 @@ export function switchOver(
 ): string {
   const names = formatList(contexts.map(({ context }) => context))
   return `
-The copy is complete: the target has every event of ${names}. ${isEveryContext ? 'The source has no other contexts.' : 'Any other contexts of the source were not copied.'}
+The copy is complete: the target has every event of ${names}. ${isEveryContext ? 'The source lists no other contexts for this token.' : 'Any other contexts of the source were not copied.'}
 
 To switch over:
   1. Make sure that no application can write to the source. If one has written since, run this command again.

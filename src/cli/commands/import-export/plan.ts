@@ -65,7 +65,7 @@ export class Planner {
     }
   }
 
-  /** Returns the contexts that the source has now, or undefined if the user has chosen some or the source does not list them. */
+  /** Returns the contexts that the source lists now for this token, or undefined if the user has chosen some or the source does not list them. */
   async listContexts(): Promise<string[] | undefined> {
     if (this.args.list('context').length > 0 || this.args.list('from').length === 0) return undefined
     // Not every cluster has a context `default`, and Axon Server's standard edition has no `_admin`.
