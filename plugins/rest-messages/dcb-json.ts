@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { randomUUID } from 'node:crypto'
 import { StringDecoder } from 'node:string_decoder'
-import { BadRequest, type Infer, Protobuf, rpcs, Type } from '../../src/plugin-api.js'
+import { BadRequest, type Infer, Protobuf, parseTime, rpcs, Type } from '../../src/plugin-api.js'
 import { RawJson } from './json-chunks.js'
 
 const JSON_TYPE = 'application/json'
@@ -90,7 +90,7 @@ export function toTaggedEvent(
     payloadContentType = typeof payload === 'string' ? BINARY_TYPE : JSON_TYPE
   } = event
   const timestamp = dateTime === undefined ? nowMs : parseTime(dateTime)
-  if (Number.isNaN(timestamp))
+  if (timestamp === undefined)
     throw invalid('dateTime', 'a time with a time zone, such as 2026-01-31T12:00:00Z')
   const bytes = isJsonType(payloadContentType) ? Buffer.from(payloadSource ?? '') : parseBase64(payload ?? '')
   if (bytes === undefined) throw invalid('payload', `Base64, unless 'payloadContentType' is ${JSON_TYPE}`)
@@ -177,10 +177,6 @@ function toTags(labels: Infer<typeof Labels> = {}) {
     const key = Buffer.from(name)
     return [values].flat().map(value => ({ key, value: Buffer.from(value) }))
   })
-}
-
-function parseTime(text: string): number {
-  return text.length < 64 && /T[\d:.]+(Z|[+-][\d:]+)$/.test(text) ? Date.parse(text) : Number.NaN
 }
 
 /** Returns undefined for anything but Base64. `Buffer.from` alone would silently skip other characters. */

@@ -5,6 +5,7 @@ import {
   ContextHeader,
   defineRoute,
   type HttpRoute,
+  parseTime,
   type Rpc,
   rpcs,
   Type
@@ -118,8 +119,8 @@ function parsePosition(to: string) {
   if (to === 'head' || to === 'tail') return { $case: to, value: {} } as const
   if (/^\d+$/.test(to))
     return { $case: 'position', value: Math.min(Number(to), Number.MAX_SAFE_INTEGER) } as const
-  if (/^\d{4}-[\d-]+T[\d:.]+(Z|[+-][\d:]+)$/.test(to) && !Number.isNaN(Date.parse(to)))
-    return { $case: 'datetime', value: Date.parse(to) } as const
+  const instantMs = parseTime(to)
+  if (instantMs !== undefined) return { $case: 'datetime', value: instantMs } as const
   throw new BadRequest(
     "The parameter 'to' must be tail, head, a token, or a time with a time zone, such as 2026-01-31T12:00:00Z"
   )

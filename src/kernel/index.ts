@@ -77,6 +77,7 @@ export {
   type Measurement,
   MetricsSource
 } from './observability.js'
+export { parseTime } from './parse-time.js'
 export {
   type CheckContext,
   definePlugin,

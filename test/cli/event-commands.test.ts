@@ -86,7 +86,7 @@ await t.test('streams are listed, reset, resized and deleted', async t => {
   t.match(await myelin('streams', 'reset', 'mail', '--to', 'head'), { exitCode: 0 })
   t.match(await myelin('streams', 'resize', 'mail', '--segments', '3'), { output: /from 2 to 3/ })
   t.match((await myelin('streams', 'list', 'mail')).output, /^Segment.*\n(\d +1 +0 +-\n){3}$/)
-  t.match(await myelin('streams', 'reset', 'mail', '--to', 'yesterday'), {
+  t.match(await myelin('streams', 'reset', 'mail', '--to', '2026-02-30T12:00Z'), {
     exitCode: 1,
     errors: /--to must be/
   })

@@ -1,4 +1,5 @@
 import type { Client } from '../../../client/index.js'
+import { parseTime } from '../../../kernel/index.js'
 import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
@@ -105,8 +106,8 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
 function parsePosition(to: string) {
   if (to === 'head' || to === 'tail') return { $case: to, value: {} } as const
   if (/^\d{1,15}$/.test(to)) return { $case: 'position', value: Number(to) } as const
-  if (/^\d{4}-[\d-]+T[\d:.]+(Z|[+-][\d:]+)$/.test(to) && !Number.isNaN(Date.parse(to)))
-    return { $case: 'datetime', value: Date.parse(to) } as const
+  const instantMs = parseTime(to)
+  if (instantMs !== undefined) return { $case: 'datetime', value: instantMs } as const
   throw new Error(`--to must be tail, head, a token, or a time with a time zone, not "${to}"`)
 }
 

@@ -1,3 +1,4 @@
+import { parseTime } from '../../../kernel/index.js'
 import { ClassicTag, DcbTag, LastFields, readEventContent } from '../../../wire/index.js'
 import type { ParsedArguments } from '../../options.js'
 import { classicView, type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
@@ -8,18 +9,14 @@ export type Cut = { readonly option: 'since' | 'until' } & (
   | { readonly instantMs: number }
 )
 
-const TIME = /^(\d{4}-\d\d-(\d\d))[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d)$/
 const SHOWN_EVENTS = 5
 
 export function parseCut(args: ParsedArguments, option: Cut['option']): Cut | undefined {
   if (!args.isGiven(option)) return undefined
   const text = args.required(option)
   if (/^\d{1,15}$/.test(text)) return { option, token: Number(text) }
-  const [, date, day] = TIME.exec(text) ?? []
-  const instantMs = Date.parse(text.replace(' ', 'T'))
-  // `Date.parse` turns February 30 into a day in March.
-  if (new Date(`${date}T00:00Z`).getUTCDate() === Number(day) && !Number.isNaN(instantMs))
-    return { option, instantMs }
+  const instantMs = parseTime(text)
+  if (instantMs !== undefined) return { option, instantMs }
   throw new Error(
     `--${option} must be a token, or a time with its zone such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00, not "${text}"`
   )
