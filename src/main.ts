@@ -108,7 +108,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
       warnIfDataIsWorldReadable(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
     warnIfUnauthenticated(kernel.settings, log)
     void warnIfAdvertisedHostIsClosed(kernel.settings, log)
-    process.once('exit', publishEndpoint(kernel, process.cwd(), log))
+    publishEndpoint(kernel, process.cwd(), log)
     if (explain) print(`${kernel.explain().join('\n')}\n`)
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`

@@ -54,8 +54,7 @@ in \`myelin-endpoint.json\`, however it was configured. If the directory is read
 * **Token.** Commands use the node's system token, if you may read its file. They never send it to another machine, so a command
   that reads or appends events over gRPC must run on a node that serves the context, or be given another token.
 * **Options win**, and so do their environment variables. If \`-S\` or \`MYELIN_SERVER\` names another server, the file is not used.
-* **After a crash**, the file stays behind. Commands without \`-S\` then fail, instead of trying a port that another node may have.
-* **After a normal stop**, the file is gone, and commands use \`localhost:8024\`. So give \`-S\` if the machine has several nodes.
+* **Once the node has stopped**, commands without \`-S\` fail, instead of trying a port that another node may have.
 
 The file is ignored if another machine wrote it, if you may not read it, if everyone may write it, or if it belongs neither to you nor to
 the owner of the directory.

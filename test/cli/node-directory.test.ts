@@ -1,12 +1,4 @@
-import {
-  appendFileSync,
-  chmodSync,
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  writeFileSync
-} from 'node:fs'
+import { appendFileSync, chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -132,7 +124,7 @@ t.test('the system token stays on its node, even if the cluster assigns another'
   const metrics = JSON.parse((await myelin(b.directory, 'metrics', '--all', '-o', 'json')).stdout)
   t.equal(metrics['grpc.server.calls'] ?? 0, 0, 'the other node has received no call')
   t.equal(await b.stop(), 0)
-  t.notOk(existsSync(join(b.directory, FILE)), 'a node removes its file when it stops')
+  t.match(await myelin(b.directory, 'contexts'), { stderr: /node in this directory is not running/ })
 })
 
 t.test('an endpoint file is checked before it is used', async t => {

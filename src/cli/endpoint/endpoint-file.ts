@@ -43,7 +43,7 @@ export interface LocalPort {
 export interface EndpointFile {
   readonly path: string
   readonly endpoint: NodeEndpoint
-  /** Whether the node's process exists. A node that is killed leaves its file behind. */
+  /** Whether the node's process exists. */
   readonly isRunning: boolean
   /** Reads a file that the endpoint names. Returns undefined if the current user or the node's user may not read it. */
   read(path: string): Buffer | undefined
