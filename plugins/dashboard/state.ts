@@ -9,6 +9,7 @@ import type {
   TransformationRow,
   TransformationSummary
 } from '../../src/eventstore/features/transformations/transformation-summary.js'
+import type { FindingKind } from '../../src/kernel/finding-kinds.js'
 import type { FailedMessages } from '../../src/messaging/handlers/failed-messages.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
 import type { Role } from '../../src/wire/access/role.js'
@@ -16,6 +17,7 @@ import type { Role } from '../../src/wire/access/role.js'
 export type {
   FailedMessages,
   Finding,
+  FindingKind,
   PersistentStreamSummary,
   ProcessorWarning,
   Role,

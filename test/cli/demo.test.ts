@@ -49,7 +49,14 @@ t.test('the demo', { timeout: 300_000 }, async t => {
       'events?context=default': 'FeeCharged',
       'events?context=courses': 'student=',
       'search?context=courses&query=groupby(payloadType,count())': 'StudentEnrolled',
-      plugins: /encryption.*courses Active/
+      replicas: /courses demo Primary Leader/,
+      storage: /Volumes.*demo.*%/,
+      backups: /first Complete/,
+      plugins: /encryption.*courses Active/,
+      settings: 'myelin.plugins',
+      users: 'registrar',
+      tokens: 'website',
+      certificates: /demo Clients \(gRPC\) No TLS/
     })) {
       await tab.go(page)
       await tab.shows(text)

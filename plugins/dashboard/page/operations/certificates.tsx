@@ -1,11 +1,15 @@
-import type { NodeReport, PortCertificate, State } from '../../state.js'
+import type { FindingKind, NodeReport, PortCertificate, State } from '../../state.js'
 import { Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatCount, formatNames, NO_VALUE } from '../format.js'
 import { Findings } from '../views/findings.js'
 import { NodeReports } from './reports.js'
 
-const FINDING_KINDS = ['certificateExpired', 'certificateExpiring', 'certificateRejected']
+const FINDING_KINDS: readonly FindingKind[] = [
+  'certificateExpired',
+  'certificateExpiring',
+  'certificateRejected'
+]
 /** The ports that every node has. They are listed even without TLS, so that an unprotected one stands out. */
 const PORTS: Readonly<Record<string, string>> = { grpc: 'Clients (gRPC)', internal: 'Internal', http: 'HTTP' }
 
@@ -19,13 +23,12 @@ export function Certificates({ state }: { state: State }) {
       />
       <Findings kinds={FINDING_KINDS} state={state} />
       <NodeReports state={state}>
-        {reports =>
-          reports.some(({ certificates }) => Object.keys(certificates).length > 0) ? (
+        {reports => (
+          <>
+            {reports.every(({ certificates }) => Object.keys(certificates).length === 0) && <HowToEnable />}
             <PortTable reports={reports} />
-          ) : (
-            <HowToEnable />
-          )
-        }
+          </>
+        )}
       </NodeReports>
     </>
   )
@@ -83,7 +86,7 @@ function validityOf(certificate: PortCertificate | undefined) {
 
 function HowToEnable() {
   return (
-    <div class="panel padded">
+    <div class="callout degraded">
       <h2>No port uses TLS</h2>
       <p>
         Events, tokens and passwords cross the network unencrypted. See <code>docs/how-to/enable-tls.md</code>

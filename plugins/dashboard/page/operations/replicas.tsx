@@ -1,4 +1,4 @@
-import type { ContextState, Member, NodeReport, Replica, State } from '../../state.js'
+import type { ContextState, FindingKind, Member, NodeReport, Replica, State } from '../../state.js'
 import { Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatBytes, formatCount, formatNumber, NO_VALUE, roleName } from '../format.js'
@@ -7,7 +7,7 @@ import { AdminNodeHint, isDown } from '../views/context-table.js'
 import { Findings } from '../views/findings.js'
 import { NodeReports } from './reports.js'
 
-const FINDING_KINDS = [
+const FINDING_KINDS: readonly FindingKind[] = [
   'backupLacksContext',
   'backupMissing',
   'copiesLost',

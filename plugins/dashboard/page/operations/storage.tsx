@@ -1,4 +1,4 @@
-import type { NodeReport, State, Volume } from '../../state.js'
+import type { FindingKind, NodeReport, State, Volume } from '../../state.js'
 import { Heading, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatBytes, formatPercent, NO_VALUE } from '../format.js'
@@ -7,7 +7,7 @@ import { Quarantine } from './quarantine.js'
 import { NodeReports } from './reports.js'
 import { CorruptFiles, ScrubTable } from './scrub.js'
 
-const FINDING_KINDS = [
+const FINDING_KINDS: readonly FindingKind[] = [
   'corruptEvents',
   'directoryUnreadable',
   'disksFull',
