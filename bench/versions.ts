@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { LAST_RELEASE, lastReleaseServer } from '../test/upgrade/last-release.js'
+import { LAST_RELEASE, releaseServer } from '../test/upgrade/last-release.js'
 import { closedLoop } from './measuring/load.js'
 import { PROFILER_ENVIRONMENT, profile } from './measuring/profiler.js'
 import { Run } from './measuring/run.js'
@@ -33,7 +33,7 @@ const common = {
 const versions = positionals.map(argument => {
   const [name = '', path] = argument.split('=')
   if (path !== undefined) return { name, checkout: resolve(path) }
-  if (name === 'release' || name === LAST_RELEASE) return { name, checkout: lastReleaseServer() }
+  if (name === 'release' || name === LAST_RELEASE) return { name, checkout: releaseServer(LAST_RELEASE) }
   return exitWithUsage(`"${argument}" must be NAME=CHECKOUT, "release" or "${LAST_RELEASE}"`)
 })
 if (new Set(versions.map(({ name }) => name)).size < versions.length)

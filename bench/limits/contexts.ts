@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { ContextHistories } from '../../test/cluster/processes/context-histories.js'
 import { ManyContexts, NODES } from '../../test/cluster/processes/many-contexts.js'
-import { LAST_RELEASE, lastReleaseServer } from '../../test/upgrade/last-release.js'
+import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
 import { closedLoop, timed } from '../measuring/load.js'
 import { numberText } from '../measuring/report.js'
 import { quantile, ratioOf, type Sample } from '../measuring/rounds.js'
@@ -34,7 +34,7 @@ export async function contexts(run: Run): Promise<void> {
 /** Compares the startup of a node with 1,000 contexts with that of the last release. */
 export function contextsStartup(run: Run): Promise<void> {
   const nodes = [NODES[0]]
-  const starts = [{ checkout: lastReleaseServer(), nodes }, { nodes }].map(
+  const starts = [{ checkout: releaseServer(LAST_RELEASE), nodes }, { nodes }].map(
     options => () => form(new ManyContexts(CONTEXTS, options))
   )
   return withSystems(starts, async clusters => {

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess, type ServerProcessOptions } from '../../test/support/server-process.js'
 import { shippedServer } from '../../test/support/shipped-server.js'
-import { LAST_RELEASE, lastReleaseServer } from '../../test/upgrade/last-release.js'
+import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
 import { alternate, ratioOf, type Sample } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { cpuMsSinceStart, residentMegabytes } from '../measuring/usage.js'
@@ -23,7 +23,7 @@ interface Started {
 
 /** Measures the time that an empty server takes to start, and its memory when idle. Every round starts new servers. */
 export async function startup(run: Run): Promise<void> {
-  const checkout = lastReleaseServer()
+  const checkout = releaseServer(LAST_RELEASE)
   // Bundles now if necessary, so that it does not count as startup time.
   shippedServer()
   const starts = [

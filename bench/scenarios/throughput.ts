@@ -1,4 +1,4 @@
-import { LAST_RELEASE, lastReleaseServer } from '../../test/upgrade/last-release.js'
+import { LAST_RELEASE, releaseServer } from '../../test/upgrade/last-release.js'
 import { ratioOf } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { residentMegabytes } from '../measuring/usage.js'
@@ -77,7 +77,7 @@ async function compareWithPeers(
 
 /** Compares one node with one of the last release. */
 export async function lastRelease(run: Run): Promise<void> {
-  const versions = [{ name: LAST_RELEASE, checkout: lastReleaseServer() }, {}]
+  const versions = [{ name: LAST_RELEASE, checkout: releaseServer(LAST_RELEASE) }, {}]
   const plain = [
     'source-1',
     'source-32',

@@ -5,7 +5,7 @@ import { Context, classicEvent, RunningCommand, startServer } from '../cli/impor
 import { missingProgram } from '../support/client-checks.js'
 import { taggedEvent } from '../support/dcb-messages.js'
 import { JAVA_21, javaProject } from '../support/java-project.js'
-import { lastReleaseServer } from '../upgrade/last-release.js'
+import { releaseServer } from '../upgrade/last-release.js'
 import { counterProgram } from './support/counter-program.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
@@ -27,7 +27,7 @@ for (const { kind, project, version, events } of CASES)
       const isDcb = kind === 'DCB'
       const classPath = await javaProject(project)
       const [source, target] = await Promise.all([
-        startServer(t, { checkout: lastReleaseServer() }),
+        startServer(t, { checkout: releaseServer('0.3.0') }),
         startServer(t)
       ])
       const [original, copy] = [

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { EventCalls } from '../cluster/processes/event-calls.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
-import { autocluster, LAST_RELEASE, lastReleaseServer, NODES, waitUntilFormed } from './last-release.js'
+import { autocluster, LAST_RELEASE, NODES, releaseServer, waitUntilFormed } from './last-release.js'
 
 /** The election timeout is longer than the test may take, so only the report of the exit can start an election. */
 const NO_TIMEOUTS = {
@@ -16,7 +16,7 @@ for (const released of [0, 2]) {
     const nodes = new ClusterProcesses(NO_TIMEOUTS)
     t.teardown(() => nodes.remove())
     const properties = autocluster((await nodes.ports(NODES[0])).internal)
-    const checkout = lastReleaseServer()
+    const checkout = releaseServer(LAST_RELEASE)
     await Promise.all(
       NODES.map((node, i) => nodes.start(node, { properties, ...(i < released && { checkout }) }))
     )
@@ -38,6 +38,7 @@ for (const released of [0, 2]) {
       t.equal(code, '', 'and accepts an append')
     }
     const { output } = await nodes.run(NODES[2], 'contexts')
-    t.equal(output.includes(`(leader pinned to ${leader})`), released === 0, 'older nodes keep no pin')
+    const keepsPin = released === 0 || LAST_RELEASE !== '0.3.0'
+    t.equal(output.includes(`(leader pinned to ${leader})`), keepsPin, 'release 0.3.0 keeps no pin')
   })
 }

@@ -2,16 +2,18 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import semver from 'semver'
+import { readProduct } from '../../src/kernel/index.js'
 import { type ClusterProcesses, until } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
-
-/** The release that this version must be able to share a cluster with. */
-export const LAST_RELEASE = '0.3.0'
 
 const RELEASES = join(repository, 'test/upgrade/releases')
 
 /** The releases whose data this version must be able to open. */
 export const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
+
+/** The release before this version, with which it must be able to share a cluster. */
+export const LAST_RELEASE = semver.maxSatisfying(SAVED_RELEASES, `<${readProduct().version}`)!
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 
@@ -28,9 +30,9 @@ export function unpack(name: string, release: string): string {
   return directory
 }
 
-/** Unpacks the server of the last release, for the `checkout` option of `ServerProcess`. It uses this checkout's storage engines. */
-export function lastReleaseServer(): string {
-  const directory = unpack('server', LAST_RELEASE)
+/** Unpacks the server of a release, for the `checkout` option of `ServerProcess`. It uses this checkout's storage engines. */
+export function releaseServer(release: string): string {
+  const directory = unpack('server', release)
   for (const path of ['node_modules', 'dist/engines'])
     symlinkSync(join(repository, path), join(directory, path))
   return directory

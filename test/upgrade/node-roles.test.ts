@@ -1,12 +1,12 @@
 import t from 'tap'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { lastReleaseServer } from './last-release.js'
+import { releaseServer } from './last-release.js'
 
 t.test('a release without node roles never turns a backup node into a primary', async t => {
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
   await Promise.all([
-    nodes.start('old', { checkout: lastReleaseServer(), standalone: true }),
+    nodes.start('old', { checkout: releaseServer('0.3.0'), standalone: true }),
     nodes.start('new')
   ])
   const register = async (name: string, through: string) =>

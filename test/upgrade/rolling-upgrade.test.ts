@@ -5,9 +5,16 @@ import { command } from '../messaging/fixtures.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
 import { testDirectory } from '../support/test-directory.js'
-import { checkCluster, featuresOf, resumeFeatures, SMALL_FILES, writeToCluster } from './content/index.js'
+import {
+  checkCluster,
+  featuresOf,
+  propertiesOf,
+  resumeFeatures,
+  SMALL_FILES,
+  writeToCluster
+} from './content/index.js'
 import { GATED_FEATURES, IDLE_PLUGIN } from './gated-features.js'
-import { autocluster, LAST_RELEASE, lastReleaseServer, NODES, waitUntilFormed } from './last-release.js'
+import { autocluster, LAST_RELEASE, NODES, releaseServer, waitUntilFormed } from './last-release.js'
 import { startClient, workloads } from './load.js'
 
 /** Number of operations that each client must complete in each stage, under each leader. */
@@ -16,10 +23,16 @@ const STEPS_MIN = 10
 const isReleased = ({ since }: { readonly since: string }) => semver.lte(since, LAST_RELEASE)
 
 t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { timeout: 600_000 }, async t => {
-  const nodes = new ClusterProcesses(SMALL_FILES)
+  const needed = propertiesOf(LAST_RELEASE)
+  const idle = `+${testDirectory(t, { 'idle.mjs': IDLE_PLUGIN })}/idle.mjs`
+  const plugins = { 'myelin.plugins': [needed['myelin.plugins'] ?? [], idle].flat().join() }
+  const nodes = new ClusterProcesses({ ...SMALL_FILES, ...needed })
   t.teardown(() => nodes.remove())
-  const checkout = lastReleaseServer()
-  const properties = autocluster((await nodes.ports(NODES[0])).internal)
+  const checkout = releaseServer(LAST_RELEASE)
+  const properties = {
+    ...autocluster((await nodes.ports(NODES[0])).internal),
+    ...(isReleased({ since: '0.4.0' }) && plugins)
+  }
   const startRelease = (name: string) => nodes.start(name, { checkout, properties })
   await Promise.all(NODES.map(startRelease))
   await waitUntilFormed(nodes)
@@ -33,7 +46,6 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   const stopLoad = () => Promise.all(clients.map(client => client.stop()))
   t.teardown(stopLoad)
 
-  const plugins = { 'myelin.plugins': `+${testDirectory(t, { 'idle.mjs': IDLE_PLUGIN })}/idle.mjs` }
   for (const upgraded of NODES) {
     t.equal(await nodes.server(upgraded).stop(), 0, `${upgraded} stops`)
     await nodes.start(upgraded, { properties: plugins })

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
 import { myelin } from './content/feature.js'
-import { featuresOf, SMALL_FILES, writeToCluster } from './content/index.js'
+import { featuresOf, propertiesOf, SMALL_FILES, writeToCluster } from './content/index.js'
 import { archivePath, autocluster, NODES, savedAddress, waitUntilFormed } from './last-release.js'
 
 // Saves the server of a release together with data written by it. See README.md.
@@ -19,7 +19,7 @@ save('server', checkout, ['package.json', 'bin', 'dist/bundle'])
 await Promise.all([saveSingleNode('stopped', 'SIGTERM'), saveSingleNode('killed', 'SIGKILL'), saveCluster()])
 
 async function saveSingleNode(name: string, signal: NodeJS.Signals): Promise<void> {
-  const properties = { ...SMALL_FILES, 'axoniq.axonserver.name': 'single' }
+  const properties = { ...SMALL_FILES, ...propertiesOf(version), 'axoniq.axonserver.name': 'single' }
   const server = await ServerProcess.start({ checkout, properties })
   for (const feature of featuresOf(version, 'node')) await feature.write(server, { dueMs })
   if (signal === 'SIGTERM') await saveBackup(server)
@@ -36,7 +36,7 @@ async function saveBackup(server: ServerProcess): Promise<void> {
 /** Stops the first node gracefully and kills the others, so that the next start has to read both a checkpoint and journals. */
 async function saveCluster(): Promise<void> {
   const firstPort = savedAddress(NODES[0])['axoniq.axonserver.internal-port']!
-  const nodes = new ClusterProcesses({ ...SMALL_FILES, ...autocluster(firstPort) })
+  const nodes = new ClusterProcesses({ ...SMALL_FILES, ...propertiesOf(version), ...autocluster(firstPort) })
   const start = (name: string) => nodes.start(name, { checkout, properties: savedAddress(name) })
   for (const name of NODES) await start(name)
   await waitUntilFormed(nodes)

@@ -6,7 +6,7 @@ import { EventClient } from '../support/event-client.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { access, CREDENTIALS } from './content/administration.js'
-import { checkCluster, checkFeatures, featuresOf, resumeFeatures } from './content/index.js'
+import { checkCluster, checkFeatures, featuresOf, propertiesOf, resumeFeatures } from './content/index.js'
 import { NODES, SAVED_RELEASES, savedAddress, unpack, waitUntilFormed } from './last-release.js'
 import { clockOneDayAfter } from './saved-clock.js'
 
@@ -14,11 +14,12 @@ const FIRST_RELEASE_WITH_BACKUPS = '0.3.0'
 
 for (const release of SAVED_RELEASES) {
   const features = featuresOf(release, 'node')
+  const properties = propertiesOf(release)
 
   for (const ending of ['stopped', 'killed'])
     t.test(`opens the data of a ${ending} single node of release ${release}`, async t => {
       const directory = unpack(ending, release)
-      const options = { directory, env: clockOneDayAfter(join(directory, 'data')) }
+      const options = { directory, properties, env: clockOneDayAfter(join(directory, 'data')) }
       const server = await ServerProcess.start(options)
       t.teardown(() => server.stop('SIGKILL'))
       await checkFeatures(t, features, server)
@@ -26,14 +27,16 @@ for (const release of SAVED_RELEASES) {
       t.equal(await server.stop(), 0)
       if (!features.includes(access)) return
 
-      const properties = { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
-      const secured = await ServerProcess.start({ ...options, properties })
+      const secured = await ServerProcess.start({
+        ...options,
+        properties: { ...properties, 'axoniq.axonserver.accesscontrol.enabled': 'true' }
+      })
       t.teardown(() => secured.stop('SIGKILL'))
       await checkCredentials(t, secured)
     })
 
   t.test(`opens the data of a cluster of release ${release}`, async t => {
-    const nodes = new ClusterProcesses()
+    const nodes = new ClusterProcesses(properties)
     t.teardown(() => nodes.remove())
     const directories = NODES.map(name => unpack(name, release))
     const env = clockOneDayAfter(join(directories[0]!, 'data'))
@@ -55,7 +58,7 @@ for (const release of SAVED_RELEASES) {
         const { exitCode, errors } = await runMyelin(['backup', ...command, 'backup'], directory)
         t.equal(exitCode, 0, `backup ${command[0]} ${errors}`)
       }
-      const server = await ServerProcess.start({ directory, env })
+      const server = await ServerProcess.start({ directory, properties, env })
       t.teardown(() => server.stop('SIGKILL'))
       const restored = features.filter(({ notInBackups }) => !notInBackups)
       await checkFeatures(t, restored, server)

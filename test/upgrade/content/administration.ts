@@ -1,3 +1,4 @@
+import type { ContextJson } from '../../../src/api/index.js'
 import { allSettled, listContexts } from '../../support/cluster-processes.js'
 import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
@@ -134,6 +135,38 @@ export const quorumLossRecovery: Feature = {
     await withEvents(server, 'recovered', client => becomes('the last token', () => client.lastToken(), 2))
   },
   resume: server => withEvents(server, 'recovered', client => appendOnce(client, 'survivor', 3, 1))
+}
+
+export const pinnedLeader: Feature = {
+  name: 'a pinned leader',
+  since: '0.4.0',
+  needsCluster: true,
+  notInBackups: true,
+  async write(server) {
+    await createContext(server, 'pinned')
+    await myelin(server, 'transfer-leadership -g pinned -n node-2')
+    await pinnedLeader.check(server)
+  },
+  check(server) {
+    const pin = async () =>
+      (await getJson<ContextJson[]>(server, '/v1/public/context')).find(({ context }) => context === 'pinned')
+        ?.pinnedLeader?.node
+    return becomes('the pin', pin, 'node-2')
+  }
+}
+
+export const nodeRole: Feature = {
+  name: 'the role of a whole node',
+  since: '0.4.0',
+  needsCluster: true,
+  notInBackups: true,
+  // A backup node would not serve the clients of a rolling upgrade.
+  write: server => myelin(server, 'set-node-role -n node-3 -r MESSAGING_ONLY --future-only'),
+  check: server => becomes('the role', () => rest(server, 'GET', '/v1/public'), /"role":"MESSAGING_ONLY"/),
+  async resume(server) {
+    await createContext(server, 'later')
+    await becomes('the members', () => membersOf(server, 'later'), /node-3 MESSAGING_ONLY/)
+  }
 }
 
 async function membersOf(server: ServerProcess, name: string): Promise<string[] | undefined> {

@@ -1,3 +1,4 @@
+import { type Client, connect } from '../../../src/client/entry.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { allSettled, listContexts, runMyelin, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
@@ -17,6 +18,8 @@ export interface Feature {
   readonly needsCluster?: true
   /** Set if backups do not contain the feature's data. */
   readonly notInBackups?: true
+  /** What every node that writes or opens the data must be started with. */
+  readonly properties?: Readonly<Record<string, string>>
   write(server: ServerProcess, options: WriteOptions): Promise<void>
   /** Verifies the data through one node, without changing anything. */
   check(server: ServerProcess): Promise<void>
@@ -76,6 +79,15 @@ export async function withEvents<T>(
   use: (client: EventClient) => Promise<T>
 ): Promise<T> {
   const client = new EventClient(server.address, context)
+  return use(client).finally(() => client.close())
+}
+
+export async function withClient<T>(
+  server: ServerProcess,
+  context: string,
+  use: (client: Client) => Promise<T>
+): Promise<T> {
+  const client = await connect({ servers: [server.address], direct: true, context })
   return use(client).finally(() => client.close())
 }
 

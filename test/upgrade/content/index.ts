@@ -7,14 +7,18 @@ import {
   access,
   deletedContext,
   loadBalancing,
+  nodeRole,
+  pinnedLeader,
   preservedStore,
   quorumLossRecovery,
   roles
 } from './administration.js'
 import { aggregates, convertedContext, futureSchedules } from './aggregates.js'
 import { dcbContext } from './dcb.js'
+import { encryption } from './encryption.js'
 import type { Feature } from './feature.js'
-import { deletionByAge, secondary } from './retention.js'
+import { importedContext } from './import.js'
+import { deletionByAge, secondary, tombstones } from './retention.js'
 import { persistentStreams } from './streams.js'
 import { transformations } from './transformations.js'
 
@@ -23,8 +27,11 @@ const FEATURES: readonly Feature[] = [
   quorumLossRecovery,
   secondary,
   deletionByAge,
+  tombstones,
   transformations,
+  encryption,
   roles,
+  pinnedLeader,
   preservedStore,
   deletedContext,
   access,
@@ -33,7 +40,10 @@ const FEATURES: readonly Feature[] = [
   futureSchedules,
   persistentStreams,
   dcbContext,
-  aggregates
+  aggregates,
+  importedContext,
+  // Last, because it changes the members of all later contexts.
+  nodeRole
 ]
 
 /** Properties for the nodes that write the data. Files are small, so that the events span several of them. */
@@ -46,6 +56,11 @@ export function featuresOf(release: string, where: 'node' | 'cluster'): Feature[
   return FEATURES.filter(
     ({ since, needsCluster }) => semver.lte(since, release) && (where === 'cluster' || !needsCluster)
   )
+}
+
+/** Returns the properties that the data of a release needs. */
+export function propertiesOf(release: string): Record<string, string> {
+  return Object.assign({}, ...featuresOf(release, 'cluster').map(({ properties }) => properties))
 }
 
 /** Writes all features of a release through the first node. `start` restarts a node on that release. */

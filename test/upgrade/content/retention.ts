@@ -2,6 +2,7 @@ import { GetAggregateEventsRequest, TrackingToken } from '../../../src/wire/gene
 import { decodeMessage, encodeMessage, scanEvent } from '../../../src/wire/index.js'
 import { appendOnce, becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
+import { appendUnique, sourceEventIds } from './dcb.js'
 import { call, createContext, EVENT_API, type Feature, myelin, rest, withEvents } from './feature.js'
 
 /** Larger than a segment, so that each event gets a segment of its own. */
@@ -29,6 +30,26 @@ export const deletionByAge: Feature = {
     await becomes('the remaining events', () => sequences(server, 'expiring', 3), [3, 4, 5])
   },
   resume: server => fill(server, 'expiring', 6, 7)
+}
+
+export const tombstones: Feature = {
+  name: 'the tombstones of deleted DCB events',
+  since: '0.4.0',
+  async write(server) {
+    const metaData = { 'event.retention-time': '1ms', 'event.retention-deletes-last-copy': 'true' }
+    await createContext(server, 'forgotten', { dcbContext: true, metaData })
+    const append = () => appendUnique(server, 'forgotten', 'old', ['course=1'])
+    await becomes('the event is stored', append, /stored|conflict/)
+    await tombstones.check(server)
+    await myelin(server, 'update-context -c forgotten -prop event.retention-time=36500d')
+  },
+  async check(server) {
+    const source = (tag: string) => sourceEventIds(server, 'forgotten', tag)
+    await becomes('the deleted entity', () => source('course=1').catch(String), /AXONIQ-9000/)
+    await becomes('another entity', () => source('course=2'), [])
+  },
+  resume: server =>
+    becomes('a new entity', () => appendUnique(server, 'forgotten', 'new', ['course=2']), /stored|conflict/)
 }
 
 export const secondary: Feature = {
