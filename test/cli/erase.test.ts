@@ -66,6 +66,16 @@ const typesOf = async (client: Client, id: string) =>
   (await all(client.events.aggregate(id, { snapshot: true }))).map(({ type }) => type)
 const newest = async (client: Client) => (await all(client.call(Transformations, [{}])))[0]
 
+async function convert(client: Client, context: string): Promise<void> {
+  await administer('PUT', `/v1/context/${context}/dcb`)
+  await until('the context serves DCB calls', () =>
+    all(client.events.source([{ tags: { none: 'none' } }])).then(
+      () => true,
+      () => false
+    )
+  )
+}
+
 async function countErased(client: Client): Promise<number> {
   const head = await client.events.head()
   let count = 0
@@ -237,16 +247,39 @@ await t.test('nothing is erased in a context or on a server that the user may no
   })
 })
 
+await t.test('after retention has deleted events, erase claims no more than it has found', async t => {
+  const { client, erase } = await createContext('expired')
+  await client.events.append([eventOf('eve', 0, 'expired'), eventOf('dan', 0, 'expired')])
+  const setRetention = (time: string) =>
+    administer('PATCH', '/v1/context/expired', {
+      'event.retention-time': time,
+      'event.retention-deletes-last-copy': 'true'
+    })
+  await setRetention('1ms')
+  await until(
+    'the events are deleted',
+    async () => (await all(client.call(rpcs.EventStore.GetFirstToken, [{}])))[0]!.token === 2
+  )
+  await setRetention('36500d')
+  await client.events.append([eventOf('eve', 1, 'classic'), eventOf('bob', 0, 'classic')])
+  t.match(await erase('-a', 'bob', '--yes'), { exitCode: 0 })
+
+  const deleted = await erase('-a', 'dan', '--yes')
+  t.match(deleted, { exitCode: 3, errors: /Retention has deleted the events before token 2/ })
+  t.notMatch(deleted.output, /Every member has erased/)
+
+  await convert(client, 'expired')
+  await client.events.append([
+    { type: 'Tagged', data: 1, tags: { Account: '1', Customer: 'eve' } },
+    { type: 'Tagged', data: 2, tags: { Customer: 'evelyn' } }
+  ])
+  t.match(await erase('-a', 'eve', '--yes'), { exitCode: 5, output: /1 event and 0.*1 event with DCB tags/s })
+})
+
 await t.test('events with DCB tags are reported, and the others are erased only on request', async t => {
   const { client, erase } = await createContext('converted')
   await client.events.append([...filler(2), eventOf('ada', 0, 'classic')])
-  await administer('PUT', '/v1/context/converted/dcb')
-  await until('the context serves DCB calls', () =>
-    all(client.events.source([])).then(
-      () => true,
-      () => false
-    )
-  )
+  await convert(client, 'converted')
   await client.events.append([eventOf('ada', 1, 'positioned')])
   await client.events.append([{ type: 'Tagged', data: 1, tags: { Customer: 'ada' } }])
   await client.events.append([{ type: 'Tagged', data: 2, tags: { Account: '1', Customer: 'ada' } }])

@@ -27,6 +27,9 @@ const POLL_INTERVAL_MS = 200
 const REMAINING_COPIES =
   'Earlier backups and exports still hold it: create a new backup, and delete them. Also clear projections, caches, scheduled events and DCB snapshots. See docs/how-to/transform-or-erase-events.md.'
 
+/** If nothing matches, nothing shows that the previous erasure covered what the user means. */
+const PREVIOUS_IS_COMPLETE = 'It is complete on every member, but it may have been about other events.'
+
 interface Result {
   readonly text: string
   readonly exitCode: number
@@ -124,9 +127,9 @@ class EraseRun {
       const lines = [
         hasWork
           ? `Erased ${counted(counts.events, 'event')} and ${counted(counts.snapshots, 'snapshot')} in context ${context}.`
-          : `${isMatching ? '' : 'No events match. '}Checked the previous erasure, ${id}.`,
+          : `${isMatching ? '' : 'No events match, so nothing more was erased. '}Checked the previous erasure, ${id}.`,
         ...(taggedCount > 0 ? [`Not erased: ${counted(taggedCount, 'event')} with DCB tags.`] : []),
-        ...describeMembers(unfinished)
+        ...(isMatching || unfinished?.length !== 0 ? describeMembers(unfinished) : [PREVIOUS_IS_COMPLETE])
       ]
       // A search no longer matches what it has erased, which is no failure for the run that finishes the work.
       const finishedCode = hasWork || (conditions !== undefined && !wasFinished) ? 0 : selectionCode
@@ -156,10 +159,15 @@ class EraseRun {
       ? scanner.selectAggregate(args.required('aggregate'))
       : scanner.selectMatching(conditions))
     const snapshots = await this.#findSnapshots(selection)
-    if (snapshots.length > 0 && scanner.firstToken > 0)
+    if (scanner.firstToken > 0) {
       warn(
-        'Retention has deleted events of this context. An aggregate that has lost events cannot be loaded once its snapshots are erased; see --keep-snapshots.'
+        `Retention has deleted the events before token ${scanner.firstToken}, so they were not searched. Their content may remain in the journal.`
       )
+      if (snapshots.length > 0)
+        warn(
+          'An aggregate that has lost events cannot be loaded once its snapshots are erased; see --keep-snapshots.'
+        )
+    }
     if (newest?.state !== ACTIVE)
       return {
         selection,

@@ -79,12 +79,12 @@ export class Scanner {
   }
 
   /** Selects the stored events that meet the conditions. */
-  async selectMatching(conditions: string): Promise<Selection> {
+  async selectMatching(conditions: string, adjust = (match: Match) => match): Promise<Selection> {
     const selection = new Selection()
     const head = await this.client.events.head()
     for (let from = this.firstToken; from < head; ) {
       const { matches, end } = await this.#search(from, head, conditions)
-      for (const match of matches) selection.add(match)
+      for (const match of matches) selection.add(adjust(match))
       from = end
     }
     return selection
@@ -100,10 +100,12 @@ export class Scanner {
     const head = await this.client.events.head()
     // The line break prevents a trailing backslash in the id from escaping the closing quote.
     const quoted = `"${id.replaceAll('"', '\\"')}"\n`
-    const isMember = `aggregateIdentifier = ${quoted}`
     // In a DCB context, a tag of any key can make an event part of the aggregate.
-    const conditions = `${isMember} or concat(tags, "") contains concat("=", ${quoted})`
-    if (missing === undefined) return this.selectMatching(isMember)
+    const conditions = `aggregateIdentifier = ${quoted} or contains(concat(tags, ",") + ",", "=" + ${quoted} + ",")`
+    // An event of another aggregate belongs to this one only through a tag.
+    const adjust = (match: Match) =>
+      match.aggregateIdentifier === id ? match : { ...match, transformable: false }
+    if (missing === undefined) return this.selectMatching(conditions, adjust)
     for (let from = this.firstToken; missing.size > 0; ) {
       const [instant] = missing.values()
       const [at] = await responsesOf(this.client.call(GetTokenAt, [{ instant: instant! }]))
@@ -117,8 +119,7 @@ export class Scanner {
         const { aggregateIdentifier, aggregateSequenceNumber, eventIdentifier, token } = match
         const isOwn = aggregateIdentifier === id
         if (!missing.delete(`${isOwn ? aggregateSequenceNumber : token} ${eventIdentifier}`)) continue
-        // An event of another aggregate belongs to this one only through a tag.
-        selection.add(isOwn ? match : { ...match, transformable: false })
+        selection.add(adjust(match))
       }
       from = end
     }
