@@ -33,7 +33,10 @@ t.test('a cluster with TLS and access control', options, async t => {
     'has formed when its pods, which start in parallel, are ready'
   )
   t.notMatch(await kubernetes.pod('myelin-1').exec('myelin', 'config', 'check'), /warning|error/i)
-  t.notMatch(await kubernetes.pod('myelin-1').exec('myelin', 'diagnose', '/tmp/report.json'), /health|metrics/)
+  t.notMatch(
+    await kubernetes.pod('myelin-1').exec('myelin', 'diagnose', '/tmp/report.json'),
+    /health|metrics/
+  )
 
   const token = await registerApplication(kubernetes.pod('myelin-1'), 'shop', 'USE_CONTEXT@default')
   const application = new Application(kubernetes, { SERVER, TOKEN: token, CA: ca })

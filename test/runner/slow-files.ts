@@ -26,6 +26,7 @@ export const SLOW_FILES = [
   'test/cli/import-export/files.test.ts',
   'test/cli/import-export/guides.test.ts',
   'test/cli/import-export/import.test.ts',
+  'test/cli/import-export/own-source.test.ts',
   'test/cli/import-export/secured.test.ts',
   'test/cli/node-directory.test.ts',
   'test/cli/quarantine.test.ts',

@@ -48,6 +48,11 @@ export const importCommand: AdminCommand = {
       flags: '--append',
       description: "accept a source that starts at the target's next token, and so shares no event with it"
     },
+    {
+      flags: '--ignore-plugins',
+      description:
+        'copy a context of this server although a plugin of it, such as encryption, is paused or not active in the target'
+    },
     { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
     GRPC_OPTION
   ],

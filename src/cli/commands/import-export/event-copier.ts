@@ -66,11 +66,15 @@ export class EventCopier {
     }
   }
 
-  /** Throws unless the source, whose head is `sourceHead`, still has the last event that was copied. Its context may have been recreated. */
-  async checkContinuity(sourceHead: number): Promise<void> {
+  /** Throws unless the source, which now has the events in `stored`, continues the copy. Its context may have been recreated. */
+  async checkContinuity(stored: TokenRange): Promise<void> {
     const { from, to } = this.#verified
-    const last = { from: Math.max(from, to - 1), to }
-    if (sourceHead >= to && (await findForeignEvent(this.source, this.target, last)) === undefined) return
+    if (stored.from > to)
+      throw new Error(
+        `Retention has deleted the events from token ${to} on in ${this.source.name} before they were copied, so the copy cannot be completed. Do not switch over`
+      )
+    const last = { from: Math.max(from, stored.from, to - 1), to }
+    if (stored.to >= to && (await findForeignEvent(this.source, this.target, last)) === undefined) return
     throw new Error(
       `Event ${to - 1} has changed in ${this.source.name} since it was copied, or is gone. The context may have been restored or recreated. Delete the target context, and import again`
     )

@@ -43,6 +43,6 @@ To switch over:
 
 To go back:
   The source is unchanged. Until an application has written to the target, just point the applications to the source again.
-  After that, stop them, and first copy the new events back:
+  After that, stop them, and first copy the new events back, with any TLS options and tokens swapped:
 ${contexts.map(({ context, sourceContext }) => `    myelin import --from TARGET:8124 -S http://SOURCE:8024 -c ${context}${context === sourceContext ? '' : ` --into ${sourceContext}`}`).join('\n')}`
 }

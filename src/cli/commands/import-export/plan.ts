@@ -61,6 +61,8 @@ export class Planner {
         throw new Error(
           `The source and the target are both ${source.name}. Choose the target server with -S, or another context with --into`
         )
+      if (source instanceof ServerLog && args.list('from').length === 0 && !args.has('ignore-plugins'))
+        checkInterceptors(await this.#listPlugins(), name, context)
       yield { sourceContext: name, ...(await this.#plan(context, source, target)) }
     }
   }
@@ -147,11 +149,18 @@ export class Planner {
     )
   }
 
+  /** The token may lack the right to list plugins, which the import does not need otherwise. */
+  #listPlugins(): Promise<PluginJson[]> {
+    return this.command.server.get<PluginJson[]>('/v1/plugins').catch((error: Error) => {
+      if (this.args.list('from').length === 0)
+        this.command.warn(`Warning: the plugins of the contexts were not checked: ${error.message}`)
+      return []
+    })
+  }
+
   async #describePlugins(context: string): Promise<string[]> {
-    // The token may lack the right to list plugins, which the import does not need otherwise.
-    const plugins = await this.command.server.get<PluginJson[]>('/v1/plugins').catch(() => [])
-    return plugins
-      .filter(({ contextInfoList }) => contextInfoList.some(info => info.context === context && info.active))
+    return (await this.#listPlugins())
+      .filter(plugin => isActiveIn(plugin, context))
       .map(
         ({ name }) =>
           `Warning: the plugin ${name} is active in context ${context}, and treats the imported events like new ones.`
@@ -174,6 +183,25 @@ function checkOptions(args: ParsedArguments): void {
   if (args.has('renumber') && (!hasFile || args.text('until') !== undefined))
     throw new Error('--renumber needs --file, and cannot be combined with --until')
   parseCut(args, 'until')
+}
+
+function isActiveIn({ contextInfoList }: PluginJson, context: string): boolean {
+  return contextInfoList.some(info => info.context === context && info.active)
+}
+
+/** The import stores what readers get. With `encryption`, that is plaintext, or ciphertext without its keys if the plugin is paused. */
+function checkInterceptors(plugins: readonly PluginJson[], source: string, target: string): void {
+  for (const { name, contextInfoList } of plugins) {
+    if (!contextInfoList.some(({ context, intercepts }) => context === source && intercepts)) continue
+    // During an upgrade, a plugin is listed once for each of its versions.
+    const lacking = [source, target].find(
+      context => !plugins.some(plugin => plugin.name === name && isActiveIn(plugin, context))
+    )
+    if (lacking !== undefined)
+      throw new Error(
+        `The plugin ${name} intercepts the events of context ${source}, but is not active in context ${lacking}, so the copy could be unprotected or unreadable. Create the target context, and activate the plugin in both, or add --ignore-plugins`
+      )
+  }
 }
 
 function checkKinds(source: EventLog, target: ServerLog, context: string): void {

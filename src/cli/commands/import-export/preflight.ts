@@ -28,7 +28,7 @@ export async function preflight(
   const stored = (await target?.range()) ?? { from: 0, to: 0 }
   if (stored.to < range.from)
     throw new Error(
-      `The events cannot keep their tokens: ${source.name} starts at token ${range.from}, but the next token of the target is ${stored.to}. Import the earlier events first. If they are gone, import an exported file with --renumber, and reset the projections`
+      `The events cannot keep their tokens: ${source.name} starts at token ${range.from}, but the next token of the target is ${stored.to}. Import the earlier events first. If they are gone, import an exported file with --renumber, without the aggregates that have lost events, and reset the projections`
     )
   const existing = { from: Math.max(range.from, stored.from), to: stored.to }
   if (target !== undefined && stored.to > 0) {

@@ -37,6 +37,10 @@ export async function* runExport(args: ParsedArguments, command: CommandContext)
       from: since ? await locateCut(log, all, since) : all.from,
       to: until ? await locateCut(log, all, until) : all.to
     }
+    if (all.from > 0 && range.from === all.from)
+      command.warn(
+        `Warning: the events before token ${all.from} have been deleted from ${log.name}, so the export may have only part of an aggregate's history.`
+      )
     const selection = {
       log,
       range,

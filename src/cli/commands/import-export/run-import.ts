@@ -134,11 +134,11 @@ class ImportRun {
     let count = 0
     for (const { context, source, copier } of jobs) {
       const before = copier.verified.to
-      const { to } = await source.range()
-      if (to !== before || this.#interrupted.aborted) await copier.checkContinuity(to)
+      const stored = await source.range()
+      if (stored.to !== before || this.#interrupted.aborted) await copier.checkContinuity(stored)
       const progress = (verb: string) =>
         this.#isFollowing ? undefined : this.#progress(`${verb} ${context}`)
-      await copier.copy(to, progress('Copying'))
+      await copier.copy(stored.to, progress('Copying'))
       await copier.verify(progress('Verifying'))
       count += copier.verified.to - before
     }

@@ -1,0 +1,64 @@
+import t from 'tap'
+import { rpcs } from '../../../src/client/entry.js'
+import { until } from '../../support/cluster-processes.js'
+import { myelin } from '../../support/command-line.js'
+import { filesWith } from '../../support/files-with.js'
+import { testDirectory } from '../../support/test-directory.js'
+import { Context, classicEvent, RunningCommand, startServer } from './fixture.js'
+
+const directory = testDirectory(t, { secrets: { master: 'the master secret of this test file' } })
+const server = await startServer(t, { directory, properties: { 'myelin.plugins': '+encryption' } })
+const run = (command: string) => myelin(directory, ...command.split(' '))
+
+async function expire(context: Context, name: string): Promise<void> {
+  const head = await context.head()
+  const update = `update-context -c ${name} -prop event.retention-deletes-last-copy=true event.retention-time`
+  await run(`${update}=1ms`)
+  await until(
+    'the events are deleted',
+    async () => (await context.call(rpcs.EventStore.GetFirstToken, {}))[0]!.token === head
+  )
+  await run(`${update}=36500d`)
+}
+
+await t.test('a copy of an encrypted context is not stored in plaintext by accident', async t => {
+  const encrypt = async (name: string) => {
+    const context = await Context.create(t, server, name)
+    await run(`configure-plugin -p encryption -c ${name} -prop key=secret:master fields=Joined:$.id:$.email`)
+    await run(`activate-plugin -p encryption -c ${name}`)
+    return context
+  }
+  const { client } = await encrypt('personal')
+  await client.events.append([{ type: 'Joined', data: { id: 'ada', email: 'ada@example.com' } }])
+  t.match(await run('import -c personal --into plain --until 0'), {
+    exitCode: 1,
+    stderr: /encryption .* is not active in context plain.*Nothing was written/
+  })
+  await encrypt('safe')
+  t.match(await run('import -c personal --into safe --until 0'), { exitCode: 0 })
+  t.same(filesWith(directory, 'ada@example.com'), [])
+
+  await run('pause-plugin -p encryption -c personal')
+  t.match(await run('import -c personal --into plain'), {
+    exitCode: 1,
+    stderr: /not active in context personal/
+  })
+  t.match(await run('import -c personal --into plain --ignore-plugins'), { exitCode: 0 })
+})
+
+await t.test('retention may delete the events that a following import has copied, but no others', async t => {
+  const original = await Context.create(t, server, 'expiring')
+  await original.append(classicEvent('a', 0), classicEvent('a', 1))
+  const start = (into: string) =>
+    new RunningCommand(directory, 'import', '-c', 'expiring', '--into', into, '--follow')
+  const late = start('late')
+  await late.following()
+  void late.signal('SIGSTOP')
+  await original.append(classicEvent('a', 2))
+  const prompt = start('prompt')
+  await prompt.following()
+  await expire(original, 'expiring')
+  t.match(await prompt.signal('SIGINT'), { exitCode: 0, stdout: /The copy is complete/ })
+  t.match(await late.signal('SIGCONT'), { exitCode: 1, stderr: /deleted the events from token 2 on/ })
+  t.match(await run('export -c expiring'), { exitCode: 0, stderr: /events before token 3 have been deleted/ })
+})
