@@ -7,6 +7,7 @@ import { forwarding, joining, leaderShutdown } from './limits/cluster.js'
 import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
 import { encryption } from './limits/encryption.js'
+import { importRate } from './limits/import.js'
 import { javaClients } from './limits/java-clients.js'
 import { protection } from './limits/protection.js'
 import { streams } from './limits/streams.js'
@@ -36,6 +37,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'typescript-client': typescriptClient,
   forwarding,
   joining,
+  import: importRate,
   'leader-shutdown': leaderShutdown,
   'java-clients': javaClients,
   contexts,
