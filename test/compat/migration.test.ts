@@ -106,10 +106,11 @@ for (const { kind, project, version, events } of CASES)
       )
 
       const values = new Map<string, number[]>()
+      const lastToken = events + confirmed().length - 1
       for await (const { data, position } of context.client.events.stream({ from: events })) {
         const { counter, value } = data as { counter: string; value: number }
         values.set(counter, [...(values.get(counter) ?? []), value])
-        if (position === events + confirmed().length - 1) break
+        if (position === lastToken) break
       }
       for (const [counter, seen] of values)
         t.same(seen, [...seen.keys()], `each update of ${counter} saw all earlier ones`)
