@@ -54,7 +54,8 @@ in \`myelin-endpoint.json\`, however it was configured. If the directory is read
 * **Token.** Commands use the node's system token, if you may read its file. They never send it to another machine, so a command
   that reads or appends events over gRPC must run on a node that serves the context, or be given another token.
 * **Options win**, and so do their environment variables. If \`-S\` or \`MYELIN_SERVER\` names another server, the file is not used.
-* **Once the node has stopped**, commands without \`-S\` fail, instead of trying a port that another node may have.
+* **Once the node has stopped**, commands without \`-S\` fail, instead of trying a port that another node may have. The
+  exception is a node on port 8024 that has stopped normally, which removes its file.
 
 The file is ignored if another machine wrote it, if you may not read it, if everyone may write it, or if it belongs neither to you nor to
 the owner of the directory.

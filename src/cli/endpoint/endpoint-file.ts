@@ -49,6 +49,8 @@ export interface EndpointFile {
   read(path: string): Buffer | undefined
 }
 
+/** The port that commands use without an endpoint file. */
+export const DEFAULT_HTTP_PORT = 8024
 const FILE_NAME = 'myelin-endpoint.json'
 /** The permission bits for others. Those for the group are three bits higher. */
 const READ = 0o4
@@ -81,6 +83,19 @@ export function writeEndpointFile(directory: string, endpoint: NodeEndpoint): st
     }
   }
   throw errors[0]
+}
+
+/**
+ * Removes this process's file if it names the default port, so that commands reach whichever server uses that port next. Any other file
+ * stays, because without it, commands that are meant for this node would go to the default port.
+ */
+export function releaseEndpointFile(directory: string): void {
+  const file = findEndpointFile(directory)
+  try {
+    if (file?.endpoint.pid === process.pid && file.endpoint.http.port === DEFAULT_HTTP_PORT) rmSync(file.path)
+  } catch {
+    // Commands recognize a stale file.
+  }
 }
 
 /** Returns undefined if the file is missing, unreadable, malformed, untrusted or from another machine. */

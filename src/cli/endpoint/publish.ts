@@ -3,11 +3,11 @@ import { systemTokenFile } from '../../access/index.js'
 import { isWildcard, type Kernel, type Logger, localHostOf, optional, reasonOf } from '../../kernel/index.js'
 import { GrpcEndpoint } from '../../wire/grpc/index.js'
 import { HttpEndpoint, Tls } from '../../wire/index.js'
-import { type NodeEndpoint, writeEndpointFile } from './endpoint-file.js'
+import { type NodeEndpoint, releaseEndpointFile, writeEndpointFile } from './endpoint-file.js'
 
 /**
- * Records how commands in `directory` reach a node that has started, and updates the record when a certificate is renewed. The file
- * outlives the node, so that commands do not fall back to another node. The node runs without it if it cannot be written.
+ * Records how commands in `directory` reach a node that has started, and updates the record when a certificate is renewed. The node
+ * runs without the file if it cannot be written.
  */
 export function publishEndpoint(kernel: Kernel, directory: string, log: Logger): void {
   const write = () => {
@@ -25,6 +25,7 @@ export function publishEndpoint(kernel: Kernel, directory: string, log: Logger):
   // Replace even the file of a running process: after a reboot, its PID may belong to any program.
   write()
   kernel.resolve(optional(Tls))?.onRenewal?.(write)
+  process.once('exit', () => releaseEndpointFile(directory))
 }
 
 /** Returns undefined if the node has no HTTP port, which every command needs. */

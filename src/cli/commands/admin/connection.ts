@@ -2,7 +2,12 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatAddress, isSameHost, lookupAddresses, stripIpv6Brackets } from '../../../kernel/index.js'
 import type { LocalTls } from '../../../wire/index.js'
-import { type EndpointFile, findEndpointFile, type NodeEndpoint } from '../../endpoint/endpoint-file.js'
+import {
+  DEFAULT_HTTP_PORT,
+  type EndpointFile,
+  findEndpointFile,
+  type NodeEndpoint
+} from '../../endpoint/endpoint-file.js'
 import type { ParsedArguments } from '../../options.js'
 import { type AdminClientOptions, portOf } from './admin-client.js'
 import { isThisMachine } from './this-machine.js'
@@ -61,7 +66,7 @@ export async function resolveConnection(
 }
 
 function defaultServer(endpoint: NodeEndpoint | undefined, isHttps: boolean): string {
-  const { host = 'localhost', port = 8024, contextPath = '', tls } = endpoint?.http ?? {}
+  const { host = 'localhost', port = DEFAULT_HTTP_PORT, contextPath = '', tls } = endpoint?.http ?? {}
   return `${isHttps || tls ? 'https' : 'http'}://${formatAddress(host, port)}${contextPath}`
 }
 
