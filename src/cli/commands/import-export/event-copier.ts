@@ -66,7 +66,12 @@ export class EventCopier {
     }
   }
 
-  /** Throws unless the source, which now has the events in `stored`, continues the copy. Its context may have been recreated. */
+  /**
+   * Throws if the source no longer lines up with the copy, because it was recreated or restored, or has deleted events before they were
+   * copied.
+   *
+   * @param stored The tokens that the source has now.
+   */
   async checkContinuity(stored: TokenRange): Promise<void> {
     const { from, to } = this.#verified
     if (stored.from > to)

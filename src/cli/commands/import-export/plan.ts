@@ -29,6 +29,7 @@ export interface Plan {
 /** Decides what an import will do, and checks that it can. It writes nothing. */
 export class Planner {
   #listing: Connection | undefined
+  #plugins: Promise<PluginJson[]> | undefined
 
   constructor(
     private readonly args: ParsedArguments,
@@ -151,11 +152,12 @@ export class Planner {
 
   /** The token may lack the right to list plugins, which the import does not need otherwise. */
   #listPlugins(): Promise<PluginJson[]> {
-    return this.command.server.get<PluginJson[]>('/v1/plugins').catch((error: Error) => {
+    this.#plugins ??= this.command.server.get<PluginJson[]>('/v1/plugins').catch((error: Error) => {
       if (this.args.list('from').length === 0)
         this.command.warn(`Warning: the plugins of the contexts were not checked: ${error.message}`)
       return []
     })
+    return this.#plugins
   }
 
   async #describePlugins(context: string): Promise<string[]> {
@@ -189,7 +191,10 @@ function isActiveIn({ contextInfoList }: PluginJson, context: string): boolean {
   return contextInfoList.some(info => info.context === context && info.active)
 }
 
-/** The import stores what readers get. With `encryption`, that is plaintext, or ciphertext without its keys if the plugin is paused. */
+/**
+ * Throws unless each plugin that intercepts the source's events is active in both contexts. The import stores events as the source serves
+ * them. With `encryption`, it would otherwise store plaintext, or, if the plugin is paused, ciphertext without its keys.
+ */
 function checkInterceptors(plugins: readonly PluginJson[], source: string, target: string): void {
   for (const { name, contextInfoList } of plugins) {
     if (!contextInfoList.some(({ context, intercepts }) => context === source && intercepts)) continue

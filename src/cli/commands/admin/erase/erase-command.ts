@@ -27,7 +27,7 @@ const POLL_INTERVAL_MS = 200
 const REMAINING_COPIES =
   'Earlier backups and exports still hold it: create a new backup, and delete them. Also clear projections, caches, scheduled events and DCB snapshots. See docs/how-to/transform-or-erase-events.md.'
 
-/** If nothing matches, nothing shows that the previous erasure covered what the user means. */
+/** Printed if no event matches. The previous erasure may be unrelated, so this must not claim that the selected data is gone. */
 const PREVIOUS_IS_COMPLETE = 'It is complete on every member, but it may have been about other events.'
 
 interface Result {
