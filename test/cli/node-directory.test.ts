@@ -1,9 +1,18 @@
-import { appendFileSync, chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  writeFileSync
+} from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { resolveConnection } from '../../src/cli/commands/admin/connection.js'
+import { releaseEndpointFile } from '../../src/cli/endpoint/endpoint-file.js'
 import { ParsedArguments } from '../../src/cli/options.js'
 import { TestAuthority } from '../support/certificates.js'
 import { ClusterProcesses, hasPrimaries } from '../support/cluster-processes.js'
@@ -155,6 +164,16 @@ t.test('an endpoint file is checked before it is used', async t => {
   chmodSync(join(directory, FILE), 0o666)
   t.same(await outcome(), ignored, 'writable by anyone')
   chmodSync(join(directory, FILE), 0o640)
+
+  await t.test('and is removed at exit only if it names the default port', async t => {
+    const remains = (changes: object) => {
+      write(changes)
+      releaseEndpointFile(directory)
+      return existsSync(join(directory, FILE))
+    }
+    const http = { ...endpoint.http, port: 8024 }
+    t.same([remains({}), remains({ http, pid: process.ppid }), remains({ http })], [true, true, false])
+  })
 
   await t.test('of another user', { skip: process.getuid?.() !== 0 && 'needs root' }, async t => {
     write({})
