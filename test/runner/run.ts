@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { killOnExit } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
-import { ALWAYS_RUN, isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
+import { isSlow, runsAlone, runsInBackground } from './test-kinds.js'
 
 // `run.js [--all] [--jobs N] [PATH_SUBSTRING…]` runs each test file in a plain Node process. The `tap` CLI would add loaders to each
 // process, and those take longer to start than most files take to run.
@@ -32,18 +32,17 @@ const chosen = files.filter(file =>
   positionals.length > 0 ? positionals.some(pattern => file.includes(pattern)) : values.all || !isSlow(file)
 )
 const background = chosen.filter(runsInBackground)
-const isLong = (file: string) => isSlow(file) || ALWAYS_RUN.includes(file)
 // Long files go first, so that no core is idle while the last one finishes.
 const ordinary = chosen
-  .filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))
-  .sort((a, b) => Number(isLong(b)) - Number(isLong(a)))
+  .filter(file => !runsAlone(file) && !runsInBackground(file))
+  .sort((a, b) => Number(isSlow(b)) - Number(isSlow(a)))
 const totals = { passed: 0, failed: 0, skipped: 0 }
 /** The start of each failure is repeated at the end, because long logs are often truncated. */
 const failures: string[] = []
 
 const workers = Array.from({ length: jobs }, () => work(ordinary).then(() => work(background)))
 await Promise.all([...workers, work(background)])
-await work(chosen.filter(file => RUN_ALONE.includes(file)))
+await work(chosen.filter(runsAlone))
 for (const failure of failures) console.log(failure)
 if (chosen.length < files.length)
   console.log(`Ran ${chosen.length} of ${files.length} files; use npm run test:all to run all of them`)

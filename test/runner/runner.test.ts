@@ -1,11 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import t from 'tap'
-import { repository } from '../support/repository.js'
 import { readReport } from './report.js'
-import { ALWAYS_RUN, RUN_ALONE, SLOW_FILES } from './slow-files.js'
 
 t.test('top-level tests are counted, and failures keep their diagnostics', async t => {
   const failure = '    not ok 1 - inner\n      ---\n      found: 2\n      ...\n'
@@ -23,13 +19,6 @@ t.test('a file that crashes, is killed or exits early counts as failed', async t
   t.match(readReport('SyntaxError', 1), { failed: 1, details: 'SyntaxError' })
   t.equal(readReport('ok 1 - a\n1..1\n', null).failed, 1)
   t.equal(readReport('ok 1 - a\n', 0).failed, 1)
-})
-
-t.test('the file lists contain only paths that exist', async t => {
-  t.same(
-    [...SLOW_FILES, ...ALWAYS_RUN, ...RUN_ALONE].filter(path => !existsSync(join(repository, path))),
-    []
-  )
 })
 
 t.test('a guarded process exits when its test is killed', { timeout: 60_000 }, async t => {

@@ -12,7 +12,7 @@ if (process.argv[2] === undefined) throw new Error('usage: save-release.js BUILT
 const checkout = resolve(process.argv[2])
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string }
 
-/** Later than the shutdown of the nodes, and earlier than the clock that `saved-data.test.ts` starts them with. */
+/** Later than the shutdown of the nodes, and earlier than the clock that `saved-data.slow.test.ts` starts them with. */
 const dueMs = Date.now() + 3_600_000
 
 save('server', checkout, ['package.json', 'bin', 'dist/bundle'])

@@ -53,7 +53,7 @@ t.test('on the newer Node, a configured binding that does not work is rejected',
 })
 
 t.test('harperfast passes the corruption tests', { skip: skipHarperfast }, async t => {
-  const { code, output } = await run([join(here, 'corruption.test.js'), 'harperfast'])
+  const { code, output } = await run([join(here, 'corruption.slow.test.js'), 'harperfast'])
   t.equal(code, 0)
   t.match(output, /harperfast, a zeroed page at/)
 })

@@ -1,0 +1,16 @@
+// A test file's path says when and how it runs.
+
+/** Whether only `npm run test:all` runs the file, so that `npm test` finishes within five minutes on two cores. */
+export function isSlow(file: string): boolean {
+  return file.endsWith('.slow.test.ts') || runsAlone(file)
+}
+
+/** Whether the file needs two cores to itself, because its clients must respond within the server's timeouts. Such files run last. */
+export function runsAlone(file: string): boolean {
+  return file.endsWith('.alone.test.ts')
+}
+
+/** Whether the file is a long simulation. Running slowly cannot change its result, so it runs at the lowest priority, on idle CPU time. */
+export function runsInBackground(file: string): boolean {
+  return file.startsWith('test/simulation/') && isSlow(file)
+}
