@@ -11,7 +11,7 @@ t.setTimeout(3_600_000)
 for (const suite of suites)
   t.spawn(
     process.execPath,
-    [join(import.meta.dirname, `${suite}.test.js`)],
+    [join(import.meta.dirname, `${suite}.js`)],
     { env, timeout: 1_800_000 },
     `${suite} over grpc-js`
   )
