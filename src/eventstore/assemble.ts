@@ -1,4 +1,3 @@
-import { EventStore } from './core/event-store.js'
 import type { CoreOptions, EventStoreDeps } from './core/event-store-options.js'
 import { type ConfiguredFeature, configureFeature, FeatureSet } from './core/feature-set.js'
 import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
@@ -13,6 +12,7 @@ import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
 import { streamFeature as streams } from './features/streams/stream-feature.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
 import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
+import { EventStore } from './replica/event-store.js'
 
 export interface FeatureOptions extends SnapshotOptions {
   readonly tags: DcbOptions

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { SegmentManifest } from '../../src/eventstore/core/integrity/segment-manifest.js'
 import { purgeRange } from '../../src/eventstore/core/state/purge.js'
+import { SegmentManifest } from '../../src/eventstore/core/state/segment-manifest.js'
 import { type KeyValueBatch, MemoryKeyValueStore } from '../../src/storage/index.js'
 
 class UnreadableStore extends MemoryKeyValueStore {

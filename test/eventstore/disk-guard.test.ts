@@ -1,5 +1,5 @@
 import t from 'tap'
-import { DiskGuard } from '../../src/eventstore/core/disk-guard.js'
+import { DiskGuard } from '../../src/eventstore/replica/disk-guard.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'

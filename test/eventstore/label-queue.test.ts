@@ -1,5 +1,5 @@
 import t from 'tap'
-import { LabelCheckQueue } from '../../src/eventstore/core/removal/label-check-queue.js'
+import { LabelCheckQueue } from '../../src/eventstore/replica/removal/label-check-queue.js'
 
 t.test("runs tasks one at a time, except that a closing replica's task starts immediately", async t => {
   const queue = new LabelCheckQueue()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { RepairDirectories } from '../../src/eventstore/core/integrity/repair-directories.js'
+import { RepairDirectories } from '../../src/eventstore/replica/integrity/repair-directories.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 
 t.test(

@@ -1,18 +1,18 @@
 import t from 'tap'
 import { bucketForContext, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
-import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/core/transfer/chunks.js'
+import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/replica/transfer/chunks.js'
 import {
   KeySpaceScan,
   toAbsoluteKey,
   toRelativeKey
-} from '../../src/eventstore/core/transfer/key-space-scan.js'
+} from '../../src/eventstore/replica/transfer/key-space-scan.js'
 import {
   decodeInventory,
   encodeInventory,
   type KeyRangeDigest
-} from '../../src/eventstore/core/transfer/manifest.js'
-import { StateStaging } from '../../src/eventstore/core/transfer/state-staging.js'
+} from '../../src/eventstore/replica/transfer/manifest.js'
+import { StateStaging } from '../../src/eventstore/replica/transfer/state-staging.js'
 import { type KeyValueStore, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { SCHEMA } from './transfer-fixture.js'

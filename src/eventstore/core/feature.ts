@@ -6,6 +6,7 @@ import type {
   SegmentDirectory,
   TransactionRecord
 } from '../../storage/index.js'
+import type { RepairSources } from '../replica/integrity/repairable-files.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { InterceptorFence } from './append/interceptor-fence.js'
 import type { TransactionScan } from './append/transaction-scan.js'
@@ -14,11 +15,10 @@ import type { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
-import type { RepairSources } from './integrity/repairable-files.js'
-import type { SegmentManifest } from './integrity/segment-manifest.js'
 import type { EventReader } from './read/out-of-range-detector.js'
 import type { Cancellable, TimeSlicer } from './read/time-slicer.js'
 import type { LiveState } from './state/replaceable-state.js'
+import type { SegmentManifest } from './state/segment-manifest.js'
 import type { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint } from './state-schema.js'
 

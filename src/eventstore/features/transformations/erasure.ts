@@ -1,6 +1,6 @@
-import { ReusableSegments } from '../../core/preserved/reusable-segments.js'
-import { quarantineForReplica } from '../../core/removal/quarantine.js'
 import { alternateKeySpace, bucketRange } from '../../core/state/keys.js'
+import { ReusableSegments } from '../../replica/preserved/reusable-segments.js'
+import { quarantineForReplica } from '../../replica/removal/quarantine.js'
 import type { TransformationWorkerDeps } from './segment-rewrite.js'
 
 /**

@@ -7,7 +7,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'no scrub runs in the background',
     patches: [
       {
-        file: 'src/eventstore/core/integrity/scrubber',
+        file: 'src/eventstore/replica/integrity/scrubber',
         find: 'this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)',
         replace: ''
       }
@@ -21,7 +21,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a repair does not query the other members',
     patches: [
       {
-        file: 'src/eventstore/core/integrity/integrity-manager',
+        file: 'src/eventstore/replica/integrity/integrity-manager',
         find: ', ...spare, ...peers.records]',
         replace: ']'
       }
@@ -75,7 +75,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: 'false'
       },
       {
-        file: 'src/eventstore/core/transfer/history-check',
+        file: 'src/eventstore/replica/transfer/history-check',
         find: 'if (last === undefined)',
         replace: 'if (true)'
       }

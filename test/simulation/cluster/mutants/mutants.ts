@@ -35,7 +35,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a deleted context is not erased from the journal and the state store',
     patches: [
       {
-        file: 'src/eventstore/core/removal/replica-eraser',
+        file: 'src/eventstore/replica/removal/replica-eraser',
         find: 'task.isReady = true',
         replace: 'this.#tasks.clear()'
       }
@@ -104,7 +104,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: '[]'
       },
       {
-        file: 'src/eventstore/core/removal/spare-segments',
+        file: 'src/eventstore/replica/removal/spare-segments',
         find: 'await this.listDirectories(context)',
         replace: '[]'
       }
@@ -139,7 +139,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'offloaded events are not read from preserved stores or from quarantine',
     patches: [
       {
-        file: 'src/eventstore/core/removal/spare-segments',
+        file: 'src/eventstore/replica/removal/spare-segments',
         find: 'await this.listDirectories(context)',
         replace: '[]'
       }

@@ -1,0 +1,87 @@
+import type { GroupPosition } from '../../../consensus/index.js'
+import type { SegmentSummary } from '../../../storage/index.js'
+import type { CoreDeps } from '../../core/event-store-options.js'
+import type { PortableCheckpoint } from '../../core/state-schema.js'
+import { encodeKeyValue } from '../transfer/chunks.js'
+import { toRelativeKey } from '../transfer/key-space-scan.js'
+
+/** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
+export interface PinnedContext {
+  readonly group: number
+  readonly position: GroupPosition
+  readonly checkpoint: PortableCheckpoint
+  readonly keySpace: number
+  /** The sealed segments in token order, followed by the active segment. */
+  readonly segments: readonly PinnedSegment[]
+  /** Prevents retention from deleting the files, and returns a function that releases them. Must be called in the same tick as `pin`. */
+  readonly hold: () => () => void
+}
+
+/** One event file of a pinned context. */
+export interface PinnedSegment {
+  readonly path: string
+  readonly summary: SegmentSummary
+  /** Streams the segment from another node, starting at byte `from`. Set only if the local file is a stub. */
+  readonly fetch?: (from: number) => AsyncIterable<Buffer>
+  /** Returns false while the file is known to be corrupt. */
+  readonly isIntact: () => boolean
+  /** Verifies the whole file and, if it is corrupt, waits for the repair. */
+  readonly verify: () => Promise<'intact' | 'repaired' | 'corrupt'>
+}
+
+/** A batch of one context's keys and values, encoded with `encodeKeyValue`. */
+export interface KeyValueChunk {
+  readonly group: number
+  readonly items: Buffer
+}
+
+const CHUNK_BYTES = 2 * 1024 * 1024
+const KEYS_PER_PAUSE = 512
+
+/** A consistent view of several contexts as of one checkpoint, unaffected by later appends. The caller must close it. */
+export class PinnedState {
+  readonly #iterator: AsyncIterator<readonly [key: Buffer, value: Buffer]>
+  readonly #keyKinds: readonly number[]
+  readonly #releases: readonly (() => void)[]
+
+  /**
+   * Must not run concurrently with a checkpoint. All contexts share one iterator, because a node can have more contexts than the state
+   * store allows open iterators.
+   */
+  constructor(
+    { store, schema }: Pick<CoreDeps, 'store' | 'schema'>,
+    readonly contexts: readonly PinnedContext[],
+    private readonly onClose: () => void
+  ) {
+    this.#keyKinds = schema.keyKinds
+    const range = { gte: Buffer.of(this.#keyKinds[0]!), lt: Buffer.of(this.#keyKinds.at(-1)! + 1) }
+    this.#iterator = store.iterate(range)[Symbol.asyncIterator]()
+    this.#releases = contexts.map(({ hold }) => hold())
+  }
+
+  /** Yields the keys of all pinned contexts, and awaits `pause` after every few milliseconds of work. Can be iterated only once. */
+  async *keys(pause: () => Promise<void>): AsyncGenerator<KeyValueChunk> {
+    const groups = new Map(this.contexts.map(({ keySpace, group }) => [keySpace, group]))
+    let chunk = { group: 0, items: [] as Buffer[], bytes: 0 }
+    let count = 0
+    for await (const [key, value] of { [Symbol.asyncIterator]: () => this.#iterator }) {
+      if (++count % KEYS_PER_PAUSE === 0) await pause()
+      const group = this.#keyKinds.includes(key[0]!) ? groups.get(key.readUInt32BE(1)) : undefined
+      if (group === undefined) continue
+      if (group !== chunk.group || chunk.bytes >= CHUNK_BYTES) {
+        if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
+        chunk = { group, items: [], bytes: 0 }
+      }
+      const item = encodeKeyValue(toRelativeKey(key), value)
+      chunk.items.push(item)
+      chunk.bytes += item.length
+    }
+    if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
+  }
+
+  async close(): Promise<void> {
+    for (const release of this.#releases) release()
+    this.onClose()
+    await this.#iterator.return?.()
+  }
+}

@@ -1,0 +1,79 @@
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
+import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import { LOG_START } from '../../core/checkpoint/checkpointer.js'
+import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import { bucketRange, initialKeySpace } from '../../core/state/keys.js'
+import { SegmentManifest } from '../../core/state/segment-manifest.js'
+import type { ContextCheckpoint } from '../../core/state-schema.js'
+import type { QuarantineOptions } from '../removal/quarantine.js'
+import { encodeKeyValue } from '../transfer/chunks.js'
+import { toRelativeKey } from '../transfer/key-space-scan.js'
+import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
+import { PreservedState } from './preserved-state.js'
+import { ReusableSegments } from './reusable-segments.js'
+
+const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
+
+/**
+ * Saves a stopped context's checkpoint, keys and remaining log in the directory of its event files. If those files are about to be moved,
+ * `target` is their destination. The log is included because its last entries may be committed without this member knowing it. Idempotent.
+ * Does nothing if this node has no data for the context.
+ */
+export async function writePreservedStore(
+  { name, group, contextId, dcb = false }: ContextDefinition,
+  location: QuarantineOptions & CoreDeps & { readonly checkpointer: Checkpointer },
+  target = location.directory
+): Promise<void> {
+  const { fs, checkpointer, sequencer, store, log, schema } = location
+  const preserved = new PreservedState({ fs, directory: target })
+  if (checkpointer.isBeingRemoved(group) || (await preserved.syncIfComplete())) return
+  const newest = checkpointer.newest(group)
+  const position = newest?.position ?? LOG_START
+  const recoveredLog = sequencer.recoveredLog!
+  const last = { index: recoveredLog.lastIndex(group), term: recoveredLog.lastTerm(group) }
+  const logEnd = last.index > position.index ? last : { index: position.index, term: position.term }
+  if (logEnd.index === 0) return
+  const payload = (newest?.payload as ContextCheckpoint | undefined) ?? EMPTY
+  const { keySpace = initialKeySpace(contextId), installed: _, ...checkpoint } = payload
+  await finishInstall(location, payload)
+  await removeStagingDirectories(location)
+  await new ReusableSegments(location).release()
+  // Retention installs stubs without fsyncing the directory. Fsync it now, so that the manifest matches the files after a power failure.
+  if (await location.fs.exists(location.directory)) await location.fs.syncDirectory(location.directory)
+  const { entries } = await SegmentManifest.read(location, keySpace, checkpoint.segments.segment)
+  // The manifest keeps the entries of deleted segments until the next segment is sealed.
+  const expected = entries.filter(({ nextToken }) => nextToken > schema.firstToken(payload))
+  const segments = await new OfflineSegments(location).describe(checkpoint.segments, expected)
+  await preserved.write(
+    { contextId, dcb, position, checkpoint, logEnd, segments },
+    {
+      keys: readKeys(store, schema.keyKinds, keySpace),
+      entries: untilCorruption(recoveredLog.entries(group, position.index + 1, logEnd.index))
+    }
+  )
+  if (target === location.directory)
+    log.info({ context: name, directory: location.directory }, 'event store preserved')
+}
+
+async function* readKeys(
+  store: KeyValueStore,
+  keyKinds: readonly number[],
+  keySpace: number
+): AsyncGenerator<Buffer> {
+  for (const kind of keyKinds)
+    for await (const [key, value] of store.iterate(bucketRange(kind, keySpace)))
+      yield encodeKeyValue(toRelativeKey(key), value)
+}
+
+/**
+ * Yields the entries up to the first corrupt one, so that a corrupt log does not block the removal of the replica. The later events are
+ * recovered from the event files when the preserved store is opened.
+ */
+async function* untilCorruption(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
+  try {
+    yield* entries
+  } catch (error) {
+    if (!(error instanceof StorageCorruptionError)) throw error
+  }
+}

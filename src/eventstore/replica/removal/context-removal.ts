@@ -1,0 +1,138 @@
+import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
+import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import type { KeySpacePurger } from '../../core/state/purge.js'
+import { writePreservedStore } from '../preserved/preserve.js'
+import { replayOnlySequencer } from '../recovery/replay-only.js'
+import type { RunningContext } from '../running-context.js'
+import type { UnavailableContexts } from '../unavailable-contexts.js'
+import type { ReplicaEraser } from './replica-eraser.js'
+import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
+import { readLabel } from './replica-label.js'
+
+export interface ContextRemovalDeps {
+  readonly core: CoreDeps
+  readonly checkpointer: Checkpointer
+  readonly files: ReplicaFiles
+  readonly erasure: ReplicaEraser
+  readonly unavailable: UnavailableContexts
+  readonly purger: KeySpacePurger
+  running(definition: ContextDefinition): RunningContext | undefined
+  hasState(group: number): boolean
+  /** Opens a context with the given dependencies, without serving it to clients. */
+  openContext(definition: ContextDefinition, deps: CoreDeps): Promise<RunningContext>
+  closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
+}
+
+/** Removes a context's replica from this node. The methods differ in what happens to its data (ADR 25). */
+export class ContextRemoval {
+  constructor(private readonly deps: ContextRemovalDeps) {}
+
+  /**
+   * Deletes a context at an operator's request. Destroys its files, log and keys, and then erases their residue in the background. A
+   * preserved store is kept, as are event files whose ownership is uncertain. Like the other removal methods, this is safe to retry after a
+   * failure or a crash.
+   */
+  async eraseContext(definition: ContextDefinition): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#remove(definition, () => this.deps.files.erase(definition, isCertain))
+  }
+
+  /** Removes a context, and leaves all of its data in its directory as a preserved store. */
+  async preserveContext(definition: ContextDefinition): Promise<void> {
+    await this.#halt(definition)
+    await this.deps.files.requireMounted(definition)
+    if (this.deps.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
+    const { checkpointer, core, files } = this.deps
+    await writePreservedStore(definition, { ...core, ...(await files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => files.removeIfNothingPreserved(definition))
+  }
+
+  /** Removes a context, and moves its data to quarantine. */
+  async quarantineContext(definition: ContextDefinition, removal: RemovalDetails): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#halt(definition)
+    if (removal.reason === 'superseded') await this.deps.files.requireMounted(definition)
+    await this.#writeOutLog(definition).catch((error: unknown) => {
+      // A full disk is tolerated, because the group has every committed entry. A superseded replica is the exception: it may hold entries
+      // that the group lacks.
+      if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
+    })
+    const moveFiles = await this.deps.files.prepareQuarantine(definition, { ...removal, isCertain })
+    await this.#remove(definition, moveFiles)
+  }
+
+  /** Deletes the log and keys of a context that is not open and whose directory is unknown. */
+  async discardState(contextId: number): Promise<void> {
+    await this.deps.erasure.eraseAfter(contextId, `with id ${contextId}`, () =>
+      this.#removeState({ contextId, group: contextId }, async () => {})
+    )
+  }
+
+  /**
+   * Replays the log into the event files. The files are first truncated to the checkpoint, which also discards anything that a failed fsync
+   * left behind. Does nothing if the files are corrupt.
+   */
+  async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
+    const { group } = definition
+    const { core, unavailable, checkpointer } = this.deps
+    const { recoveredLog } = core.sequencer
+    if (recoveredLog === undefined) return
+    if (unavailable.is('corrupt', definition) || checkpointer.isBeingRemoved(group)) return
+    if (recoveredLog.lastIndex(group) <= (checkpointer.newest(group)?.position.index ?? 0)) return
+    try {
+      const sequencer = replayOnlySequencer(recoveredLog, upTo)
+      const open = await this.deps.openContext(definition, { ...core, sequencer })
+      await open.state.syncEvents().finally(() => open.close())
+    } catch (error) {
+      if (!(error instanceof StorageCorruptionError)) throw error
+    }
+  }
+
+  /** Returns whether a context definitely owns the event files in its directory: the context is running, or the label matches. */
+  async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
+    if (this.deps.running(definition) !== undefined) return true
+    const { group, contextId, cluster } = definition
+    const label = await readLabel(await this.deps.files.locate(definition))
+    const isLabelled = label?.contextId === contextId && label.cluster === cluster
+    return isLabelled && (this.deps.hasState(group) || !this.deps.unavailable.is('corrupt', definition))
+  }
+
+  /** Stops a context permanently. It is checkpointed first, so that its log does not pin journal files if the removal fails. */
+  async #halt(definition: ContextDefinition): Promise<void> {
+    const { group } = definition
+    const { sequencer } = this.deps.core
+    const open = this.deps.running(definition)
+    open?.store.closeStreams()
+    if (open !== undefined) await this.deps.checkpointer.advanceTo(group, sequencer.applied(group).index)
+    await this.deps.closeContext(definition, async () => sequencer.halt?.(group))
+    const newest = this.deps.checkpointer.newest(group)
+    if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
+  }
+
+  async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
+    const { sequencer } = this.deps.core
+    // Erase the residue even if the context still exists on other nodes. If the context is deleted later, this node may have left the
+    // cluster by then, and would never be notified.
+    await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
+      this.deps.running(definition)?.store.closeStreams()
+      await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))
+      await this.deps.files.undoReuseOffer(definition)
+      await this.#removeState(definition, disposeOfFiles)
+    })
+    this.deps.unavailable.clear(definition)
+  }
+
+  async #removeState(
+    { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
+    disposeOfFiles: () => Promise<void>
+  ): Promise<void> {
+    const { sequencer } = this.deps.core
+    // Without this marker, a restart after a crash would find a state whose log is missing.
+    if (this.deps.hasState(group)) await this.deps.checkpointer.beginRemoval(group)
+    sequencer.remove(group)
+    await disposeOfFiles()
+    await this.deps.purger.purgeContext(contextId)
+    this.deps.checkpointer.remove(group)
+  }
+}

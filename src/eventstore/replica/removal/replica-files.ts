@@ -1,0 +1,193 @@
+import { basename, join } from 'node:path'
+import { reasonOf } from '../../../kernel/index.js'
+import {
+  findUncheckpointedTransactions,
+  removeSegments,
+  StorageCorruptionError,
+  StorageFullError,
+  TEMPORARY_FILES,
+  type TransactionHeader
+} from '../../../storage/index.js'
+import type { ContextDefinition } from '../../core/event-store-options.js'
+import type { ContextCheckpoint } from '../../core/state-schema.js'
+import { writePreservedStore } from '../preserved/preserve.js'
+import { PreservedState } from '../preserved/preserved-state.js'
+import type { PreservedStores, PreservedStoresOptions } from '../preserved/preserved-stores.js'
+import { ReusableSegments } from '../preserved/reusable-segments.js'
+import { missingDirectoryMessage } from '../recovery/directory-checks.js'
+import { removeStagingDirectories } from '../transfer/segment-install.js'
+import { LabelCheckQueue } from './label-check-queue.js'
+import type { Quarantine, QuarantineMetadata, QuarantineOptions } from './quarantine.js'
+import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
+import { RESTORED_DIRECTORY } from './spare-segments.js'
+
+/** The details of a removal that are recorded in the quarantine metadata. */
+export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>
+
+export interface ReplicaFilesOptions extends PreservedStoresOptions {
+  readonly preserved: PreservedStores
+  readonly quarantine: Quarantine
+}
+
+/** Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is idempotent. */
+export class ReplicaFiles {
+  readonly labelQueue = new LabelCheckQueue()
+
+  constructor(private readonly options: ReplicaFilesOptions) {}
+
+  async locate({ directory }: ContextDefinition): Promise<QuarantineOptions> {
+    return { ...this.options, directory: await this.options.directories.resolve(directory) }
+  }
+
+  /** Returns whether a replica's directory is missing or empty, for example because its volume is not mounted. */
+  async isMissing({ directory }: ContextDefinition): Promise<boolean> {
+    return (await this.options.directories.inspect(directory)).isEmpty
+  }
+
+  /** Rejects if a replica's checkpoint has events but its directory is empty, which suggests an unmounted volume. */
+  async requireMounted(definition: ContextDefinition): Promise<void> {
+    const { checkpointer, directories, schema } = this.options
+    const checkpoint = checkpointer.newest(definition.group)?.payload as
+      | Partial<ContextCheckpoint>
+      | undefined
+    if ((checkpoint?.segments?.nextToken ?? 0) <= schema.firstToken(checkpoint)) return
+    const { directory, isEmpty } = await directories.inspect(definition.directory)
+    if (isEmpty) throw new Error(missingDirectoryMessage(directory))
+  }
+
+  /** Returns the newest transaction that a closed replica's files hold beyond its checkpoint, or undefined if there is none. */
+  async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionHeader | undefined> {
+    const { checkpointer } = this.options
+    const checkpoint = checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined
+    const replica = await this.locate(definition)
+    let newest: TransactionHeader | undefined
+    await findUncheckpointedTransactions(replica, checkpoint?.segments, ({ events: _, ...stamp }) => {
+      newest = stamp
+    })
+    return newest
+  }
+
+  /**
+   * Creates and labels a new replica's directory, unless the directory holds files that may belong to another context. Rejects on failure,
+   * because the label is essential. Once a context is deleted from the cluster metadata, only the label links its state to its directory.
+   */
+  async labelIfEmpty(definition: ContextDefinition): Promise<void> {
+    const { fs, directories } = this.options
+    if (definition.cluster === undefined) return
+    const { directory } = await directories.inspect(definition.directory)
+    if ((await fs.list(directory)).some(file => file !== LABEL_FILE)) return
+    await fs.createDirectory(directory)
+    await labelReplica({ fs, directory }, definition, definition.membership?.self)
+  }
+
+  /** Labels the directory of a context that has just been opened. A failure is only logged, and the next startup retries. */
+  async label(definition: ContextDefinition, directory: string): Promise<void> {
+    const { fs, sequencer, log } = this.options
+    const member = sequencer.applied(definition.group).membership?.self
+    await labelReplica({ fs, directory }, definition, member).catch((error: unknown) =>
+      log.warn({ context: definition.name, reason: reasonOf(error) }, 'failed to write replica label')
+    )
+  }
+
+  /** Turns a member's reusable files back into a preserved store if it has not received any data. Must run before its state is deleted. */
+  async undoReuseOffer(definition: ContextDefinition): Promise<void> {
+    if (this.options.checkpointer.isBeingRemoved(definition.group)) return
+    await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
+  }
+
+  /** Permanently deletes a replica's files. If `isCertain` is false, the event files may belong to another context, and are kept. */
+  async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
+    const { directories, quarantine, log } = this.options
+    const replica = await this.locate(definition)
+    const { directory } = replica
+    // Purge unfinished entries here: they can no longer be finished, and the quarantine cleanup purges only finished entries.
+    for (const entry of await quarantine.listForContext(definition))
+      if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
+        await quarantine.purge(entry, { kind: 'ordered' })
+    if (await new PreservedState(replica).isComplete()) return
+    if (isCertain) {
+      await new ReusableSegments(replica).erase()
+      for (const path of [join(directory, RESTORED_DIRECTORY), directory])
+        await removeSegments({ ...replica, directory: path }, { kind: 'ordered' })
+      await this.#clear(replica)
+      return
+    }
+    // Remove the label, or the next startup might treat it as a reason to erase the files.
+    if ((await readLabel(replica))?.cluster === definition.cluster) await removeLabel(replica)
+    if (await directories.holdsEvents(directory))
+      log.warn(
+        { context: definition.name, directory },
+        'the context was removed, but the event files in its directory were kept because they may belong to another context. Before you delete these files, check that they are not the only copy of their events'
+      )
+  }
+
+  /** Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. */
+  async removeIfNothingPreserved(definition: ContextDefinition): Promise<void> {
+    const replica = await this.locate(definition)
+    const isUsed =
+      (await new PreservedState(replica).isComplete()) ||
+      (await this.options.directories.holdsEvents(replica.directory))
+    if (!isUsed) await this.#clear(replica)
+  }
+
+  /**
+   * Writes a stopped replica's state into a new quarantine entry, so that the replica can be restored with its snapshots, schedules and
+   * tags. Returns a function that moves the event files into the entry. Call that function once the group is marked as being removed.
+   */
+  async prepareQuarantine(
+    definition: ContextDefinition,
+    { isCertain, ...removal }: RemovalDetails & { readonly isCertain: boolean }
+  ): Promise<() => Promise<void>> {
+    const { quarantine, log } = this.options
+    const { name: context, cluster, contextId } = definition
+    await this.undoReuseOffer(definition)
+    const replica = await this.locate(definition)
+    if (await new PreservedState(replica).syncIfComplete()) return async () => {}
+    const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
+    const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
+    const files = await quarantine.eventFiles(replica.directory)
+    // A replica without events is worth saving only if it was superseded. Its peers may then lack some of its data, such as a schedule.
+    const shouldKeepState = isCertain && (files.length > 0 || removal.reason === 'superseded')
+    if (shouldKeepState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
+      let target: string | undefined
+      try {
+        target = await quarantine.begin(stem, note, files)
+        await writePreservedStore(definition, { ...this.options, ...replica }, target)
+      } catch (error) {
+        // Continue without saving the state, since the other members have it too. The removal must succeed, because operators remove a
+        // member precisely to free a disk or to replace a corrupt replica.
+        if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
+        if (target !== undefined) await new PreservedState({ ...replica, directory: target }).remove()
+        log.warn(
+          { context, reason: error.message },
+          "failed to save the replica's state; quarantining only its event files"
+        )
+      }
+    }
+    return async () => {
+      await new ReusableSegments(replica).release()
+      await this.#removeDerived(replica)
+      await quarantine
+        .admit(stem, note, await quarantine.eventFiles(replica.directory))
+        .catch(async (error: unknown) => {
+          if (!(error instanceof StorageFullError) || !isCertain) throw error
+          if (!(await quarantine.admitDirectory(replica.directory, `${stem}.${removal.reason}`))) throw error
+        })
+      await removeLabel(replica)
+    }
+  }
+
+  /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
+  async #clear(replica: QuarantineOptions): Promise<void> {
+    await this.#removeDerived(replica)
+    await removeLabel(replica)
+  }
+
+  /** Removes indexes and temporary files. */
+  async #removeDerived(replica: QuarantineOptions): Promise<void> {
+    await removeStagingDirectories(replica)
+    await this.options.schema.removeFiles(replica)
+    if (await replica.fs.isDirectory(replica.directory))
+      for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))
+  }
+}

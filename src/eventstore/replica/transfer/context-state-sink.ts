@@ -1,0 +1,191 @@
+import assert from 'node:assert'
+import { dirname } from 'node:path'
+import type { GroupPosition, StateSink } from '../../../consensus/index.js'
+import { InFlightTracker } from '../../../kernel/index.js'
+import { isSameSegment, type SegmentSummary } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { ContextState } from '../../core/context-state.js'
+import type { ContextOptions } from '../../core/event-store-options.js'
+import { SegmentManifest } from '../../core/state/segment-manifest.js'
+import type { ContextCheckpoint } from '../../core/state-schema.js'
+import type { ReusableFiles } from '../preserved/reusable-segments.js'
+import { decodeChunk } from './chunks.js'
+import { requireSameHistory } from './history-check.js'
+import { decodeManifest, encodeInventory, type TransferManifest } from './manifest.js'
+import type { SegmentStaging } from './segment-staging.js'
+import type { StateStaging } from './state-staging.js'
+
+/** The data received so far, which is not visible to readers yet. After an interrupted transfer, the data is kept for the next attempt. */
+export interface StagedTransfer {
+  readonly segments: SegmentStaging
+  readonly state: StateStaging
+}
+
+export interface ContextStateSinkOptions {
+  /** The current state, which the received state will replace. */
+  readonly current: ContextState
+  /** If set, the transfer reuses these files instead of the files of `current`. */
+  readonly returned: ReusableFiles | undefined
+  readonly staging: StagedTransfer
+  readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
+  readonly onEnd: (installed: boolean) => Promise<void>
+}
+
+/** Receives a context's state from a peer. */
+export class ContextStateSink implements StateSink {
+  #manifest: TransferManifest | undefined
+  #state: 'open' | 'committing' | 'ended' = 'open'
+  readonly #running = new InFlightTracker()
+  #isClosing = false
+
+  constructor(private readonly options: ContextStateSinkOptions) {}
+
+  begin(bytes: Buffer): Promise<Buffer> {
+    return this.#running.track(this.#begin(bytes))
+  }
+
+  write(bytes: Buffer): Promise<void> {
+    return this.#running.track(this.#write(bytes))
+  }
+
+  commit(position: GroupPosition): Promise<void> {
+    return this.#running.track(this.#commit(position))
+  }
+
+  async abort(): Promise<void> {
+    if (this.#state === 'open') await this.#running.track(this.#end(false))
+  }
+
+  /** Like `abort`, but first waits for in-flight calls, which could otherwise create files or keys after the context has been removed. */
+  async close(): Promise<void> {
+    this.#isClosing = true
+    await this.#running.idle()
+    await this.abort()
+  }
+
+  async #begin(bytes: Buffer): Promise<Buffer> {
+    this.#assertOpen()
+    const manifest = decodeManifest(bytes)
+    const { current, returned, staging } = this.options
+    const { contextId } = current.options
+    if (manifest.contextId !== contextId) {
+      const what = `A peer offered the state of context ${manifest.contextId}, but context ${contextId} was expected`
+      throw new ServerError('AXONIQ-2200', what)
+    }
+    const { retention, integrity } = current.segments
+    const isOffloaded = (segment: number) =>
+      returned?.offloaded.has(segment) ?? retention.isOffloaded(segment)
+    const all = returned?.segments ?? (await this.#flushedSegments())
+    const own = all.filter(
+      mine =>
+        (returned !== undefined || !integrity.isCorrupt(mine.segment)) &&
+        (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
+    )
+    const stubs = chooseStubs(manifest, all, isOffloaded)
+    const missing = manifest.segments.reduce(
+      (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
+      0
+    )
+    const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
+    await requireDiskSpace(current.options, Math.max(0, missing - known))
+    const segments = await staging.segments.begin(manifest.segments, own, stubs)
+    const ranges = await staging.state.begin()
+    this.#assertOpen()
+    this.#manifest = manifest
+    return encodeInventory({ segments, ranges })
+  }
+
+  async #write(bytes: Buffer): Promise<void> {
+    this.#assertOpen()
+    assert(this.#manifest !== undefined, 'a transfer must start with its manifest')
+    const chunk = decodeChunk(bytes)
+    if (chunk.kind === 'segment') await this.options.staging.segments.write(chunk)
+    else await this.options.staging.state.write(chunk)
+  }
+
+  async #commit(position: GroupPosition): Promise<void> {
+    this.#assertOpen()
+    const { current, staging } = this.options
+    const { segments, state } = staging
+    if (this.#manifest === undefined || !segments.complete || !state.complete)
+      throw new ServerError('AXONIQ-2200', 'The state received from a peer is incomplete')
+    this.#state = 'committing'
+    const active = this.#manifest.segments.at(-1)!
+    const { segment, dataLength: length, nextToken, recordsCrc } = active
+    try {
+      await requireSameHistory(current, await this.#flushedSegments(), segments)
+      const sealed = this.#manifest.segments.slice(0, -1)
+      await SegmentManifest.create(current.options.store, state.keySpace, sealed)
+      await this.options.install(position, {
+        segments: { segment, length, nextToken, recordsCrc },
+        ...current.features.savedFeatures(this.#manifest),
+        keySpace: state.keySpace,
+        installed: await segments.seal()
+      })
+    } catch (error) {
+      this.#state = 'open'
+      throw error
+    }
+    await this.#end(true)
+  }
+
+  async #flushedSegments(): Promise<readonly SegmentSummary[]> {
+    const { segments } = this.options.current
+    const own = segments.summaries()
+    await segments.flush()
+    return own
+  }
+
+  async #end(installed: boolean): Promise<void> {
+    this.#state = 'ended'
+    await this.options.staging.segments.close()
+    await this.options.onEnd(installed)
+  }
+
+  #assertOpen(): void {
+    if (this.#state !== 'open' || this.#isClosing)
+      throw new ServerError('AXONIQ-9500', 'The state transfer to this node has already ended')
+  }
+}
+
+/**
+ * Returns the first tokens of the offered segments that this node accepts as stubs. If this node must store the full segments, it fetches
+ * them later. A stub never replaces a local sealed file, even a corrupt or mismatching one, because that file may be the last copy. A stub
+ * is also rejected if it ends within the local active segment, which can happen when the nodes have different segment boundaries.
+ */
+function chooseStubs(
+  manifest: TransferManifest,
+  own: readonly SegmentSummary[],
+  isOffloaded: (segment: number) => boolean
+): Set<number> {
+  const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
+  const ownStubs = new Map(
+    own.filter(({ segment }) => isOffloaded(segment)).map(stub => [stub.segment, stub])
+  )
+  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment))
+  const theirs = new Set(manifest.dropped)
+  const replacesNoEvents = (offered: SegmentSummary) => {
+    const stub = ownStubs.get(offered.segment)
+    // Leave an identical stub alone, because this node may be fetching its segment right now.
+    if (stub !== undefined && isSameSegment(stub, offered)) return false
+    if (offered.nextToken > active && offered.nextToken <= end) return false
+    return !full.some(({ segment, nextToken }) => segment < offered.nextToken && nextToken > offered.segment)
+  }
+  return new Set(
+    manifest.segments
+      .filter(offered => theirs.has(offered.segment) && replacesNoEvents(offered))
+      .map(({ segment }) => segment)
+  )
+}
+
+async function requireDiskSpace(
+  { fs, directory, freeBytesMin }: ContextOptions,
+  bytes: number
+): Promise<void> {
+  const free = await fs.freeBytes(dirname(directory))
+  if (free - bytes >= freeBytesMin) return
+  throw new ServerError(
+    'AXONIQ-9100',
+    `The state from a peer needs ${bytes} more bytes, but the disk that holds ${directory} has only ${free} bytes free, of which ${freeBytesMin} must stay free (myelin.storage.free-bytes-min). Free up disk space`
+  )
+}
