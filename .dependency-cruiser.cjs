@@ -91,12 +91,18 @@ module.exports = {
       to: { path: area('consensus'), dependencyTypesNot: ['type-only'] }
     },
     {
-      name: 'eventstore-core-imports-no-features',
-      comment:
-        'the core receives the list of features from assemble.ts, and imports none of them, not even a type',
+      name: 'eventstore-core-is-the-lowest-layer',
+      comment: 'the core imports neither a feature nor src/eventstore/replica, not even a type',
       severity: 'error',
       from: { path: '^src/eventstore/core/' },
       to: { path: '^src/eventstore/', pathNot: '^src/eventstore/core/' }
+    },
+    {
+      name: 'eventstore-replica-imports-no-features',
+      comment: 'a replica receives the list of features from assemble.ts, and treats them all alike',
+      severity: 'error',
+      from: { path: '^src/eventstore/replica/' },
+      to: { path: '^src/eventstore/', pathNot: '^src/eventstore/(core|replica)/' }
     },
     {
       name: 'eventstore-features-are-independent',
@@ -112,7 +118,7 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/eventstore/features/' },
       to: {
-        path: '^src/eventstore/core/(context-state|context-store|running-context|event-store|feature-set)\\.ts$'
+        path: '^src/eventstore/core/(context-state|context-store|feature-set)\\.ts$'
       }
     },
     forbid('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'message routing persists nothing'),

@@ -1,7 +1,6 @@
 import type { CommittedEntry } from '../../consensus/index.js'
 import { type BeforeReadHook, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import { quarantineFiles } from '../replica/removal/quarantine.js'
 import { FENCED_OFF, isFencedOff, NO_INTERCEPTORS } from './append/interceptor-fence.js'
 import { decodeEntryHeader, type EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
@@ -55,11 +54,12 @@ export class ContextState implements StateServices {
     this.applyThrottle = new ApplyThrottle(this.overlay, this.index, this.#flush, options.clock)
   }
 
-  /** Opens the state as of a checkpoint, or an empty state if there is none. */
+  /** Opens the state as of a checkpoint, or an empty state if there is none. `quarantineFile` receives unclaimed event files. */
   static async open(
     options: ContextOptions,
     features: FeatureSet,
-    checkpoint: ContextCheckpoint | undefined
+    checkpoint: ContextCheckpoint | undefined,
+    quarantineFile: (path: string) => Promise<void>
   ): Promise<ContextState> {
     const keySpace = checkpoint?.keySpace ?? initialKeySpace(options.contextId)
     const manifest = await SegmentManifest.read(options, keySpace, checkpoint?.segments.segment ?? 0)
@@ -68,7 +68,7 @@ export class ContextState implements StateServices {
         ...options,
         deletedBefore: features.firstToken(checkpoint),
         manifest: manifest.entries,
-        quarantineFile: path => quarantineFiles(options, 'unclaimed', [path])
+        quarantineFile
       },
       checkpoint?.segments,
       keySpace

@@ -6,7 +6,6 @@ import type {
   SegmentDirectory,
   TransactionRecord
 } from '../../storage/index.js'
-import type { RepairSources } from '../replica/integrity/repairable-files.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { InterceptorFence } from './append/interceptor-fence.js'
 import type { TransactionScan } from './append/transaction-scan.js'
@@ -17,6 +16,7 @@ import type { ContextOptions } from './event-store-options.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import type { EventReader } from './read/out-of-range-detector.js'
 import type { Cancellable, TimeSlicer } from './read/time-slicer.js'
+import type { RepairSources } from './repair-sources.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { SegmentManifest } from './state/segment-manifest.js'
 import type { StateOverlay } from './state/state-overlay.js'
@@ -190,8 +190,10 @@ export interface ApiServices {
 export interface BackgroundServices {
   readonly store: ApiServices
   readonly checkpointer: Checkpointer
-  /** Removes the leftovers of earlier transfers: the staged data of an interrupted transfer, and the keys of a replaced state. */
+  /** Removes what earlier transfers left behind: staged data, the keys of a replaced state, and the files that were kept for reuse. */
   readonly discardReceived: () => Promise<void>
+  /** Returns whether this node's quarantine holds, or may hold, events of the context. */
+  readonly hasQuarantinedFiles: () => Promise<boolean>
   /** Returns whether a backup or a transfer of any context is using this node's files and keys. */
   readonly isCopying: () => boolean
   /** Returns the sources from which a corrupt or outdated segment can be rebuilt. */

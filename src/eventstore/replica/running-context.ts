@@ -21,6 +21,7 @@ import { OnlineReplicaFiles } from './integrity/online-replica-files.js'
 import { PreservedState } from './preserved/preserved-state.js'
 import { ReusableSegments } from './preserved/reusable-segments.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
+import { quarantineFiles, quarantineForReplica } from './removal/quarantine.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeStagingDirectories } from './transfer/segment-install.js'
 
@@ -79,7 +80,7 @@ export class RunningContext implements StateMachine {
     const checkpoint =
       resumed ?? (await recoverUncheckpointedEvents({ ...config, checkpointer, features }, restored))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
-    const state = await ContextState.open(config, features, payload)
+    const state = await openState(config, features, payload)
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
       if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
@@ -236,11 +237,17 @@ export class RunningContext implements StateMachine {
 
   #startWork(): void {
     const { checkpointer, isCopying, integrity, definition } = this.options
+    const config = this.state.options
     const repairSources = () => integrity.repairSources(definition)
     this.state.segments.integrity.repairs = integrity.repairCoordinator(this.files)
     this.state.startWork({
       store: this.store,
-      discardReceived: () => this.transfer.discardReceived(),
+      discardReceived: async () => {
+        await this.transfer.discardReceived()
+        // If the replica caught up from the log rather than by state transfer, the files of its preserved store are still on disk.
+        await new ReusableSegments(config).release()
+      },
+      hasQuarantinedFiles: async () => (await quarantineForReplica(config).listForContext(config)).length > 0,
       checkpointer,
       isCopying,
       repairSources
@@ -279,7 +286,7 @@ export class RunningContext implements StateMachine {
     await old.close()
     await finishInstall(old.options, checkpoint)
     await new ReusableSegments(old.options).release()
-    return ContextState.open(old.options, old.features, checkpoint)
+    return openState(old.options, old.features, checkpoint)
   }
 
   #purge(keySpace: number): void {
@@ -292,6 +299,10 @@ export class RunningContext implements StateMachine {
         )
       )
   }
+}
+
+function openState(config: ContextOptions, features: FeatureSet, checkpoint: ContextCheckpoint | undefined) {
+  return ContextState.open(config, features, checkpoint, path => quarantineFiles(config, 'unclaimed', [path]))
 }
 
 /**

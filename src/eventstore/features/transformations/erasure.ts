@@ -1,6 +1,4 @@
 import { alternateKeySpace, bucketRange } from '../../core/state/keys.js'
-import { ReusableSegments } from '../../replica/preserved/reusable-segments.js'
-import { quarantineForReplica } from '../../replica/removal/quarantine.js'
 import type { TransformationWorkerDeps } from './segment-rewrite.js'
 
 /**
@@ -8,7 +6,7 @@ import type { TransformationWorkerDeps } from './segment-rewrite.js'
  * quarantine holds no old content.
  */
 export async function eraseOldContent(environment: TransformationWorkerDeps): Promise<void> {
-  const { context, waiter, checkpointer, isCopying, discardReceived } = environment
+  const { context, waiter, checkpointer, isCopying, discardReceived, hasQuarantinedFiles } = environment
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
   await waiter.until(
@@ -25,11 +23,9 @@ export async function eraseOldContent(environment: TransformationWorkerDeps): Pr
     () => !segments.retention.hasDeleted
   )
   await discardReceived()
-  // If the replica caught up from the log rather than by state transfer, the files of its preserved store are still on disk.
-  await new ReusableSegments(options).release()
   await waiter.until(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
-    async () => (await quarantineForReplica(options).listForContext(options)).length === 0
+    async () => !(await hasQuarantinedFiles())
   )
   // The state store retains deleted and overwritten values until it compacts their keys.
   for (const kind of options.schema.eventKeyKinds) {

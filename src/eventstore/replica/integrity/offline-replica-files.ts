@@ -16,11 +16,12 @@ import {
 import { ServerError } from '../../../wire/index.js'
 import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import type { RepairSources } from '../../core/repair-sources.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
 import { planPlaceholders } from './lost-events.js'
-import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
+import type { PlaceholderRebuildOptions, RepairableFiles } from './repairable-files.js'
 
 export interface OfflineReplicaFilesOptions
   extends QuarantineOptions,

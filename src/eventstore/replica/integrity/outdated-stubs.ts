@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { REPLACEMENT_FILE, type SegmentSummary } from '../../../storage/index.js'
 import type { ContextState } from '../../core/context-state.js'
+import type { RepairSources } from '../../core/repair-sources.js'
 import { findPlaceholderTokens } from './placeholders.js'
-import type { RepairSources } from './repairable-files.js'
 
 /**
  * Updates a stub after the members that hold the full segment have replaced lost events with placeholders. A stub identifies its segment by

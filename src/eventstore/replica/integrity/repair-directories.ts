@@ -1,5 +1,6 @@
 import type { KeyValueStore, TokenRange } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { RecoverableEvents } from '../../core/repair-sources.js'
 import { KeyKind, writeKey } from '../../core/state/keys.js'
 import { intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
@@ -8,12 +9,6 @@ export interface RepairDirectory {
   readonly path: string
   /** The directories at or below `path` that may hold the context's event files. */
   readonly directories: readonly string[]
-}
-
-/** Corrupt events that have an intact but unverified copy in repair directories (`folders`). Sent to peers as JSON. */
-export interface RecoverableEvents {
-  readonly folders: readonly string[]
-  readonly ranges: readonly TokenRange[]
 }
 
 interface Entry extends RepairDirectory {

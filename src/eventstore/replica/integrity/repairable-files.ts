@@ -1,6 +1,6 @@
 import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '../../../storage/index.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
-import type { RecoverableEvents } from './repair-directories.js'
+import type { RepairSources } from '../../core/repair-sources.js'
 
 /** The event files of one replica, which is either running or closed because of corruption. */
 export interface RepairableFiles {
@@ -32,27 +32,6 @@ export interface PlaceholderRebuildOptions {
 
 /** Which events may be replaced with placeholders. With `deleted`, the loss of a retained event throws a StorageCorruptionError. */
 export type PlaceholderScope = 'deleted' | 'any'
-
-/** The sources, other than the replica itself, that one repair attempt can read records from. */
-export interface RepairSources {
-  readonly records: readonly RecordSource[]
-  /** Returns the members that this attempt could not reach, each with the reason. */
-  unavailable(): readonly string[]
-  /** Excludes members whose history has diverged from this replica's. From then on, `unavailable` lists them. */
-  excludeForked(): Promise<void>
-  /** Asks the other members to verify their copies of these events. Until a member does so, it may report a corrupt replica as intact. */
-  check(ranges: readonly TokenRange[]): Promise<void>
-  /** Returns, for each node including this one, the corrupt events that were found intact in its repair directories. */
-  recoverableEvents(): Promise<ReadonlyMap<string, RecoverableEvents>>
-  /** Returns the segments overlapping `range` that other members have offloaded. */
-  stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
-  /**
-   * Returns summaries of the files that start at token `segment` on other members, highest version first. If `nextToken` is given, each
-   * member describes the file that it would build for exactly that token range. If `versionMin` is given, members that have rejoined also
-   * report the files of their preserved stores, from that version onward.
-   */
-  summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
-}
 
 /** The repair sources of a replica that has no peers. */
 export const NO_REPAIR_SOURCES: RepairSources = {

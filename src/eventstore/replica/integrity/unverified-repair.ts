@@ -8,8 +8,9 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { RepairSources } from '../../core/repair-sources.js'
 import { isPlaceholder } from './placeholders.js'
-import { NO_REPAIR_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
+import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
 import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
 // A segment file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in
