@@ -12,7 +12,7 @@ export type CampaignType = 'preElection' | 'election' | 'transfer'
 /** Starts a campaign if this node is eligible. Called after an election timeout, or when the leader transfers leadership to this node. */
 export function hup(raft: Raft, campaign: CampaignType): void {
   if (raft.role === Role.leader) {
-    raft.trace.debug(() => `${raft.hex} ignoring MsgHup because it is already the leader`)
+    raft.trace.debug(() => `${raft.hex} ignoring MsgHup because already leader`)
     return
   }
   if (!raft.isPromotable) {

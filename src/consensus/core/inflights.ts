@@ -26,8 +26,8 @@ export class Inflights {
   }
 
   add(lastIndex: Index, bytes: number): void {
-    invariant(!this.isFull, 'cannot add a message to a full in-flight window')
-    invariant(this.count === 0 || lastIndex > this.#indexes.at(-1)!, 'in-flight indexes must be increasing')
+    invariant(!this.isFull, 'cannot add into a Full inflights')
+    invariant(this.count === 0 || lastIndex > this.#indexes.at(-1)!, 'inflights must be increasing')
     this.#indexes.push(lastIndex)
     this.#sizes.push(bytes)
     this.#bytes += bytes

@@ -100,7 +100,7 @@ export class RaftLog {
     const conflict = this.findConflict(entries)
     if (conflict !== 0) {
       invariant(conflict > this.committed, () => {
-        return `entry ${conflict} conflicts with a committed entry [committed(${this.committed})]`
+        return `entry ${conflict} conflict with committed entry [committed(${this.committed})]`
       })
       this.append(entries.slice(conflict - prev.index - 1))
     }
@@ -112,7 +112,7 @@ export class RaftLog {
     const first = entries[0]
     if (first === undefined) return this.lastIndex
     invariant(first.index > this.committed, () => {
-      return `cannot append after index ${first.index - 1}: out of range [committed(${this.committed})]`
+      return `after(${first.index - 1}) is out of range [committed(${this.committed})]`
     })
     invariant(
       first.index <= this.lastIndex + 1,
@@ -220,7 +220,7 @@ export class RaftLog {
 
   slice(from: Index, to: Index, bytesMax: number): readonly Entry[] | undefined {
     invariant(from >= this.firstIndex && from <= to && to <= this.lastIndex + 1, () => {
-      return `slice[${from},${to}) is out of bounds [${this.firstIndex},${this.lastIndex}]`
+      return `slice[${from},${to}) out of bound [${this.firstIndex},${this.lastIndex}]`
     })
     const { offset } = this.unstable
     if (from >= offset) return limitSize(this.unstable.slice(from, to), bytesMax)

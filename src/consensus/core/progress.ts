@@ -86,7 +86,7 @@ export class Progress {
 
   /** Records that an append with `count` entries was sent. */
   sentEntries(count: number, bytes: number): void {
-    invariant(this.state !== ProgressState.snapshot, 'cannot send an append to a peer in StateSnapshot')
+    invariant(this.state !== ProgressState.snapshot, 'sending append in unhandled state StateSnapshot')
     if (this.state === ProgressState.probe) {
       if (count > 0) this.paused = true
       return

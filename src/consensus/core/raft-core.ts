@@ -161,7 +161,7 @@ export class RaftCore {
   /** Returns the outstanding work and marks it as accepted. The caller must handle all of it. */
   ready(): Ready {
     const { raft } = this
-    invariant(this.#onAdvance.length === 0, 'a second Ready was accepted before advance() was called')
+    invariant(this.#onAdvance.length === 0, 'two accepted Ready structs without call to Advance')
     const entries = raft.log.unstable.nextEntries()
     const snapshot = raft.log.unstable.nextSnapshot()
     const committed = raft.log.nextCommitted(!this.options.asyncStorageWrites)

@@ -184,7 +184,7 @@ export class Raft {
     // Conservatively assume that any entry in the log may be an unapplied configuration change.
     this.pendingConfIndex = this.log.lastIndex
     const empty = { kind: EntryKind.normal, data: Buffer.alloc(0) }
-    invariant(this.appendEntries([empty]), 'the empty entry of the new leader was dropped')
+    invariant(this.appendEntries([empty]), 'empty entry was dropped')
     this.trace.info(() => `${this.hex} became leader at term ${this.term}`)
   }
 

@@ -90,9 +90,7 @@ export function resumeSnapshots(raft: Raft): void {
 
 function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolean {
   if (!progress.recentActive) {
-    raft.trace.debug(
-      () => `not sending a snapshot to ${to.toString(16)} because it has not been active recently`
-    )
+    raft.trace.debug(() => `ignore sending snapshot to ${to.toString(16)} since it is not recently active`)
     return false
   }
   const snapshot = raft.log.snapshot(to)
@@ -104,7 +102,7 @@ function maybeSendSnapshot(raft: Raft, to: MemberId, progress: Progress): boolea
     )
     return false
   }
-  invariant(snapshot.index > 0, 'cannot send an empty snapshot')
+  invariant(snapshot.index > 0, 'need non-empty snapshot')
   const { firstIndex, committed } = raft.log
   raft.trace.debug(
     () =>

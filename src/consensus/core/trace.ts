@@ -7,6 +7,7 @@ export interface TraceSink {
   write(level: TraceLevel, text: string): void
 }
 
+/** The core's log. Its lines must keep the exact wording of etcd-io/raft, whose scenario files compare them byte for byte. */
 export class Trace {
   constructor(private readonly sink: TraceSink | undefined) {}
 

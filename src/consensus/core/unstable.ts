@@ -77,7 +77,7 @@ export class UnstableLog {
     if (own !== term) {
       this.trace.info(
         () =>
-          `entry at (index,term)=(${index},${term}) does not match entry at (${index},${own}) in unstable log; ignoring`
+          `entry at (index,term)=(${index},${term}) mismatched with entry at (${index},${own}) in unstable log; ignoring`
       )
       return
     }
@@ -122,7 +122,7 @@ export class UnstableLog {
     const end = this.offset + this.entries.length
     invariant(
       from >= this.offset && from <= to && to <= end,
-      () => `unstable.slice[${from},${to}) is out of bounds`
+      () => `unstable.slice[${from},${to}) out of bound`
     )
     return this.entries.slice(from - this.offset, to - this.offset)
   }

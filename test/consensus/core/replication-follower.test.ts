@@ -67,7 +67,7 @@ t.test(
     const { log } = node({ terms: [1, 2, 3], commit: 1 }).raft
     t.throws(() => log.maybeAppend({ index: 0, term: 0 }, entries(1, 4), 3), {
       name: 'InvariantError',
-      message: /entry 1 conflicts with a committed entry/
+      message: /entry 1 conflict with committed entry/
     })
     t.same([log.lastIndex, log.lastTerm], [3, 3], 'nothing was truncated')
     const rows: [added: string[], commit: number][] = [

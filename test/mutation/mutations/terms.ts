@@ -196,7 +196,7 @@ export const TERMS = [
     ],
     [
       'a new leader appends no empty entry',
-      "invariant(this.appendEntries([empty]), 'the empty entry of the new leader was dropped');",
+      "invariant(this.appendEntries([empty]), 'empty entry was dropped');",
       '',
       'replication-leader'
     ],

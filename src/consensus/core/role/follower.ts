@@ -21,7 +21,7 @@ export function stepFollower(raft: Raft, message: Message): StepError | undefine
       handleSnapshot(raft, message)
       return undefined
     case MessageType.transferLeader:
-      return forward(raft, message, 'dropping leadership transfer request')
+      return forward(raft, message, 'dropping leader transfer msg')
     case MessageType.forgetLeader:
       forgetLeader(raft)
       return undefined
@@ -33,7 +33,7 @@ export function stepFollower(raft: Raft, message: Message): StepError | undefine
       hup(raft, 'transfer')
       return undefined
     case MessageType.readIndex:
-      return forward(raft, message, 'dropping ReadIndex request')
+      return forward(raft, message, 'dropping index reading msg')
     case MessageType.readIndexResponse:
       raft.readStates.push({ index: message.index, context: message.context })
       return undefined

@@ -70,13 +70,13 @@ function checkQuorum(raft: Raft): void {
 }
 
 function handleProposal(raft: Raft, { entries }: Message): StepError | undefined {
-  invariant(entries.length > 0, () => `${raft.hex} received a MsgProp with no entries`)
+  invariant(entries.length > 0, () => `${raft.hex} stepped empty MsgProp`)
   // A leader that has been removed from the configuration must not append to the log.
   if (!raft.tracker.progress.has(raft.id)) return 'dropped'
   if (raft.leadTransferee !== NONE) {
     raft.trace.debug(
       () =>
-        `${raft.hex} [term ${raft.term}] leadership transfer to ${raft.leadTransferee.toString(16)} is in progress; dropping proposal`
+        `${raft.hex} [term ${raft.term}] transfer leadership to ${raft.leadTransferee.toString(16)} is in progress; dropping proposal`
     )
     return 'dropped'
   }

@@ -6,18 +6,18 @@ import { type MemberId, NONE } from '../types.js'
 /** Starts a leadership transfer (dissertation §3.10). Proposals are dropped during the transfer, so that the target can catch up. */
 export function handleTransfer(raft: Raft, target: MemberId, progress: Progress): void {
   if (progress.isLearner) {
-    raft.trace.debug(() => `${raft.hex} ignoring leadership transfer to a learner`)
+    raft.trace.debug(() => `${raft.hex} is learner. Ignored transferring leadership`)
     return
   }
   if (!progress.recentActive) {
     raft.trace.debug(
-      () => `${raft.hex} has not heard from ${target.toString(16)}; ignoring leadership transfer`
+      () => `${raft.hex} has not heard from ${target.toString(16)}. Ignored transferring leadership`
     )
     return
   }
   if (!abortPreviousTransfer(raft, target)) return
   if (target === raft.id) {
-    raft.trace.debug(() => `${raft.hex} is already the leader; ignoring leadership transfer to itself`)
+    raft.trace.debug(() => `${raft.hex} is already leader. Ignored transferring leadership to self`)
     return
   }
   const name = target.toString(16)
@@ -42,13 +42,13 @@ function abortPreviousTransfer(raft: Raft, target: MemberId): boolean {
   if (previous === target) {
     raft.trace.info(
       () =>
-        `${raft.hex} [term ${raft.term}] leadership transfer to ${target.toString(16)} is in progress; ignoring repeated request for ${target.toString(16)}`
+        `${raft.hex} [term ${raft.term}] transfer leadership to ${target.toString(16)} is in progress, ignores request to same node ${target.toString(16)}`
     )
     return false
   }
   raft.abortTransfer()
   raft.trace.info(
-    () => `${raft.hex} [term ${raft.term}] aborting previous leadership transfer to ${previous.toString(16)}`
+    () => `${raft.hex} [term ${raft.term}] abort previous transferring leadership to ${previous.toString(16)}`
   )
   return true
 }
@@ -56,6 +56,6 @@ function abortPreviousTransfer(raft: Raft, target: MemberId): boolean {
 /** Sends MsgTimeoutNow to the transfer target once it has caught up with the leader's log. */
 export function maybeSendTimeoutNow(raft: Raft, from: MemberId, progress: Progress): void {
   if (from !== raft.leadTransferee || progress.match !== raft.log.lastIndex) return
-  raft.trace.info(() => `${raft.hex} sent MsgTimeoutNow to ${from.toString(16)} after receiving MsgAppResp`)
+  raft.trace.info(() => `${raft.hex} sent MsgTimeoutNow to ${from.toString(16)} after received MsgAppResp`)
   sendTimeoutNow(raft, from)
 }
