@@ -134,6 +134,8 @@ prevent startup.
 * **Maps**, shown with \`<key>\` in the name, are set with \`name.key=value\`. If the key contains characters other than letters, digits and
   \`-\`, write \`name[some/key]\`.
 * **Placeholders** of the form \`\${name}\` or \`\${name:default}\` expand to the value of that property or environment variable.
+* **Profiles** can share a file. A line \`#---\` (\`---\` in YAML) starts a new document, and \`spring.config.activate.on-profile\` restricts it
+  to a profile, or with \`!name\` to the absence of one.
 * **Durations** take a unit (\`ns\`, \`us\`, \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`) or use ISO 8601 (\`PT5S\`). A plain number is in the property's default unit.
 * **Sizes** are in bytes, or take a unit (\`B\`, \`KB\`, \`MB\`, \`GB\`, \`TB\`). Units are powers of 1024.
 * **Booleans** are \`true\` or \`false\`, \`yes\` or \`no\`, \`on\` or \`off\`, \`1\` or \`0\`.
