@@ -116,7 +116,7 @@ async function restoreMajority(nodes: MemoryNodes) {
 }
 
 /**
- * Restarts all nodes, and lets only `a` campaign for a while. With `hidesHistory`, vote messages omit the commit term, as in release 0.3.0.
+ * Restarts all nodes, and lets only `a` campaign for a while. With `hidesHistory`, vote messages omit the commit term.
  */
 async function returnAsCandidate(nodes: MemoryNodes, { hidesHistory = false } = {}): Promise<void> {
   const { filter } = nodes.network

@@ -26,7 +26,7 @@ export const MessageType = {
   storageApply: 21,
   storageApplyResponse: 22,
   forgetLeader: 23,
-  // Exchanged between drivers and never passed to the core. Older releases ignore them.
+  // Exchanged between drivers and never passed to the core.
   forkNotice: 24,
   stateDigest: 25
 } as const

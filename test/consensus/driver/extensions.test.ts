@@ -13,8 +13,7 @@ import {
   encodeStateDigest,
   type LogWithDigests,
   readDiskIdentity,
-  readHeartbeatReport,
-  readLogDigest
+  readHeartbeatReport
 } from '../../../src/consensus/driver/messages/extensions.js'
 
 // Other versions read these fields, so each test asserts their values instead of only checking a round trip.
@@ -35,18 +34,6 @@ t.test('the disk identity is sent in `vote`, except in appends, heartbeats and s
     t.same(plain, message(type))
   }
 })
-
-t.test(
-  'the periodic digest in a heartbeat from release 0.3.0 is not mistaken for the commit digest',
-  async t => {
-    t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
-    t.equal(
-      readLogDigest(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })),
-      undefined
-    )
-    t.equal(readLogDigest(message(MessageType.append, { index: 7 })), undefined)
-  }
-)
 
 t.test(
   'an acknowledgement carries the digest and term, unless a later leader may have overwritten the entry',
@@ -72,10 +59,9 @@ t.test('the state digest is sent in a dedicated message', async t => {
 
 t.test('a heartbeat response carries the report', async t => {
   const response = message(MessageType.heartbeatResponse)
-  t.same(readHeartbeatReport(response), { applied: 0, featureVersionMax: 1, isDiskStalled: false })
-  const report = { applied: 40, featureVersionMax: 3, isDiskStalled: true }
+  const report = { applied: 40, featureVersionMax: 3, isDiskStalled: true, ledGroups: 5 }
   attachHeartbeatReport(response, report)
-  t.same(response, message(MessageType.heartbeatResponse, { index: 40, context: 3, hint: 1 }))
+  t.same(response, message(MessageType.heartbeatResponse, { index: 40, context: 3, hint: 1, commit: 6 }))
   t.same(readHeartbeatReport(response), report)
 })
 

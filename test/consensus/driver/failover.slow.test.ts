@@ -210,7 +210,7 @@ t.test('a false report does not unseat the leader of a quiescent group', async t
   t.equal(ledBy(b).length + ledBy(cluster.c).length, 4, 'a true report replaces it')
 })
 
-t.test('a successor that ignores the report, as release 0.3.0 does, is passed over', async t => {
+t.test('a successor that ignores the report is passed over', async t => {
   const { cluster, first, second } = await start()
   cluster.crash(cluster.a)
   first.consensus.raftOf(GROUP)!.forgetLeader()

@@ -128,7 +128,7 @@ t.test(
   }
 )
 
-t.test('entries are still compared when a leader on an older release sends no digests', async t => {
+t.test('entries are still compared when a leader sends no digests', async t => {
   const lost = texts('lost', 3)
   const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
   const { a, b, network } = world.cluster

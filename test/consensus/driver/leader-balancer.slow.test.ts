@@ -1,5 +1,4 @@
 import t from 'tap'
-import { MessageType } from '../../../src/consensus/core/index.js'
 import type { GroupRole } from '../../../src/consensus/index.js'
 import { Recorder } from './recorder.js'
 import { type ClusterOptions, GROUP, TestCluster } from './test-cluster.js'
@@ -148,16 +147,6 @@ for (const [name, fault] of Object.entries(FAULTS)) {
     t.same([leadsOf(cluster), transfersOf(cluster)], [[1, 1, 1], 1])
   })
 }
-
-t.test('leadership is not transferred to a node that reports no count, as release 0.3.0 does', async t => {
-  const cluster = await ledBy('aaa')
-  cluster.network.filter = (from, _to, { message }) => {
-    if (from === 'b' && message.type === MessageType.heartbeatResponse) message.commit = 0
-    return true
-  }
-  await cluster.advance(10_000)
-  t.same(leadsOf(cluster), [2, 0, 1])
-})
 
 t.test('a group is not moved while a new member is catching up', async t => {
   const cluster = await ledBy('aa')

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { MessageType } from '../../../src/consensus/core/index.js'
 import { GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
 /** Advances time under load, so that b always has every entry except the latest. */
@@ -96,19 +95,3 @@ t.test(
     t.equal(consensus.pinnedLeaderOf(GROUP), undefined)
   }
 )
-
-t.test('a pin stays out of the log until no member runs release 0.3.0', async t => {
-  const cluster = await TestCluster.start({ priorities: [1, 5, 1] })
-  const { a, b } = cluster
-  cluster.network.filter = (from, _to, { message }) => {
-    if (from === 'c' && message.type === MessageType.heartbeatResponse) message.commit = 0
-    return true
-  }
-  await cluster.advance(500)
-  await a.consensus.pinLeader(GROUP)
-  await cluster.advance(8000)
-  t.equal(cluster.leader, a, 'it holds nevertheless')
-  t.equal(b.consensus.pinnedLeaderOf(GROUP), undefined)
-  cluster.network.filter = () => true
-  await cluster.until(() => b.consensus.pinnedLeaderOf(GROUP)?.node === 'a', 2000)
-})

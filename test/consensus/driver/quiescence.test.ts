@@ -76,7 +76,7 @@ t.test('a group that fails on its leader elects a new one, even though that node
   await t.resolves(cluster.until(() => ledBy(cluster.b) + ledBy(cluster.c) === 1, 15_000))
 })
 
-t.test('a follower on an older version, which ignores the quiesce flag, gets all heartbeats', async t => {
+t.test('a follower that ignores the quiesce flag gets all heartbeats', async t => {
   const cluster = await quiescentCluster(t)
   cluster.network.filter = (_from, to, { message }) => {
     if (to === 'b' && message.type === MessageType.heartbeat) message.logTerm = 0

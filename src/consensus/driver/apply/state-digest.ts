@@ -10,8 +10,8 @@ export interface DigestAtIndex extends StateDigestValue {
  * A running checksum over the effects of the applied entries (`StateMachine.stateDigest`). Identical logs produce identical values, unless
  * `apply` is nondeterministic or a replica's state is corrupt.
  *
- * Checkpoints from older releases have no digest. A replica that starts from one cannot compare its checksum with the leader's, so it
- * adopts the leader's value once. This way, members agree on a starting index without needing a log entry.
+ * A checkpoint that was rebuilt from event files has no digest. A replica that starts from one cannot compare its checksum with the
+ * leader's, so it adopts the leader's value once. This way, members agree on a starting index without needing a log entry.
  */
 export class StateDigest {
   /** The index at which a mismatch with the leader was first detected. Undefined if the last comparison matched, or none was made. */

@@ -116,7 +116,7 @@ export class ForkGuard {
     const { core, history } = this.deps.replica
     const { lastIndex } = core.raft.log
     if (append.index >= lastIndex) return false
-    // A leader on an older release sends no digest. In that case only the entries are compared, not the log that precedes them.
+    // A leader that does not know its digest sends none. In that case only the entries are compared, not the log that precedes them.
     const isAttached = this.deps.replica.termAt(append.index) === append.logTerm
     let digest = readLogDigest(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
     for (const entry of append.entries) {

@@ -125,7 +125,7 @@ function collectCounts(groups: readonly BalanceableGroup[]): Map<string, number>
   for (const { replica, peers } of groups) {
     for (const { id, node } of replica.membership.members) {
       const report = peers.reportOf(id)
-      if (report?.ledGroups === undefined || report.lastContactMs < (reportedMs.get(node) ?? 0)) continue
+      if (report === undefined || report.lastContactMs < (reportedMs.get(node) ?? 0)) continue
       if (!replica.core.raft.tracker.config.voters.has(id) || !peers.canTakeOver(id)) continue
       ledBy.set(node, report.ledGroups)
       reportedMs.set(node, report.lastContactMs)

@@ -1,5 +1,4 @@
 import type { Clock } from '../../../kernel/index.js'
-import { Message, MessageType } from '../../core/index.js'
 import type { LeaderPin } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
@@ -8,8 +7,8 @@ import type { MetadataProposer } from '../members/metadata-proposer.js'
 import type { Timing } from '../timing.js'
 
 export interface LeaderPinnerDeps {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'withCore' | 'waitUntil'>
-  readonly peers: Pick<GroupPeers, 'notLeader' | 'isActive' | 'reportOf'>
+  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'waitUntil'>
+  readonly peers: Pick<GroupPeers, 'notLeader'>
   readonly metadataProposer: Pick<MetadataProposer, 'proposePin'>
   readonly clock: Pick<Clock, 'now'>
   readonly timing: Timing
@@ -38,11 +37,9 @@ export class LeaderPinner {
     if (!replica.isLeader) throw peers.notLeader()
     const member = replica.membership.self
     this.#requested = forMs === undefined ? { member } : { member, untilMs: clock.now() + forMs }
-    // A new leader has no reports yet.
-    replica.withCore(core => core.raft.step(new Message(MessageType.beat)))
     const waitUntil = (holds: () => boolean) =>
       replica.waitUntil(timing.transferTimeoutMs, () => !replica.isLeader || holds())
-    await waitUntil(() => !isConfChangePending(replica.core) && this.#others().every(id => this.#isKnown(id)))
+    await waitUntil(() => !isConfChangePending(replica.core))
     if (this.propose()) await waitUntil(() => this.#isStored())
     if (!replica.isLeader && !this.#isPinnedHere()) throw peers.notLeader()
   }
@@ -50,8 +47,7 @@ export class LeaderPinner {
   /** Proposes the requested pin, if it is not stored yet. Returns whether it has done so. Called once a second on the leader. */
   propose(): boolean {
     if (this.#isStored()) this.#requested = undefined
-    if (this.#requested === undefined || !this.#isSupported()) return false
-    return this.deps.metadataProposer.proposePin(this.#requested)
+    return this.#requested !== undefined && this.deps.metadataProposer.proposePin(this.#requested)
   }
 
   leaderChanged(): void {
@@ -66,23 +62,5 @@ export class LeaderPinner {
   #isPinnedHere(): boolean {
     const { pin, self } = this.deps.replica.membership
     return pin?.member === self
-  }
-
-  /** Release 0.3.0 would drop the pin from its checkpoints, and the members would then disagree. It is the one that reports no count. */
-  #isSupported(): boolean {
-    const { replica, peers } = this.deps
-    if (replica.membership.pin !== undefined) return true
-    return this.#others().every(id => peers.reportOf(id)?.ledGroups !== undefined)
-  }
-
-  /** Returns whether there is no point in waiting for a report from the member. */
-  #isKnown(id: number): boolean {
-    const { peers } = this.deps
-    return peers.reportOf(id) !== undefined || !peers.isActive(id)
-  }
-
-  #others(): number[] {
-    const { id: self, tracker } = this.deps.replica.core.raft
-    return tracker.ids.filter(id => id !== self)
   }
 }

@@ -84,8 +84,8 @@ export async function loadInitialState(
 }
 
 /**
- * Starts a digest chain if the position has no digest. This happens with an empty log, a checkpoint from release 0.1.0, or a checkpoint
- * rebuilt from event files. Only a single-member group may start a chain mid-log, because several members could pick different indexes.
+ * Starts a digest chain if the position has no digest. This happens with an empty log, or a checkpoint that was rebuilt from event files.
+ * Only a single-member group may start a chain mid-log, because several members could pick different indexes.
  */
 function withDigest(position: GroupPosition): GroupPosition {
   const { index, digest, membership } = position

@@ -53,7 +53,7 @@ export class RecoveredLog {
    */
   isSingleMember({ index, membership }: GroupPosition): boolean {
     if (membership !== undefined) return hasSingleMember(membership)
-    // Version 0.1.0 had no clustering, so its checkpoints have no membership.
+    // Only a group that never had other members can have entries but no membership.
     if (index > 0) return true
     const others = this.memberships()
     return others.length > 0 && others.every(hasSingleMember)

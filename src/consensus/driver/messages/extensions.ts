@@ -20,16 +20,15 @@ import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
  * | name           | message                               | fields                                                          |
  * |----------------|---------------------------------------|-----------------------------------------------------------------|
  * | disk identity  | all but append, heartbeat, snapshot   | vote: identity of the sender's log; 0: none                     |
- * | (retired)      | heartbeat                             | index: stays 0, or release 0.3.0 misreads context               |
  * | log digest     | append, appendResponse without reject | context: digest at index, 0: none; response: logTerm, its term  |
- * | log digest     | heartbeat with index 0                | context: digest at commit, 0: none                              |
+ * | log digest     | heartbeat                             | context: digest at commit, 0: none                              |
  * | log digest     | votes, pre-votes, and their responses | context: digest at voteCommit, which grants carry too; 0: none  |
  * | term sample    | votes, pre-votes, and their responses | commit: an early entry of voteCommitTerm; hint: digest, 0: none |
  * | acknowledged   | append                                | hint: 1 if the receiver has acknowledged the entry at index     |
  * | fork notice    | forkNotice                            | index: the leader's last index                                  |
  * | state digest   | stateDigest                           | index: applied; hint: start index; context: digest value        |
  * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
- * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads; 0: unknown |
+ * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads             |
  * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
@@ -43,8 +42,8 @@ export interface HeartbeatReport {
   readonly featureVersionMax: number
   /** Whether the member's disk is stalled, full or nearly full. */
   readonly isDiskStalled: boolean
-  /** The number of groups that the member's node leads, as counted for balancing. Release 0.3.0 does not report it. */
-  readonly ledGroups?: number | undefined
+  /** The number of groups that the member's node leads, as counted for balancing. */
+  readonly ledGroups: number
 }
 
 /** Notifies a member that it has been excluded from the group. */
@@ -132,9 +131,9 @@ export function readSampledDigest({ commit, hint }: Message): { index: Index; di
   return hint === 0 ? undefined : { index: commit, digest: hint }
 }
 
-/** Returns the digest set by `attachLogDigest`, or undefined if the sender does not know it or runs an older release. */
-export function readLogDigest({ type, index, context }: Message): number | undefined {
-  return context === 0 || (type === MessageType.heartbeat && index > 0) ? undefined : context
+/** Returns the digest set by `attachLogDigest`, or undefined if the sender does not know it. */
+export function readLogDigest({ context }: Message): number | undefined {
+  return context === 0 ? undefined : context
 }
 
 /** Returns whether the receiver of this append has already acknowledged the preceding entry to the same leader. */
@@ -178,7 +177,7 @@ export function attachHeartbeatReport(
   response.index = applied
   response.context = featureVersionMax
   response.hint = isDiskStalled ? 1 : 0
-  response.commit = ledGroups === undefined ? 0 : ledGroups + 1
+  response.commit = ledGroups + 1
 }
 
 export function readHeartbeatReport({
@@ -189,12 +188,7 @@ export function readHeartbeatReport({
   commit
 }: Message): HeartbeatReport | undefined {
   if (type !== MessageType.heartbeatResponse) return undefined
-  return {
-    applied: index,
-    featureVersionMax: Math.max(1, context),
-    isDiskStalled: hint !== 0,
-    ledGroups: commit === 0 ? undefined : commit - 1
-  }
+  return { applied: index, featureVersionMax: context, isDiskStalled: hint !== 0, ledGroups: commit - 1 }
 }
 
 export function setQuiesceFlag(message: Message): void {
