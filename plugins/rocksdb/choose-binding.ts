@@ -3,6 +3,7 @@ import { REPLACE_NODE_ADVICE } from '../../src/storage/index.js'
 import { BINDINGS, type Binding, findBindingByName } from './bindings.js'
 import { describeBinding, type InstalledBinding } from './installed-binding.js'
 import type { ProbeResult } from './probe.js'
+import { describeRuntime, type Runtime } from './runtime.js'
 import type { StoreMarker } from './store-marker.js'
 
 export interface ChooseBindingOptions {
@@ -10,8 +11,7 @@ export interface ChooseBindingOptions {
   /** The value of `myelin.storage.engine`: `auto` or the name of a binding. */
   readonly setting: string
   readonly marker: StoreMarker | undefined
-  /** Description of the runtime for error messages, such as `Node 24.21.0 on linux-x64 (glibc)`. */
-  readonly runtime: string
+  readonly runtime: Runtime
   readonly find: (binding: Binding) => InstalledBinding | undefined
   readonly verify: (installed: InstalledBinding) => Promise<ProbeResult>
 }
@@ -22,17 +22,31 @@ export interface BindingChoice {
   readonly skipped: readonly string[]
 }
 
+/** npm installs only the engines that suit the Node version that it runs on. */
+const REINSTALL_ADVICE =
+  'reinstall Myelin with this Node version: run "npm ci" in a clone, or "npm install -g myelin-*.tgz" for the package'
+
 /**
  * Returns the first binding that is installed, is compatible with the directory, and works on this machine. The binding that wrote the
  * directory is tried first. Throws if none qualifies.
+ *
+ * A LevelDB store can never be converted, so `auto` creates one only if no RocksDB binding can run here. It throws if one is merely not
+ * installed, or failed for a reason that may pass.
  */
 export async function chooseBinding(options: ChooseBindingOptions): Promise<BindingChoice> {
   const skipped: string[] = []
+  let isRocksDbPossible = false
   for (const binding of candidates(options)) {
+    if (binding.family === 'leveldb' && options.marker === undefined && isRocksDbPossible) {
+      throw new Error(
+        `RocksDB is not available on ${describeRuntime(options.runtime)} (${skipped.join('; ')}), so no state store was created in ${options.directory}. If a package is not installed, ${REINSTALL_ADVICE}. To use LevelDB instead, which cannot be converted to RocksDB later, set myelin.storage.engine=classic-level`
+      )
+    }
     const installed = options.find(binding)
-    const reason = await reasonToSkip(binding, installed, options)
-    if (reason === undefined) return { installed: installed!, skipped }
-    skipped.push(`${binding.name}: ${reason}`)
+    const { works, why, isFinal } = await check(binding, installed, options)
+    if (works) return { installed: installed!, skipped }
+    skipped.push(`${binding.name}: ${why}`)
+    if (!isFinal) isRocksDbPossible = true
   }
   throw new Error(noBindingMessage(options, skipped))
 }
@@ -48,16 +62,18 @@ function candidates({ setting, marker }: ChooseBindingOptions): readonly Binding
   return [...BINDINGS].sort((a, b) => Number(b.name === marker?.binding) - Number(a.name === marker?.binding))
 }
 
-async function reasonToSkip(
-  binding: Binding,
+async function check(
+  { packageName, nodeVersions }: Binding,
   installed: InstalledBinding | undefined,
-  { marker, verify }: ChooseBindingOptions
-): Promise<string | undefined> {
-  if (installed === undefined) return `the package ${binding.packageName} is not installed`
-  const mismatch = marker === undefined ? undefined : findIncompatibility(marker, installed)
-  if (mismatch !== undefined) return mismatch
-  const { works, why } = await verify(installed)
-  return works ? undefined : why
+  { marker, runtime, verify }: ChooseBindingOptions
+): Promise<ProbeResult> {
+  if (installed === undefined) {
+    return semver.satisfies(runtime.nodeVersion, nodeVersions, { includePrerelease: true })
+      ? { works: false, why: `the package ${packageName} is not installed`, isFinal: false }
+      : { works: false, why: `it requires Node ${nodeVersions}`, isFinal: true }
+  }
+  const why = marker === undefined ? undefined : findIncompatibility(marker, installed)
+  return why === undefined ? verify(installed) : { works: false, why, isFinal: true }
 }
 
 /** An engine can open files from an older version of the same family, but not files from a newer version or another family. */
@@ -79,16 +95,15 @@ function compareVersions(a: string, b: string): number {
   return semver.compare(semver.coerce(a) ?? '0.0.0', semver.coerce(b) ?? '0.0.0')
 }
 
-function noBindingMessage(
-  { directory, setting, marker, runtime }: ChooseBindingOptions,
-  skipped: readonly string[]
-): string {
+function noBindingMessage(options: ChooseBindingOptions, skipped: readonly string[]): string {
+  const { directory, setting, marker } = options
+  const runtime = describeRuntime(options.runtime)
   const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, reinstall Myelin (on Node 22.18 or later, Myelin can open directories written by any earlier engine). Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
+    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, ${REINSTALL_ADVICE}. On Node 22.18 or later, Myelin can open directories written by any earlier engine. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
   }
-  return `No storage engine works with ${runtime} (${reasons}). Install one of the packages ${BINDINGS.map(({ packageName }) => packageName).join(', ')}`
+  return `No storage engine works with ${runtime} (${reasons}). Install Node 24, and ${REINSTALL_ADVICE}`
 }

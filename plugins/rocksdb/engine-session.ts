@@ -4,9 +4,14 @@ import { corruptStoreError, translateEngineError } from './engine-errors.js'
 import { StoreIterator } from './store-iterator.js'
 import { stripChecksum } from './value-checksum.js'
 
+export interface EngineInfo extends KeyValueStoreInfo {
+  /** Whether the engine is LevelDB although the operator has not asked for it. */
+  readonly isFallback?: boolean
+}
+
 export interface OpenedEngine {
   readonly engine: Engine
-  readonly info: KeyValueStoreInfo
+  readonly info: EngineInfo
 }
 
 export interface EngineSessionOptions extends OpenedEngine {
@@ -29,7 +34,7 @@ export class EngineSession {
 
   constructor(private readonly options: EngineSessionOptions) {}
 
-  get info(): KeyValueStoreInfo {
+  get info(): EngineInfo {
     return this.options.info
   }
 

@@ -6,14 +6,13 @@ import {
   type KeyRange,
   type KeyValueBatch,
   type KeyValueStore,
-  type KeyValueStoreInfo,
   StorageCorruptionError,
   StorageFullError,
   StoreClosedError
 } from '../../src/storage/index.js'
 import { DeferredBatch, deferredIterator } from './deferred-calls.js'
 import type { EngineBatch, Entry } from './engine.js'
-import { EngineSession, type OpenedEngine } from './engine-session.js'
+import { type EngineInfo, EngineSession, type OpenedEngine } from './engine-session.js'
 import { BATCH_BYTES_MAX, StoreBatch, type WriteOptions } from './store-batch.js'
 import { WriteQueue } from './write-queue.js'
 
@@ -53,7 +52,7 @@ const KEYS_PER_READ = 1000
 /** Free space required to reopen an engine. On opening, an engine flushes its write-ahead log to a table file. */
 const REOPEN_FREE_BYTES = 64 * 1024 * 1024
 
-const NOT_OPEN: KeyValueStoreInfo = { engine: 'not open', persistent: true }
+const NOT_OPEN: EngineInfo = { engine: 'not open', persistent: true }
 
 /**
  * A KeyValueStore on top of any `Engine`. After a write has failed on a full disk, the engine must be reopened before the next write. The
@@ -86,7 +85,7 @@ export class EngineStore implements KeyValueStore {
     this.#closedError = new StoreClosedError(`The state store in ${options.directory} is not open`)
   }
 
-  get info(): KeyValueStoreInfo {
+  get info(): EngineInfo {
     return this.#session?.info ?? NOT_OPEN
   }
 

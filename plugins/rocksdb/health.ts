@@ -6,6 +6,15 @@ const FAILING = {
   kind: 'stateStoreFailing',
   remedy: 'Check the volume of axoniq.axonserver.controldb-path for free space and I/O errors'
 } as const
+const FALLBACK: Problem = {
+  kind: 'stateStoreFallback',
+  severity: 'degraded',
+  title: 'The state store uses LevelDB instead of RocksDB',
+  meaning:
+    'RocksDB was not available when the store was created. Applications are not affected, but LevelDB is tested far less',
+  remedy:
+    'Replace the node with one that runs Node.js 24, as docs/how-to/replace-a-node.md describes. To keep LevelDB, set myelin.storage.engine=classic-level and restart the node'
+}
 
 /** Returns the health check for the `db` component of /actuator/health. */
 export function stateStoreHealth(store: EngineStore): HealthCheck {
@@ -22,7 +31,7 @@ export function stateStoreHealth(store: EngineStore): HealthCheck {
         return healthOf([problem], { ...details, error: message })
       }
       const { writeFailure } = store
-      if (writeFailure === undefined) return healthOf([], details)
+      if (writeFailure === undefined) return healthOf(store.info.isFallback ? [FALLBACK] : [], details)
       const title = 'The state store rejects writes'
       const problem: Problem = { ...FAILING, severity: 'degraded', title, meaning: writeFailure }
       return healthOf([problem], { ...details, error: writeFailure })

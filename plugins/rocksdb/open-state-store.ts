@@ -13,7 +13,7 @@ import {
 } from './installed-binding.js'
 import { probeBinding } from './probe.js'
 import { ProbeCache } from './probe-cache.js'
-import { currentRuntime, describeRuntime } from './runtime.js'
+import { currentRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
 import { type CachedProber, verifyBinding } from './verify-binding.js'
 
@@ -55,7 +55,8 @@ async function openEngine(options: StateStoreOptions): Promise<OpenedEngine> {
     throw translateEngineError(error, directory)
   }
   if (!next.isInitialized) await writeMarker(fs, directory, { ...next, isInitialized: true })
-  const info = { engine: describeBinding(installed), persistent: true }
+  const isFallback = installed.binding.family === 'leveldb' && options.engine === 'auto'
+  const info = { engine: describeBinding(installed), persistent: true, isFallback }
   log.info({ engine: info.engine, directory }, 'state store opened')
   return { engine, info }
 }
@@ -118,11 +119,16 @@ async function choose(
     directory,
     setting: engine,
     marker,
-    runtime: describeRuntime(runtime),
+    runtime,
     find: findInstalledBinding,
     verify: candidate => verifyBinding(candidate, runtime, sources)
   })
-  if (skipped.length > 0)
+  if (installed.binding.family === 'leveldb' && marker === undefined) {
+    log.warn(
+      { directory, passedOver: skipped },
+      'creating the state store with LevelDB, which cannot be converted to RocksDB later'
+    )
+  } else if (skipped.length > 0)
     log.debug({ engine: describeBinding(installed), passedOver: skipped }, 'storage engine chosen')
   return installed
 }

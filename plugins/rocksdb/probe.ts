@@ -16,6 +16,8 @@ export interface ProbeResult {
 const PROBE_TIMEOUT_MS = 20_000
 const OUTPUT_CHARACTERS_MAX = 2000
 const LOAD_FAILED = 3
+/** The errors for a missing dependency, and for a missing binary of `@harperfast/rocksdb-js`, which npm installs as an optional package. */
+const NOT_INSTALLED = /^(Cannot find (module|package)|Unable to locate rocksdb-js native binding)/
 
 /**
  * The script for the child process. It is plain CommonJS in a string, so that it needs no loader and none of our source files. It writes,
@@ -113,6 +115,8 @@ function toProbeResult(code: number | null, signal: NodeJS.Signals | null, outpu
   if (signal === 'SIGKILL') return { works: false, why: `the probe timed out${details}`, isFinal: false }
   if (signal !== null)
     return { works: false, why: `it crashed the probe with ${signal}${details}`, isFinal: true }
+  if (code === LOAD_FAILED && NOT_INSTALLED.test(output))
+    return { works: false, why: `a package that it needs is not installed${details}`, isFinal: false }
   if (code === LOAD_FAILED) return { works: false, why: `it failed to load${details}`, isFinal: true }
   return { works: false, why: `the probe failed${details}`, isFinal: false }
 }

@@ -157,6 +157,12 @@ export const PROBLEM_KINDS = {
     meaning: "A node's state store rejects writes, or cannot be read. The latter is critical.",
     remedy: 'Check the volume of `axoniq.axonserver.controldb-path` for free space and I/O errors.'
   },
+  stateStoreFallback: {
+    meaning:
+      "A node's state store uses LevelDB, because RocksDB was not available when the store was created. It cannot be converted. LevelDB is tested far less, and its metadata can retain a few aggregate identifiers after an erasure.",
+    remedy:
+      '[Replace the node](../how-to/replace-a-node.md) with one that runs Node.js 24. For a single node, restore a backup into an empty directory. To keep LevelDB, set `myelin.storage.engine=classic-level`.'
+  },
   certificateExpiring: {
     meaning:
       "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter.",

@@ -21,6 +21,8 @@ export interface ServerProcessOptions {
   readonly startDeadlineMs?: number
   /** The Node.js executable to use, by default the one that runs the test. */
   readonly node?: string
+  /** The package of the storage engine that the server must choose. Default: `MYELIN_TEST_ENGINE`, or else any. */
+  readonly engine?: string
   /** The path of another checkout to run, which must already be bundled. */
   readonly checkout?: string
 }
@@ -66,6 +68,13 @@ export class ServerProcess {
     await server.waitFor(/Started AxonServer/, options.startDeadlineMs ?? 60_000)
     server.grpcPort = Number(/Gateway started on port: (\d+)/.exec(server.output)?.[1])
     server.httpPort = Number(/started on port\(s\): (\d+)/.exec(server.output)?.[1])
+    const expected = options.engine ?? process.env.MYELIN_TEST_ENGINE
+    // The line is missing if the test has configured the log.
+    const engine = /state store opened engine="(\S+)/.exec(server.output)?.[1]
+    if (expected !== undefined && engine !== undefined && engine !== expected) {
+      await server.stop('SIGKILL')
+      throw new Error(`the server uses ${engine}, but this run is meant to test ${expected}`)
+    }
     return server
   }
 

@@ -302,7 +302,11 @@ t.test('backups of one node', async t => {
       writeFileSync(mark, '')
       await t.rejects(start(join(root, 'restored')), /A restore into this node has not finished/)
       rmSync(mark)
-      server = await start(join(root, 'restored'))
+      server = await ServerProcess.start({
+        directory: join(root, 'restored'),
+        properties: PROPERTIES,
+        engine: 'classic-level'
+      })
       t.match(server.output, /classic-level/)
       const client = new EventClient(server.address, 'state', TOKEN)
       t.teardown(() => client.close())

@@ -57,6 +57,9 @@ function markerOf(name: string, overrides: Partial<StoreMarker> = {}): StoreMark
 interface World {
   readonly setting?: string
   readonly marker?: StoreMarker
+  readonly runtime?: Runtime
+  /** Bindings whose probe fails for a reason that may pass. */
+  readonly failing?: readonly string[]
   readonly missing?: readonly string[]
   readonly broken?: Readonly<Record<string, string>>
   readonly found?: readonly InstalledBinding[]
@@ -65,6 +68,8 @@ interface World {
 function choose({
   setting = 'auto',
   marker,
+  runtime = NODE_24,
+  failing = [],
   missing = [],
   broken = {},
   found = []
@@ -73,13 +78,17 @@ function choose({
     directory: '/data/state',
     setting,
     marker,
-    runtime: 'Node 24.21.0 on linux-x64 (glibc)',
+    runtime,
     find: ({ name }: Binding) =>
       missing.includes(name)
         ? undefined
         : (found.find(candidate => candidate.binding.name === name) ?? installed(name)),
-    verify: async ({ binding: { name } }): Promise<ProbeResult> =>
-      name in broken ? { works: false, why: broken[name]!, isFinal: true } : { works: true, isFinal: true }
+    verify: async ({ binding: { name } }): Promise<ProbeResult> => {
+      if (failing.includes(name)) return { works: false, why: 'the probe timed out', isFinal: false }
+      return name in broken
+        ? { works: false, why: broken[name]!, isFinal: true }
+        : { works: true, isFinal: true }
+    }
   })
 }
 
@@ -91,17 +100,34 @@ t.test('one of the installed bindings is chosen', async t => {
     async t => {
       t.equal(await chosen({}), 'rocksdb')
       t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
-      const choice = await choose({
-        broken: { rocksdb: 'it aborts' },
-        missing: ['harperfast']
-      })
+      const choice = await choose({ broken: { rocksdb: 'it aborts', harperfast: 'glibc is too old' } })
       t.equal(choice.installed.binding.name, 'classic-level')
-      t.strictSame(choice.skipped, [
-        'rocksdb: it aborts',
-        'harperfast: the package @harperfast/rocksdb-js is not installed'
-      ])
+      t.strictSame(choice.skipped, ['rocksdb: it aborts', 'harperfast: glibc is too old'])
     }
   )
+
+  await t.test('a LevelDB store is not created where RocksDB could run', async t => {
+    const broken = { rocksdb: 'it aborts' }
+    await t.rejects(choose({ broken, missing: ['harperfast'] }), {
+      message: /rocksdb-js is not installed\), so no state store was created.*"npm ci".*engine=classic-level$/
+    })
+    await t.rejects(choose({ broken, failing: ['harperfast'] }), { message: /the probe timed out\), so no/ })
+    await t.rejects(choose({ runtime: NODE_20, missing: ['rocksdb', 'harperfast'] }), {
+      message: /the package rocksdb is not installed/
+    })
+    t.equal(await chosen({ broken, missing: ['harperfast'], setting: 'classic-level' }), 'classic-level')
+    t.equal(
+      await chosen({ broken, missing: ['harperfast'], marker: markerOf('classic-level') }),
+      'classic-level'
+    )
+  })
+
+  await t.test('a missing package that does not support this Node version does not count', async t => {
+    for (const nodeVersion of ['20.20.2', '22.17.1', '23.11.0']) {
+      const world = { runtime: { ...NODE_20, nodeVersion }, broken: { rocksdb: 'it aborts' } }
+      t.equal(await chosen({ ...world, missing: ['harperfast'] }), 'classic-level', nodeVersion)
+    }
+  })
 
   await t.test('the binding that wrote the directory is tried first', async t => {
     for (const { name } of BINDINGS) t.equal(await chosen({ marker: markerOf(name) }), name)
@@ -133,7 +159,7 @@ t.test('one of the installed bindings is chosen', async t => {
     const marker = (await readMarker(fs, directory))!
     t.equal(await chosen({ marker }), 'harperfast')
     await t.rejects(choose({ marker, missing: ['harperfast'] }), {
-      message: /written by nxtedition 12\.2\.12.*on Node 22\.18 or later, Myelin can open/
+      message: /written by nxtedition 12\.2\.12.*On Node 22\.18 or later, Myelin can open/
     })
   })
 
@@ -177,9 +203,8 @@ t.test('one of the installed bindings is chosen', async t => {
   )
 
   await t.test('when no binding works, the error lists each reason and what to install', async t => {
-    await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'classic-level'] }), {
-      message:
-        /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level$/
+    await t.rejects(choose({ missing: ['rocksdb', 'classic-level'], broken: { harperfast: 'it aborts' } }), {
+      message: /^No storage engine works with Node 24.*it requires Node <22; harperfast: it aborts.*"npm ci"/
     })
   })
 })
@@ -307,6 +332,10 @@ t.test('a binding is probed in a child process', async t => {
       why: 'it failed to load: GLIBC_2.34 not found',
       isFinal: true
     })
+  })
+
+  await t.test('a library that lacks a dependency is reported with a result that is not final', async t => {
+    t.match(await tryLibrary('require("a-missing-package")'), { why: /is not installed/, isFinal: false })
   })
 
   await t.test('a library that fails during use is reported with a result that is not final', async t => {

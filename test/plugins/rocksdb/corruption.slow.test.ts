@@ -17,8 +17,7 @@ const CORRUPTERS: Readonly<Record<string, Corrupter>> = {
   'a zeroed page': (bytes, position) => void bytes.fill(0, position & ~4095, (position & ~4095) + 4096)
 }
 
-// An argument selects one binding.
-for (const { name } of BINDINGS.filter(({ name }) => name === (process.argv[2] ?? name))) {
+for (const { name } of BINDINGS) {
   t.test(name, async t => {
     const reason = await reasonToSkip(t, name)
     if (reason !== undefined) return t.pass(reason, { skip: reason })

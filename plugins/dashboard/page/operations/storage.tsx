@@ -15,6 +15,7 @@ const FINDING_KINDS: readonly FindingKind[] = [
   'eventsUnreadable',
   'scrubFailing',
   'stateStoreFailing',
+  'stateStoreFallback',
   'storageFailed'
 ]
 

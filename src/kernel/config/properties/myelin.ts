@@ -440,7 +440,7 @@ export const MYELIN_PROPERTIES = [
       '.storage.engine',
       ['auto', 'rocksdb', 'harperfast', 'classic-level'],
       'auto',
-      'Storage engine for the state store. `auto` selects the first one that works on this machine.'
+      'Storage engine for the state store. `auto` selects a RocksDB binding. Only where none can run does it create a LevelDB store (`classic-level`), with a warning.'
     )
   ])
 ]
