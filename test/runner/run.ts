@@ -7,15 +7,22 @@ import { parseArgs } from 'node:util'
 import { killOnExit } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
-import { isSlow, runsAlone, runsInBackground } from './test-kinds.js'
+import { isSlow, runsAlone, runsInBackground, shareOf } from './test-kinds.js'
 
-// `run.js [--all] [--jobs N] [PATH_SUBSTRING…]` runs each test file in a plain Node process. The `tap` CLI would add loaders to each
-// process, and those take longer to start than most files take to run.
+// `run.js [OPTIONS] [PATH_SUBSTRING…]` runs each test file in a plain Node process. The `tap` CLI would add loaders to each process, and
+// those take longer to start than most files take to run.
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    /** Includes the slow files. */
     all: { type: 'boolean', default: false },
-    jobs: { type: 'string' }
+    /** Leaves out the files whose path contains this text. */
+    except: { type: 'string' },
+    /** `2/4` runs the second of four shares of the files. */
+    shard: { type: 'string', default: '1/1' },
+    jobs: { type: 'string' },
+    /** A file that receives each test file's duration in seconds, longest first. */
+    durations: { type: 'string' }
   }
 })
 // Fast tests mostly wait for disks and elections, so they get one extra job. Slow tests already start several processes each.
@@ -28,8 +35,15 @@ const files = readdirSync(join(repository, 'test'), { recursive: true, encoding:
   .map(file => `test/${file.replaceAll('\\', '/')}`)
   .filter(file => file.endsWith('.test.ts'))
   .sort()
-const chosen = files.filter(file =>
-  positionals.length > 0 ? positionals.some(pattern => file.includes(pattern)) : values.all || !isSlow(file)
+const chosen = shareOf(
+  files
+    .filter(file =>
+      positionals.length > 0
+        ? positionals.some(pattern => file.includes(pattern))
+        : values.all || !isSlow(file)
+    )
+    .filter(file => values.except === undefined || !file.includes(values.except)),
+  values.shard
 )
 const background = chosen.filter(runsInBackground)
 // Long files go first, so that no core is idle while the last one finishes.
@@ -39,10 +53,18 @@ const ordinary = chosen
 const totals = { passed: 0, failed: 0, skipped: 0 }
 /** The start of each failure is repeated at the end, because long logs are often truncated. */
 const failures: string[] = []
+const durations: { file: string; seconds: number }[] = []
 
 const workers = Array.from({ length: jobs }, () => work(ordinary).then(() => work(background)))
 await Promise.all([...workers, work(background)])
 await work(chosen.filter(runsAlone))
+if (values.durations !== undefined) {
+  durations.sort((a, b) => b.seconds - a.seconds)
+  writeFileSync(
+    values.durations,
+    durations.map(({ file, seconds }) => `${seconds.toFixed(1)}\t${file}\n`).join('')
+  )
+}
 for (const failure of failures) console.log(failure)
 if (chosen.length < files.length)
   console.log(`Ran ${chosen.length} of ${files.length} files; use npm run test:all to run all of them`)
@@ -56,9 +78,9 @@ async function work(waiting: string[]): Promise<void> {
     totals.passed += passed
     totals.failed += failed
     totals.skipped += skipped.length
-    console.log(
-      `${failed > 0 ? 'FAILED' : 'ok'} ${file} ${((performance.now() - startMs) / 1000).toFixed(1)} s`
-    )
+    const seconds = (performance.now() - startMs) / 1000
+    durations.push({ file, seconds })
+    console.log(`${failed > 0 ? 'FAILED' : 'ok'} ${file} ${seconds.toFixed(1)} s`)
     for (const name of skipped) console.log(`  skipped: ${name}`)
     if (failed === 0) continue
     failures.push(`FAILED ${file}\n${details.slice(0, REPEATED_CHARACTERS)}`)

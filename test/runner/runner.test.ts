@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import t from 'tap'
 import { readReport } from './report.js'
+import { shareOf } from './test-kinds.js'
 
 t.test('top-level tests are counted, and failures keep their diagnostics', async t => {
   const failure = '    not ok 1 - inner\n      ---\n      found: 2\n      ...\n'
@@ -19,6 +20,15 @@ t.test('a file that crashes, is killed or exits early counts as failed', async t
   t.match(readReport('SyntaxError', 1), { failed: 1, details: 'SyntaxError' })
   t.equal(readReport('ok 1 - a\n1..1\n', null).failed, 1)
   t.equal(readReport('ok 1 - a\n', 0).failed, 1)
+})
+
+t.test('every file belongs to exactly one shard', async t => {
+  const files = ['a', 'b', 'c', 'd', 'e']
+  t.same(
+    ['1/3', '2/3', '3/3'].map(shard => shareOf(files, shard)),
+    [['a', 'd'], ['b', 'e'], ['c']]
+  )
+  for (const shard of ['0/3', '4/3', '2', 'a/b']) t.throws(() => shareOf(files, shard), /must look like/)
 })
 
 t.test('a guarded process exits when its test is killed', { timeout: 60_000 }, async t => {

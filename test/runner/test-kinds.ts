@@ -14,3 +14,11 @@ export function runsAlone(file: string): boolean {
 export function runsInBackground(file: string): boolean {
   return file.startsWith('test/simulation/') && isSlow(file)
 }
+
+/** Returns the files of a shard such as `2/4`. They are dealt out in turn, so that each shard gets its share of every directory. */
+export function shareOf(files: readonly string[], shard: string): string[] {
+  const [number = 0, count = 0] = shard.split('/').map(Number)
+  if (!/^\d+\/\d+$/.test(shard) || number < 1 || number > count)
+    throw new Error(`--shard must look like 2/4, got ${shard}`)
+  return files.filter((_, index) => index % count === number - 1)
+}

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { simulate } from '../simulate.js'
 
-const SEEDS = process.env.CI_FULL === '1' ? 1000 : 30
+/** `.ci/run seeds` is the long form, with different seeds every day. */
+const SEEDS = 30
 
 t.setTimeout(3_600_000)
 

@@ -1,0 +1,61 @@
+# Runs one job of .ci/run, for the CI and Nightly workflows.
+name: Job
+
+on:
+  workflow_call:
+    inputs:
+      job: { type: string, required: true }
+      shard: { type: string, required: true }
+      full: { type: boolean, default: false }
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.full && 350 || 40 }}
+    container:
+      image: node:24-bookworm
+      # Some tests create network namespaces and mount small file systems.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      # Axon Framework 5 needs Java 21, which Debian 12 does not ship.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 21
+
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.2.0
+
+      - name: Fetch the conformance scenarios of etcd's Raft library
+        env:
+          ETCD_RAFT_COMMIT: cdfbeed3
+        run: |
+          git clone --quiet "$GITHUB_SERVER_URL/etcd-io/raft" /tmp/etcd-raft
+          git -C /tmp/etcd-raft checkout --quiet "$ETCD_RAFT_COMMIT"
+          mkdir /tmp/raft-scenarios
+          cp -r /tmp/etcd-raft/testdata /tmp/raft-scenarios/interaction
+          cp -r /tmp/etcd-raft/quorum/testdata /tmp/raft-scenarios/quorum
+          cp -r /tmp/etcd-raft/confchange/testdata /tmp/raft-scenarios/confchange
+
+      - run: .ci/run "$JOB"
+        env:
+          JOB: ${{ inputs.job }}
+          SHARD: ${{ inputs.shard }}
+          CI_FULL: ${{ inputs.full && '1' || '' }}
+          MYELIN_RAFT_TESTDATA: /tmp/raft-scenarios
+
+      # The logs include the duration of each test file.
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ inputs.job }}-${{ job.check_run_id }}
+          path: .ci/*.log
+          include-hidden-files: true
