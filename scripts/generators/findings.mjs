@@ -22,11 +22,21 @@ const introduction = `# Findings
 
 <!-- Generated from src/kernel/finding-kinds.ts; edit that file and run npm run fix. -->
 
-A finding is a problem that an operator should act on. Every node shows the findings of the whole cluster in \`myelin status\`, on the
-dashboard's overview and at \`/v1/public/verdict\`. A caller sees the findings about a context only if it has a role in that context.
-The metric \`myelin.status.finding\` has the kind as a label.
+A finding is a problem that an operator should act on, including whatever makes a component of \`/actuator/health\` WARN or DOWN. Every node
+shows the findings of the whole cluster in \`myelin status\`, on the standard error of \`myelin cluster\`, and on the dashboard's overview. A
+caller sees the findings about a context only if it has a role in that context. Nodes also log when a context loses its leader, once a minute
+while it cannot store events, and when it can again.
 
-Each finding prints its remedy with a complete command. With access control on, put an administrator's token in \`MYELIN_TOKEN\`.`
+The metric \`myelin.status.finding\` has the kind as a label, and programs can read the findings from \`GET /v1/public/verdict\`:
+
+\`\`\`json
+{"severity":"degraded","findings":[{"kind":"nodeSilent","severity":"degraded","contexts":["default"],"nodes":["node-3"],
+ "since":1766486400000,"title":"node-3 is unreachable","meaning":"Service is not affected, but …","remedy":"Start node-3 again. …"}]}
+\`\`\`
+
+Each remedy has a complete command, addressed to the node that must receive it and not to a proxy. \`myelin status\` adds the TLS options that you
+gave it, which a command for another node needs even in a node's directory. With access control on, most remedies need an administrator's
+token in \`MYELIN_TOKEN\`, but a node without data knows only its own system token.`
 
 function entries(kinds) {
   return Object.entries(kinds)
