@@ -1,14 +1,14 @@
 export { assembleEventStore, builtInSchema, type EventStoreOptions } from './assemble.js'
-export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkTransactionSize, tooManyEventsError } from './core/append/append-limits.js'
 export { checkDeliverableSize } from './core/append/deliverable-size.js'
 export { asDcbEvent } from './core/append/event-views.js'
 export { inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'
-export type { CheckpointCut, GroupCheckpoint } from './core/checkpoint/checkpointer.js'
+export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
 export type { ContextDefinition } from './core/event-store-options.js'
 export type { AppendResult } from './core/feature.js'
+export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
 export {
   type ContextPlugins,
   interceptorKey,
@@ -40,7 +40,7 @@ export {
 } from './features/retention/retention-feature.js'
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
-export type { Consumer } from './features/streams/delivery/consumer.js'
+export type { Consumer } from './features/streams/consumer.js'
 export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
 export {
   EventSelector,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { appendAwareThrottle } from '../../src/eventstore/core/append/append-aware-throttle.js'
+import { appendAwareThrottle } from '../../src/eventstore/core/pacing/append-aware-throttle.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('throttles long-running work only while events are being appended, and never for long', async t => {

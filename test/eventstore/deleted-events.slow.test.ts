@@ -1,6 +1,6 @@
 import t from 'tap'
+import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/apply-throttle.js'
 import { encodeEntry } from '../../src/eventstore/core/entry.js'
-import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/state/apply-throttle.js'
 import { encodeSortable } from '../../src/eventstore/core/state/keys.js'
 import { DcbEntry } from '../../src/eventstore/features/dcb/dcb-entries.js'
 import { RetentionEntry } from '../../src/eventstore/features/retention/retention-entries.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Checkpointer } from '../../src/eventstore/core/checkpoint/checkpointer.js'
+import { Checkpointer } from '../../src/eventstore/core/checkpointer.js'
 import type { Sequencer } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { CheckpointChain, MemoryKeyValueStore, StorageFullError } from '../../src/storage/index.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Checkpointer } from '../../src/eventstore/core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../src/eventstore/core/checkpointer.js'
 import { PayloadTransfer } from '../../src/eventstore/index.js'
 
 const CHECKPOINT = { position: { index: 7, term: 2 }, payload: { contexts: ['orders'] } }

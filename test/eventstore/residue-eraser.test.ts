@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import type { Checkpointer } from '../../src/eventstore/core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../src/eventstore/core/checkpointer.js'
 import type { Sequencer } from '../../src/eventstore/core/ports.js'
 import { ReplicaEraser } from '../../src/eventstore/replica/removal/replica-eraser.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { schedulerService } from '../../plugins/eventstore/scheduler-service.js'
 import { DELIVERY_BYTES_MAX } from '../../src/eventstore/core/append/deliverable-size.js'
-import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/state/apply-throttle.js'
+import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/apply-throttle.js'
 import {
   aggregateFeature,
   type ContextStore,

@@ -12,7 +12,7 @@ import {
   UnreadableSegmentError
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import { Checkpointer, type GroupCheckpoint } from '../core/checkpoint/checkpointer.js'
+import { Checkpointer, type GroupCheckpoint } from '../core/checkpointer.js'
 import type { ContextStore } from '../core/context-store.js'
 import type {
   ContextDefinition,

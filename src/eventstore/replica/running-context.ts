@@ -6,9 +6,9 @@ import {
   StorageIoError,
   UnreadableSegmentError
 } from '../../storage/index.js'
-import type { Checkpointer } from '../core/checkpoint/checkpointer.js'
-import { LOG_START } from '../core/checkpoint/checkpointer.js'
-import { ContextCheckpointer } from '../core/checkpoint/context-checkpointer.js'
+import type { Checkpointer } from '../core/checkpointer.js'
+import { LOG_START } from '../core/checkpointer.js'
+import { ContextCheckpointer } from '../core/context-checkpointer.js'
 import { ContextState } from '../core/context-state.js'
 import { ContextStore } from '../core/context-store.js'
 import type { ContextDefinition, ContextOptions } from '../core/event-store-options.js'

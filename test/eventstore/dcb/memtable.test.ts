@@ -1,6 +1,6 @@
 import t from 'tap'
 import { encodeTaggedEvent } from '../../../src/eventstore/core/append/stored-event.js'
-import { TimeSlicer } from '../../../src/eventstore/core/read/time-slicer.js'
+import { TimeSlicer } from '../../../src/eventstore/core/pacing/time-slicer.js'
 import { eventTerms, termOf } from '../../../src/eventstore/core/tags/terms.js'
 import { Memtable } from '../../../src/eventstore/features/dcb/index/memtable.js'
 import {

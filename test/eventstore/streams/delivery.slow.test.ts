@@ -5,7 +5,7 @@ import { streamService } from '../../../plugins/eventstore/streams/stream-servic
 import { encodeEntry } from '../../../src/eventstore/core/entry.js'
 import { encodeSortable } from '../../../src/eventstore/core/state/keys.js'
 import { RetentionEntry } from '../../../src/eventstore/features/retention/retention-entries.js'
-import { assignSegments } from '../../../src/eventstore/features/streams/delivery/stream-delivery.js'
+import { assignSegments } from '../../../src/eventstore/features/streams/stream-delivery.js'
 import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import {

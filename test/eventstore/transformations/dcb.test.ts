@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
-import { readEventAt } from '../../../src/eventstore/features/dcb/match-reader.js'
+import { readEventAt } from '../../../src/eventstore/features/dcb/index/match-reader.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { tagsRequest } from '../../support/dcb-messages.js'

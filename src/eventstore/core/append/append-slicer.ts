@@ -1,5 +1,5 @@
 import type { Clock } from '../../../kernel/index.js'
-import { type Cancellable, TimeSlicer, WorkCost } from '../read/time-slicer.js'
+import { type Cancellable, TimeSlicer, WorkCost } from '../pacing/time-slicer.js'
 
 /** About 10 ms of work, so that only a transaction with thousands of events or several megabytes is interrupted. */
 export const APPEND_SLICE_COST = 200_000

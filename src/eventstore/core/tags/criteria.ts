@@ -7,7 +7,7 @@ import {
   validateMessageWithLists,
   wrapMessage
 } from '../../../wire/index.js'
-import { type TimeSlicer, WorkCost } from '../read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../pacing/time-slicer.js'
 import { encodeTerm, readNameTerm, readTagTerm, type Term } from './terms.js'
 
 /** Matches an event that has all of the `tags` and, unless `names` is empty, one of the `names`. */

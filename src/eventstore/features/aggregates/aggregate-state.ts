@@ -10,8 +10,8 @@ import {
 } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
+import type { TimeSlicer } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
-import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type {
   ConditionCheckProgress,
   Criteria,

@@ -6,7 +6,7 @@ import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
-import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {

@@ -4,7 +4,7 @@ import type { SequenceConflict, TransactionScan } from '../../core/append/transa
 import type { ApiServices } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
-import { WorkCost } from '../../core/read/time-slicer.js'
+import { WorkCost } from '../../core/pacing/time-slicer.js'
 
 /** The sequence number reservations held by one transaction. */
 export type TransactionReservations = readonly (readonly [aggregateId: string, SequenceReservation])[]

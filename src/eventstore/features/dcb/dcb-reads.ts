@@ -1,12 +1,12 @@
 import { messageSchema, ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
+import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
-import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
-import { readEventAt } from './match-reader.js'
+import { readEventAt } from './index/match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
 
 /** `StreamEventsRequest` has the same fields as `SourceEventsRequest`. */

@@ -11,7 +11,7 @@ import { APPEND_SLICE_COST, appendSlicer } from '../../core/append/append-slicer
 import { scanFramesInSlices } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { FeatureState, StateServices, Transaction } from '../../core/feature.js'
-import { TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
   type ConditionCheckProgress,

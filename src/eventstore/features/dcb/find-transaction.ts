@@ -2,9 +2,9 @@ import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader } from '../../../wire/index.js'
 import { isTagged, scanStoredEvent, withoutTags } from '../../core/append/stored-event.js'
 import type { AppendResult } from '../../core/feature.js'
-import type { TimeSlicer } from '../../core/read/time-slicer.js'
+import type { TimeSlicer } from '../../core/pacing/time-slicer.js'
 import { eventTerms } from '../../core/tags/terms.js'
-import { BYTES_PER_READ } from './match-reader.js'
+import { BYTES_PER_READ } from './index/match-reader.js'
 import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** Protobuf tag of `Event.identifier` in dcb.proto. */

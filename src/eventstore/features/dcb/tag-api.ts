@@ -14,7 +14,7 @@ import { throwIfServerError } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
-import { readEventAt } from './match-reader.js'
+import { readEventAt } from './index/match-reader.js'
 import { withAddedTags, withoutRemovedTags } from './tag-changes.js'
 import { type DcbOptions, validateTagChange } from './tag-limits.js'
 

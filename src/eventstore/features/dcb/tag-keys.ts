@@ -1,8 +1,8 @@
 import { ServerError } from '../../../wire/index.js'
-import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import { decodeTagKey, encodeTerm, eventTerms, type Term } from '../../core/tags/terms.js'
+import { BYTES_PER_READ, EVENTS_PER_READ } from './index/match-reader.js'
 import { UnusableTableError } from './index/sstable.js'
-import { BYTES_PER_READ, EVENTS_PER_READ } from './match-reader.js'
 import type { SearchScope } from './tag-search.js'
 
 const KEYS_MAX = 1000

@@ -1,4 +1,5 @@
 import type { EventSegments } from '../../../storage/index.js'
+import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import {
   type BatchFormat,
   batchEncoding,
@@ -7,7 +8,6 @@ import {
   STORED_FORMAT,
   takeStoredEvents
 } from '../../core/read/event-batch.js'
-import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import {
   type Criteria,
   type MatchedEvent,
@@ -16,6 +16,13 @@ import {
   termCount
 } from '../../core/tags/criteria.js'
 import { eventTerms, type Term } from '../../core/tags/terms.js'
+import {
+  BYTES_PER_READ,
+  EVENTS_PER_READ,
+  isLargeEvent,
+  readMatchBatch,
+  readMatches
+} from './index/match-reader.js'
 import { Memtable } from './index/memtable.js'
 import {
   encodeLocation,
@@ -28,7 +35,6 @@ import {
 import { PostingListSearch, pruneCriteria } from './index/posting-list-search.js'
 import { UnusableTableError } from './index/sstable.js'
 import type { TagIndex } from './index/tag-index.js'
-import { BYTES_PER_READ, EVENTS_PER_READ, isLargeEvent, readMatchBatch, readMatches } from './match-reader.js'
 import type { TagChanges } from './tag-changes.js'
 
 /** The events, index and tag changes that a search runs over. */

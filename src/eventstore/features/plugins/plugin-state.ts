@@ -1,8 +1,8 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
-import { advanceFence } from '../../core/append/interceptor-fence.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
+import { advanceFence } from '../../core/interceptor-fence.js'
 import { type ContextPlugins, interceptorKey, NO_PLUGINS } from '../../core/plugin-records.js'
 import { bucketForAggregate } from '../../core/state/keys.js'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { isTagged } from '../../core/append/stored-event.js'
-import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import { eventTerms, type Term } from '../../core/tags/terms.js'
 import type { DeletionStep } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
-import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import { bucketForContext } from '../../core/state/keys.js'
 import type { Criteria, DeletedEventMatcher } from '../../core/tags/criteria.js'
 import {

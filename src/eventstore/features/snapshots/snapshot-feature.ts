@@ -3,7 +3,7 @@ import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../
 import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
-import type { Cancellable } from '../../core/read/time-slicer.js'
+import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import {

@@ -1,6 +1,6 @@
 import type { ApiServices } from '../../core/feature.js'
-import type { DeliveryManager } from './delivery/delivery-manager.js'
-import type { StreamDelivery } from './delivery/stream-delivery.js'
+import type { DeliveryManager } from './delivery-manager.js'
+import type { StreamDelivery } from './stream-delivery.js'
 import type { StreamDefinition, StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 import type { SegmentStatus } from './stream-summary.js'

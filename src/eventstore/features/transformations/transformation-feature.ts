@@ -1,6 +1,6 @@
 import { sleep, type Throttle, token } from '../../../kernel/index.js'
-import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import { type ApiServices, defineFeature, type StateServices } from '../../core/feature.js'
+import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import { checkSpaceToApply } from './disk-space.js'

@@ -1,6 +1,6 @@
 import { sleep, type Throttle } from '../../../kernel/index.js'
-import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import type { ApiServices } from '../../core/feature.js'
+import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 
 const POLL_INTERVAL_MS = 500
 const REPORT_AFTER_MS = 5000

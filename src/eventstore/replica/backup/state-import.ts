@@ -4,7 +4,7 @@ import {
   type KeyValueStore,
   type SegmentSummary
 } from '../../../storage/index.js'
-import { encodeCheckpoints, type GroupCheckpoint } from '../../core/checkpoint/checkpointer.js'
+import { encodeCheckpoints, type GroupCheckpoint } from '../../core/checkpointer.js'
 import { BUCKET_BYTES, initialKeySpace, KeyKind } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
 import { decodeKeyValues } from '../transfer/chunks.js'

@@ -8,7 +8,7 @@ import {
   type SegmentSummary,
   type TokenRange
 } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, ContextRef, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
 import type { RecoverableEvents, RepairSources } from '../../core/repair-sources.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'

@@ -14,7 +14,7 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import type { RepairSources } from '../../core/repair-sources.js'
 import { initialKeySpace } from '../../core/state/keys.js'

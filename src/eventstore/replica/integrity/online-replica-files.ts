@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { REPAIR_FILE, type SegmentSummary, type TokenRange, verifySegment } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextStore } from '../../core/context-store.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
 import type { RepairSources } from '../../core/repair-sources.js'

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path'
 import type { GroupPosition } from '../../../consensus/index.js'
 import { OfflineSegments, type RecordSource, type TransactionHeader } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../core/entry.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import { initialKeySpace } from '../../core/state/keys.js'

@@ -12,8 +12,8 @@ import {
   type TransactionRecord,
   type UncheckpointedTransactions
 } from '../../../storage/index.js'
-import type { Checkpointer, GroupCheckpoint } from '../../core/checkpoint/checkpointer.js'
-import { LOG_START } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer, GroupCheckpoint } from '../../core/checkpointer.js'
+import { LOG_START } from '../../core/checkpointer.js'
 import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
 import type { FeatureSet } from '../../core/feature-set.js'

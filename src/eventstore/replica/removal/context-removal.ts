@@ -1,5 +1,5 @@
 import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import type { KeySpacePurger } from '../../core/state/purge.js'
 import { writePreservedStore } from '../preserved/preserve.js'

@@ -11,7 +11,7 @@ import {
   type TransactionHeader
 } from '../../../storage/index.js'
 import { hasClassicEvents } from '../../core/append/transaction-scan.js'
-import { LOG_START } from '../../core/checkpoint/checkpointer.js'
+import { LOG_START } from '../../core/checkpointer.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import type { ContextDirectories } from '../context-directories.js'
 import { findPlaceholderTokens } from '../integrity/placeholders.js'

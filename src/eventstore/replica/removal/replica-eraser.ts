@@ -1,6 +1,6 @@
 import { DelayedTask, reasonOf } from '../../../kernel/index.js'
 import { StorageFullError } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import {
   alternateKeySpace,

@@ -3,7 +3,7 @@ import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../..
 import { Mutex, type Timer } from '../../../kernel/index.js'
 import { type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextState } from '../../core/context-state.js'
 import { alternateKeySpace, initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../../../consensus/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { Checkpointer } from '../../core/checkpoint/checkpointer.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
 
 export interface PayloadTransferOptions {
   readonly group: number

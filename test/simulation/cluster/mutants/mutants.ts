@@ -173,7 +173,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'unsynced-segments',
     description: 'a checkpoint does not fsync the event files before it releases the journal',
-    patches: [{ file: 'src/eventstore/core/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
+    patches: [{ file: 'src/eventstore/core/checkpointer', find: 'await cut.sync()', replace: '' }],
     with: [],
     seed: 1
   },
@@ -195,7 +195,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'an I/O error in the directory of one context terminates the process at the next checkpoint',
     patches: [
       {
-        file: 'src/eventstore/core/checkpoint/checkpointer',
+        file: 'src/eventstore/core/checkpointer',
         find: '!(error instanceof StorageIoError)',
         replace: 'true'
       }

@@ -17,7 +17,7 @@ export const PLUGIN_MUTANTS: readonly ClusterMutant[] = [
     description: 'a write that was proposed just behind an activation is applied',
     patches: [
       {
-        file: 'src/eventstore/core/append/interceptor-fence',
+        file: 'src/eventstore/core/interceptor-fence',
         find: 'epoch !== fence.epoch',
         replace: 'false'
       }

@@ -1,4 +1,4 @@
-import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import {
   type Term,
   type TermBytes,

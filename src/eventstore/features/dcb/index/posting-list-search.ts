@@ -1,4 +1,4 @@
-import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, type Criterion, matchesCriteria } from '../../../core/tags/criteria.js'
 import type { Term } from '../../../core/tags/terms.js'
 import {

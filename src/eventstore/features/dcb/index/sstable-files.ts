@@ -7,8 +7,8 @@ import {
   StorageCorruptionError
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import type { TimeSlicer } from '../../../core/read/time-slicer.js'
-import { readEventAt } from '../match-reader.js'
+import type { TimeSlicer } from '../../../core/pacing/time-slicer.js'
+import { readEventAt } from './match-reader.js'
 import { SSTable, type SSTableRange, UnusableTableError } from './sstable.js'
 import { SSTableWriter } from './sstable-writer.js'
 

@@ -1,5 +1,5 @@
 import type { OpenFile } from '../../../../storage/index.js'
-import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { compareTerms, type TermBytes } from '../../../core/tags/terms.js'
 import type { Memtable } from './memtable.js'
 import { POSTING_BYTES, type PostingList } from './posting-list.js'

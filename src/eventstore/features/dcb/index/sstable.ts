@@ -6,7 +6,7 @@ import {
   type OpenFile,
   type ReadCache
 } from '../../../../storage/index.js'
-import { WorkCost } from '../../../core/read/time-slicer.js'
+import { WorkCost } from '../../../core/pacing/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { IndexTable } from './posting-list.js'
 import { BLOCK_BYTES, ROOT_BLOCK, type SSTableBlock, verifyBlock } from './sstable-block.js'

@@ -1,5 +1,5 @@
 import { cacheKey, type ReadTask, type TaskContext, type TaskFile } from '../../../../storage/index.js'
-import { WorkCost } from '../../../core/read/time-slicer.js'
+import { WorkCost } from '../../../core/pacing/time-slicer.js'
 import type { Criteria } from '../../../core/tags/criteria.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { PostingList, PostingSource, SearchRange } from './posting-list.js'

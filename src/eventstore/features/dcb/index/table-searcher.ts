@@ -1,5 +1,5 @@
 import type { JobControl, ReadCache, RunJob } from '../../../../storage/index.js'
-import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { type IndexMatch, type Page, type SearchRange, searchedRangeEnd } from './posting-list.js'
 import { pruneCriteria } from './posting-list-search.js'

@@ -10,7 +10,7 @@ import {
 } from '../../../../storage/index.js'
 import { appendSlicer, passCost } from '../../../core/append/append-slicer.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
 import type { IndexTable, Page, SearchRange } from './posting-list.js'

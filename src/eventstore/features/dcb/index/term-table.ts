@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto'
-import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { compareTerms, type TermBytes } from '../../../core/tags/terms.js'
 
 /** Clients choose the terms, so they must not be able to predict which of them collide. No result depends on the seed. */

@@ -1,6 +1,6 @@
-import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
-import type { SegmentFlusher } from './segment-flusher.js'
-import type { StateOverlay } from './state-overlay.js'
+import { type Clock, yieldToEventLoop } from '../../kernel/index.js'
+import type { SegmentFlusher } from './state/segment-flusher.js'
+import type { StateOverlay } from './state/state-overlay.js'
 
 /** Copying this much takes a few milliseconds. */
 const BYTES_PER_PAUSE = 8 * 1024 * 1024

@@ -1,5 +1,5 @@
-import { ServerError } from '../../../wire/index.js'
-import { ANY_EPOCH, type EntryHeader } from '../entry.js'
+import { ServerError } from '../../wire/index.js'
+import { ANY_EPOCH, type EntryHeader } from './entry.js'
 
 /**
  * The plugins that must intercept a context's writes, as of some point in its log (ADR 42). A write is intercepted before it is proposed,

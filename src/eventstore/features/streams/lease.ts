@@ -1,4 +1,4 @@
-import type { Reservation, Timer } from '../../../../kernel/index.js'
+import type { Reservation, Timer } from '../../../kernel/index.js'
 
 /** The client that holds a lease. */
 export interface LeaseHolder {

@@ -1,12 +1,12 @@
-import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
+import { EventDeletedError, type EventSegments } from '../../../../storage/index.js'
 import {
   type BatchFormat,
   batchEncoding,
   type EventBatch,
   encodeMatches
-} from '../../core/read/event-batch.js'
-import type { MatchedEvent } from '../../core/tags/criteria.js'
-import { decodeFileOffset, decodeSizeUpperBound, type IndexMatch } from './index/posting-list.js'
+} from '../../../core/read/event-batch.js'
+import type { MatchedEvent } from '../../../core/tags/criteria.js'
+import { decodeFileOffset, decodeSizeUpperBound, type IndexMatch } from './posting-list.js'
 
 /** Limits on a single read. They bound the memory that a stalled reader holds, unless one event alone exceeds the byte limit. */
 export const EVENTS_PER_READ = 128

@@ -1,10 +1,10 @@
-import type { ApiServices, LeaderTask } from '../../../core/feature.js'
-import type { LiveState } from '../../../core/state/replaceable-state.js'
-import { streamsNoLongerServedError, unknownStreamError } from '../stream-errors.js'
-import type { StreamOptions } from '../stream-options.js'
-import type { StreamChange, StreamState } from '../stream-state.js'
+import type { ApiServices, LeaderTask } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
 import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
+import { streamsNoLongerServedError, unknownStreamError } from './stream-errors.js'
+import type { StreamOptions } from './stream-options.js'
+import type { StreamChange, StreamState } from './stream-state.js'
 
 /**
  * Tracks which of a context's streams have clients. This state is not replicated. When the node loses leadership, the state is discarded

@@ -1,14 +1,14 @@
 import assert from 'node:assert'
-import type { GroupPosition } from '../../../consensus/index.js'
-import { batched, Mutex, SingleFlight, type Timer, yieldToEventLoop } from '../../../kernel/index.js'
+import type { GroupPosition } from '../../consensus/index.js'
+import { batched, Mutex, SingleFlight, type Timer, yieldToEventLoop } from '../../kernel/index.js'
 import {
   type CheckpointChain,
   type KeyValueBatch,
   StorageFullError,
   StorageIoError
-} from '../../../storage/index.js'
-import type { CoreDeps } from '../event-store-options.js'
-import type { KeyChange } from '../state/keys.js'
+} from '../../storage/index.js'
+import type { CoreDeps } from './event-store-options.js'
+import type { KeyChange } from './state/keys.js'
 
 /** The position of a group that has applied nothing. */
 export const LOG_START: GroupPosition = { index: 0, term: 0 }

@@ -1,5 +1,5 @@
-import type { Clock, Reservation, Timer } from '../../../../kernel/index.js'
-import { retainedText } from '../error-texts.js'
+import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
+import { retainedText } from './error-texts.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
 

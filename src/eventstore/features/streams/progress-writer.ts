@@ -1,10 +1,10 @@
-import { DelayedTask } from '../../../../kernel/index.js'
-import type { ApiServices } from '../../../core/feature.js'
-import { ErrorAllowance } from '../error-texts.js'
-import type { StreamOptions } from '../stream-options.js'
-import type { SegmentProgress, StreamRecord } from '../stream-record.js'
-import type { StreamChange } from '../stream-state.js'
+import { DelayedTask } from '../../../kernel/index.js'
+import type { ApiServices } from '../../core/feature.js'
+import { ErrorAllowance } from './error-texts.js'
 import type { Lease } from './lease.js'
+import type { StreamOptions } from './stream-options.js'
+import type { SegmentProgress, StreamRecord } from './stream-record.js'
+import type { StreamChange } from './stream-state.js'
 
 export interface ProgressWriterDeps {
   readonly store: Pick<ApiServices, 'name' | 'options'>

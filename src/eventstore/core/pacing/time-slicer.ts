@@ -1,6 +1,6 @@
 import { type Clock, Semaphore, type Throttle, yieldToEventLoop } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { appendAwareThrottle, type ThrottledContext } from '../append/append-aware-throttle.js'
+import { appendAwareThrottle, type ThrottledContext } from './append-aware-throttle.js'
 
 /** The cost of each kind of search step, in units of about 50 ns. Counting work instead of timing it keeps simulations deterministic. */
 export const WorkCost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const

@@ -1,12 +1,12 @@
-import type { Clock, Timer } from '../../../../kernel/index.js'
-import { StreamSignal } from '../../../../wire/generated/persistent-streams.js'
-import { encodeMessage, ServerError } from '../../../../wire/index.js'
-import { quoteTruncated } from '../stream-errors.js'
-import { type StreamRecord, withProgress } from '../stream-record.js'
+import type { Clock, Timer } from '../../../kernel/index.js'
+import { StreamSignal } from '../../../wire/generated/persistent-streams.js'
+import { encodeMessage, ServerError } from '../../../wire/index.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
 import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
+import { quoteTruncated } from './stream-errors.js'
+import { type StreamRecord, withProgress } from './stream-record.js'
 
 export type StreamDeliveryDeps = EventFeedDeps &
   ProgressWriterDeps & {
