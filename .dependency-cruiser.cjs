@@ -22,6 +22,15 @@ const clusterLayers = [
   'recovery',
   'health'
 ]
+// Each layer of a directory may import only the layers before it. The directory's top-level files may import any of them.
+const layered = (directory, layers) =>
+  layers.map((layer, i) => ({
+    name: `${directory.replaceAll('/', '-')}-${layer}-imports-only-lower-layers`,
+    comment: 'directories must not import each other in circles, even through types',
+    severity: 'error',
+    from: { path: area(`${directory}/${layer}`) },
+    to: { path: area(directory), pathNot: area(`${directory}/(${layers.slice(0, i + 1).join('|')})`) }
+  }))
 // The commands connect to a server as applications do.
 const CLI_GRPC = '^src/cli/commands/admin/grpc-connection\\.ts$'
 module.exports = {
@@ -121,6 +130,8 @@ module.exports = {
         path: '^src/eventstore/core/(context-state|context-store|feature-set)\\.ts$'
       }
     },
+    ...layered('eventstore/core', ['pacing', 'state', 'append', 'tags', 'index', 'read']),
+    ...layered('eventstore/features/dcb', ['index']),
     forbid('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'message routing persists nothing'),
     forbid(
       'consensus',
@@ -180,13 +191,7 @@ module.exports = {
       },
       to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/components)\\.ts$' }
     },
-    ...clusterLayers.map((layer, i) => ({
-      name: `cluster-${layer}-imports-only-lower-layers`,
-      comment: 'the layers of the cluster must have no cycles, even through types',
-      severity: 'error',
-      from: { path: `^src/cluster/${layer}/` },
-      to: { path: '^src/cluster/', pathNot: `^src/cluster/(${clusterLayers.slice(0, i + 1).join('|')})/` }
-    })),
+    ...layered('cluster', clusterLayers),
     {
       name: 'fastify-in-one-file',
       comment: 'routes are defined with defineRoute, and only the HTTP server mounts them',

@@ -13,8 +13,7 @@ import {
   validateMessageWithLists,
   WRITTEN
 } from '../../src/wire/index.js'
-import { leaderMethod } from './methods.js'
-import type { EventServiceOptions } from './service-options.js'
+import { type EventServiceOptions, leaderMethod } from './methods.js'
 
 const REQUEST = shallowSchema('myelin.AppendAtRequest')
 const FIRST_TOKEN_TAG = 8

@@ -12,8 +12,7 @@ import {
   validateMessage,
   WRITTEN
 } from '../../src/wire/index.js'
-import { leaderMethod } from './methods.js'
-import type { EventServiceOptions } from './service-options.js'
+import { type EventServiceOptions, leaderMethod } from './methods.js'
 
 const decodeCancelScheduledEventRequest = requestDecoder(
   'event.CancelScheduledEventRequest',

@@ -1,31 +1,33 @@
 export { assembleEventStore, builtInSchema, type EventStoreOptions } from './assemble.js'
-export { type AppendLimits, checkTransactionSize, tooManyEventsError } from './core/append/append-limits.js'
-export { checkDeliverableSize } from './core/append/deliverable-size.js'
-export { asDcbEvent } from './core/append/event-views.js'
-export { inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'
+export {
+  type AppendLimits,
+  checkDeliverableSize,
+  checkTransactionSize,
+  tooManyEventsError
+} from './core/append/append-limits.js'
+export { asDcbEvent, inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
 export type { ContextDefinition } from './core/event-store-options.js'
 export type { AppendResult } from './core/feature.js'
-export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
 export {
   type ContextPlugins,
   interceptorKey,
   NO_PLUGINS,
   type PluginRecord
-} from './core/plugin-records.js'
+} from './core/interceptor-fence.js'
+export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
 export { Sequencer } from './core/ports.js'
 export type { BatchFormat } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export type { RecoverableEvents, RepairSources } from './core/repair-sources.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
-export { STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
-export { NEAR_QUOTA_RATIO } from './core/storage-usage.js'
+export { NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
 export { estimateQueryMemoryBytes } from './core/tags/criteria.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'
-export { isConflict } from './features/dcb/conflicts.js'
+export { isConflict } from './features/dcb/conditional-appends.js'
 export { dcbFeature } from './features/dcb/dcb-feature.js'
 export type { DcbOptions } from './features/dcb/tag-limits.js'
 export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
@@ -41,6 +43,7 @@ export {
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'
+export type { StreamStatus } from './features/streams/stream-feature.js'
 export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
 export {
   EventSelector,
@@ -48,7 +51,6 @@ export {
   type SelectionRequest,
   type StreamOptions
 } from './features/streams/stream-options.js'
-export type { StreamStatus } from './features/streams/stream-status.js'
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
 export {
   type ChangeRequest,

@@ -65,12 +65,13 @@ export {
   type SegmentExtent
 } from './segments/format/segment-extent.js'
 export { isStubFile, writeFileAndSync, writeStub } from './segments/format/segment-stub.js'
-export { removeSegments } from './segments/lifecycle/segment-removal.js'
 export {
+  checkDirectoryWritable,
   findTransactionHeader,
   type OfflineSegment,
   OfflineSegments,
   readTransactionHeader,
+  removeSegments,
   type TransactionHeader
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
@@ -120,7 +121,6 @@ export type {
   TransactionRecord
 } from './segments/types.js'
 export { RECORD_READ_BYTES_MAX } from './segments/types.js'
-export { checkDirectoryWritable } from './segments/write/write-probe.js'
 export {
   ForkedStateError,
   REJOIN_ADVICE,

@@ -1,6 +1,11 @@
 import t from 'tap'
-import { asAggregateEvent, asClassicEvent, asDcbEvent } from '../../src/eventstore/core/append/event-views.js'
-import { encodeAggregateApiEvent, encodeTaggedEvent } from '../../src/eventstore/core/append/stored-event.js'
+import {
+  asAggregateEvent,
+  asClassicEvent,
+  asDcbEvent,
+  encodeAggregateApiEvent,
+  encodeTaggedEvent
+} from '../../src/eventstore/core/append/stored-event.js'
 import {
   aggregateFormat,
   type BatchFormat,

@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { encodeEntry } from '../../src/eventstore/core/entry.js'
-import { AggregateEntry, encodeAppendEntry } from '../../src/eventstore/features/aggregates/append-entry.js'
+import {
+  AggregateEntry,
+  encodeAppendEntry
+} from '../../src/eventstore/features/aggregates/aggregate-state.js'
 import {
   aggregateFeature,
   StateImport,

@@ -4,7 +4,7 @@ import { AggregateIndex, WRITTEN_INDEX_BYTES_MAX } from '../../src/eventstore/co
 import { BloomFilter } from '../../src/eventstore/core/index/bloom-filter.js'
 import { ExtentIndex, NO_TIMESTAMP } from '../../src/eventstore/core/index/extent-index.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
-import { writeIndexes } from '../../src/eventstore/core/index/index-writes.js'
+import { writeIndexes } from '../../src/eventstore/core/index/stored-index.js'
 import { SequenceReserver } from '../../src/eventstore/features/aggregates/sequence-reserver.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'

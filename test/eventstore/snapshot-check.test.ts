@@ -1,6 +1,6 @@
 import t from 'tap'
 import { decodeEntryHeader } from '../../src/eventstore/core/entry.js'
-import { AggregateEntry } from '../../src/eventstore/features/aggregates/append-entry.js'
+import { AggregateEntry } from '../../src/eventstore/features/aggregates/aggregate-state.js'
 import { SnapshotEntry } from '../../src/eventstore/features/snapshots/snapshot-state.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { event } from './store-fixture.js'

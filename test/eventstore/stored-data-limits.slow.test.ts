@@ -1,6 +1,6 @@
 import t from 'tap'
 import { schedulerService } from '../../plugins/eventstore/scheduler-service.js'
-import { DELIVERY_BYTES_MAX } from '../../src/eventstore/core/append/deliverable-size.js'
+import { DELIVERY_BYTES_MAX } from '../../src/eventstore/core/append/append-limits.js'
 import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/apply-throttle.js'
 import {
   aggregateFeature,

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import t from 'tap'
-import { ListEventsCall } from '../../plugins/eventstore/list-events.js'
+import { ListEventsCall } from '../../plugins/eventstore/event-service.js'
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import { type CallRights, wrapMessage } from '../../src/wire/index.js'
 import { serveEvents } from '../plugins/eventstore/service-fixture.js'

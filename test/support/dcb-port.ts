@@ -1,5 +1,5 @@
 import { dcbService } from '../../plugins/eventstore/dcb/index.js'
-import type { EventServiceOptions } from '../../plugins/eventstore/service-options.js'
+import type { EventServiceOptions } from '../../plugins/eventstore/methods.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { AdmissionControl, systemClock } from '../../src/kernel/index.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'

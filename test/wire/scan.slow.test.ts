@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import { validateClassicEvent } from '../../src/eventstore/core/append/event-validation.js'
+import { validateClassicEvent } from '../../src/eventstore/core/append/append-limits.js'
 import { readCommand, readQuery } from '../../src/messaging/handlers/message-checks.js'
 import { Command, CommandProviderOutbound, CommandResponse } from '../../src/wire/generated/command.js'
 import { Event } from '../../src/wire/generated/event.js'

@@ -17,8 +17,13 @@ import {
   validateMessage,
   WRITTEN
 } from '../../../src/wire/index.js'
-import { flowControlledMethod, leaderMethod, replicaMethod, withReadHooks } from '../methods.js'
-import type { EventServiceOptions } from '../service-options.js'
+import {
+  type EventServiceOptions,
+  flowControlledMethod,
+  leaderMethod,
+  replicaMethod,
+  withReadHooks
+} from '../methods.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY: Buffer = Buffer.alloc(0)

@@ -6,7 +6,7 @@ import {
 } from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Settings } from '../../../src/kernel/index.js'
 import type { GrpcService } from '../../../src/wire/grpc/index.js'
-import { contributeContextMetrics, contributeService, type EventServiceOptions } from '../service-options.js'
+import { contributeContextMetrics, contributeService, type EventServiceOptions } from '../methods.js'
 import { dcbEventMethods } from './dcb-event-service.js'
 import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
 

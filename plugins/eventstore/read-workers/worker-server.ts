@@ -4,7 +4,24 @@ import { LRUCache } from 'lru-cache'
 import { type Limiter, Semaphore, systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 import type { Cacheable, ReadTask, TaskCache, TaskFile, TaskOutput } from '../../../src/storage/index.js'
 import { type DescriptorReads, DiskReader } from './disk-reader.js'
-import type { JobMessage, ResultMessage, WorkerReply, WorkerRequest } from './protocol.js'
+
+/** A job on its way to a worker. It is a tuple because cloning property names would cost more than cloning the values. */
+export type JobMessage = readonly [
+  id: number,
+  task: string,
+  owner: number,
+  descriptors: readonly number[],
+  input: unknown
+]
+
+/** A batch of jobs, or the id of a job to cancel. */
+export type WorkerRequest = readonly JobMessage[] | number
+
+/** The result of a job. It has no output if the job has failed. */
+export type ResultMessage = readonly [id: number, output: TaskOutput | undefined]
+
+/** A batch of results. A worker sends an empty one as soon as it is ready. */
+export type WorkerReply = readonly ResultMessage[]
 
 export interface WorkerOptions {
   readonly cacheBytesMax: number

@@ -5,10 +5,9 @@ import {
   StreamStatistics
 } from '../../../src/eventstore/index.js'
 import { contribute, HealthCheck, provide, type Settings } from '../../../src/kernel/index.js'
-import { contributeContextMetrics, contributeService } from '../service-options.js'
-import { streamHealth } from './stream-health.js'
+import { contributeContextMetrics, contributeService } from '../methods.js'
 import { streamService } from './stream-service.js'
-import { streamMetrics, streamStatistics } from './stream-statistics.js'
+import { streamHealth, streamMetrics, streamStatistics } from './stream-statistics.js'
 
 const PREFIX = 'axoniq.axonserver'
 /** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */

@@ -1,4 +1,6 @@
 import {
+  type Consumer,
+  type ContextStore,
   type EventStore,
   type StreamStatus as Status,
   type StreamApi,
@@ -10,7 +12,9 @@ import {
   CreateStreamRequest,
   CreateStreamResponse,
   DeleteStreamRequest,
+  type Open,
   ResetStreamRequest,
+  StreamRequest,
   StreamSignal,
   StreamStatus,
   UpdateStreamRequest
@@ -20,12 +24,20 @@ import {
   type GrpcMethod,
   type GrpcService,
   listStreamMethod,
-  type ServerCall
+  type ServerCall,
+  type StreamCall,
+  type StreamListener
 } from '../../../src/wire/grpc/index.js'
-import { decodeMessage, encodeMessage, READ, requestDecoder, ServerError } from '../../../src/wire/index.js'
-import { emptyResponseMethod, leaderMethod, withReadHooks } from '../methods.js'
-import type { EventServiceOptions } from '../service-options.js'
-import { OpenStreamCall } from './open-stream-call.js'
+import {
+  admit,
+  decodeMessage,
+  encodeMessage,
+  READ,
+  requestDecoder,
+  ServerError
+} from '../../../src/wire/index.js'
+import { type EventServiceOptions, emptyResponseMethod, leaderMethod, withReadHooks } from '../methods.js'
+import { StreamMemory } from '../stream-memory.js'
 
 const decodeCreateStreamRequest = requestDecoder('streams.CreateStreamRequest', CreateStreamRequest)
 const decodeUpdateStreamRequest = requestDecoder('streams.UpdateStreamRequest', UpdateStreamRequest)
@@ -141,5 +153,82 @@ export class OpenSegmentTracker implements FinalResponseTracker {
     return [...this.#segments].map(segment =>
       encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } })
     )
+  }
+}
+
+const decodeStreamRequest = requestDecoder('streams.StreamRequest', StreamRequest)
+
+/** Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to leased segments. */
+export class OpenStreamCall implements StreamListener {
+  readonly #memory: StreamMemory
+  #joining: Promise<void> | undefined
+  #consumer: Consumer | undefined
+  #isClosed = false
+
+  constructor(
+    private readonly call: StreamCall,
+    private readonly store: ContextStore
+  ) {
+    this.#memory = new StreamMemory(call, () => this.#consumer?.resume())
+  }
+
+  onMessage(message: Buffer): void {
+    try {
+      // The first request is retained for as long as the client waits to join. Decoding can double its size.
+      if (this.#joining === undefined) admit(this.call.memory, 2 * message.length)
+      this.#handle(decodeStreamRequest(message))
+    } catch (error) {
+      this.#end(error)
+    }
+  }
+
+  onHalfClose(): void {
+    void Promise.resolve(this.#joining).then(() => this.#consumer?.finish() ?? this.call.end())
+  }
+
+  onCancel(): void {
+    this.#isClosed = true
+    this.#consumer?.disconnect()
+    this.#memory.close()
+  }
+
+  onDrain(): void {
+    this.#consumer?.resume()
+  }
+
+  #handle({ request }: StreamRequest): void {
+    if ((request?.$case === 'open') !== (this.#joining === undefined))
+      throw new ServerError(
+        'AXONIQ-2311',
+        'The first request on a persistent stream must be "open", and it may be sent only once'
+      )
+    const consumer = this.#consumer
+    if (request?.$case === 'open') this.#joining = this.#join(request.value).catch(error => this.#end(error))
+    else if (request?.$case === 'requests')
+      consumer?.addPermits(request.value.segment, request.value.requests)
+    else if (request?.$case === 'acknowledgeProgress')
+      consumer?.acknowledge(request.value.segment, request.value.position)
+    else if (request?.$case === 'error') consumer?.reportError(request.value.segment, request.value.error)
+  }
+
+  async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
+    const streams = this.store.feature(streamFeature)
+    const client = { caller: this.call.rights.identity.id, memory: this.call.memory }
+    if (initializationProperties === undefined) await streams.ready()
+    else await streams.create(streamId, initializationProperties, client)
+    if (this.#isClosed) return
+    this.#consumer = streams.deliveries.join(streamId, clientId, {
+      ...client,
+      send: signal => this.call.write(signal),
+      hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
+      batchSent: () => this.#memory.batchSent(),
+      end: error => this.#end(error)
+    })
+  }
+
+  #end(error: unknown): void {
+    this.onCancel()
+    if (error === undefined) this.call.end()
+    else this.call.fail(error)
   }
 }

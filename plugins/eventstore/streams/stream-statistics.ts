@@ -1,9 +1,18 @@
 import {
   type ContextStore,
+  type EventStore,
   type PersistentStreamSummary,
   streamFeature
 } from '../../../src/eventstore/index.js'
-import { counter, gauge, type Measurement, maxGauge } from '../../../src/kernel/index.js'
+import {
+  counter,
+  gauge,
+  type HealthCheck,
+  healthOf,
+  type Measurement,
+  maxGauge,
+  type Problem
+} from '../../../src/kernel/index.js'
 
 /** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
 export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
@@ -84,4 +93,30 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
 
 function truncate(text: string): string {
   return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text
+}
+
+/** Creates the `persistentStreams` component of /actuator/health, which is WARN while a stream of a local replica is in error. */
+export function streamHealth(eventStore: EventStore): HealthCheck {
+  return {
+    name: 'persistentStreams',
+    check: () => {
+      const problems = eventStore.stores().flatMap(store =>
+        store
+          .feature(streamFeature)
+          .failing()
+          .map(
+            ({ id, segment, error }): Problem => ({
+              kind: 'streamFailing',
+              severity: 'degraded',
+              context: store.name,
+              isClusterWide: true,
+              title: `A persistent stream of ${store.name} is in error: ${id}`,
+              meaning: `Its projections may be out of date. The client of segment ${segment} reports: ${error}`,
+              remedy: 'Fix the cause in the application, or reset the stream on the dashboard'
+            })
+          )
+      )
+      return healthOf(problems, { inError: problems.length })
+    }
+  }
 }

@@ -6,7 +6,7 @@ import {
   transformationFeature
 } from '../../../src/eventstore/index.js'
 import { gauge, type Measurement, provide } from '../../../src/kernel/index.js'
-import { contributeContextMetrics, contributeService } from '../service-options.js'
+import { contributeContextMetrics, contributeService } from '../methods.js'
 import { transformationService } from './transformation-service.js'
 
 const PREFIX = 'myelin.transformation'

@@ -2,7 +2,7 @@ import type { GroupPosition } from '../../consensus/index.js'
 import { encodeExtent } from '../../storage/index.js'
 import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
 import type { ContextState } from './context-state.js'
-import { extentIndexWrites } from './index/index-writes.js'
+import { extentIndexWrites } from './index/stored-index.js'
 import { KeyKind, tokenKey } from './state/keys.js'
 
 /** Contributes a context to checkpoints: its changed keys, the indexes of completed extents, and the length of the active segment. */

@@ -1,7 +1,8 @@
 import type { CommittedEntry } from '../../consensus/index.js'
 import { type BeforeReadHook, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import { ApplyThrottle } from './apply-throttle.js'
+import { scanStoredEvent } from './append/stored-event.js'
+import { ApplyThrottle, SegmentFlusher } from './apply-throttle.js'
 import { decodeEntryHeader, type EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
@@ -10,9 +11,7 @@ import type { AggregateIndex } from './index/aggregate-index.js'
 import { type IndexedSegments, indexTransaction, openIndexedSegments } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { FENCED_OFF, isFencedOff, NO_INTERCEPTORS } from './interceptor-fence.js'
-import { findTokenAtTime } from './read/token-search.js'
 import { initialKeySpace } from './state/keys.js'
-import { SegmentFlusher } from './state/segment-flusher.js'
 import { SegmentManifest } from './state/segment-manifest.js'
 import { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint, FeatureCheckpoints } from './state-schema.js'
@@ -236,5 +235,34 @@ export class ContextState implements StateServices {
       for (const kind of Object.values(feature.entryKinds)) this.#byEntryKind[kind] = state
       if (state.eventsStored !== undefined) this.#eventObservers.push(state)
     }
+  }
+}
+
+const EVENTS_PER_STEP = 1024
+const BYTES_PER_STEP = 1024 * 1024
+
+/**
+ * Implements `StateServices.tokenAt`. The index holds only the original timestamps of the events. The scan therefore starts no later than
+ * `firstPostdated`, the first token whose timestamp may have been moved forward by a transformation.
+ */
+async function findTokenAtTime(
+  { segments, index, times }: IndexedSegments,
+  instantMs: number,
+  firstPostdated: number
+): Promise<number> {
+  if (segments.nextToken === 0) return -1
+  const indexed = times.searchFrom(instantMs, [...index.pending, index.active]) ?? segments.nextToken
+  const start = Math.min(indexed, firstPostdated)
+  if (start === segments.nextToken) return start
+  const cursor = segments.cursor(start)
+  try {
+    for (;;) {
+      const run = await cursor.next(EVENTS_PER_STEP, BYTES_PER_STEP)
+      if (run.events.length === 0) return segments.nextToken
+      const found = run.events.findIndex(event => scanStoredEvent(event).timestampMs >= instantMs)
+      if (found >= 0) return run.firstToken + found
+    }
+  } finally {
+    cursor.close()
   }
 }

@@ -9,7 +9,7 @@ import type {
 } from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
-import type { ContextPlugins } from './plugin-records.js'
+import type { ContextPlugins } from './interceptor-fence.js'
 import type { Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'

@@ -1,5 +1,7 @@
+import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import type { OpenFile } from '../file-system.js'
+import { type DeletionEvidence, unlinkEventFile } from '../event-file-guard.js'
+import type { FileSystem, OpenFile } from '../file-system.js'
 import { StorageCorruptionError } from '../storage-errors.js'
 import { TRAILER_BYTES } from './format/segment-footer.js'
 import { decodeStub } from './format/segment-stub.js'
@@ -10,7 +12,7 @@ import { findCorruption } from './repair/corruption-scan.js'
 import { LocalRecordSource } from './repair/record-source.js'
 import { ReadAheadBuffer, walkRecords } from './repair/record-walk.js'
 import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
-import { parseSegmentFileName, segmentPath } from './segment.js'
+import { PROBE_FILE, parseSegmentFileName, segmentPath, TEMPORARY_FILES } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import { createExactReader, decodeTrailerSummary, verifySegment } from './segment-summary.js'
 import type {
@@ -193,4 +195,43 @@ async function readSummary(file: OpenFile): Promise<OfflineSegment | undefined> 
   await createExactReader(file)(bytes, fileLength - bytes.length)
   const stub = decodeStub(bytes)
   return stub === undefined ? decodeTrailerSummary(bytes, fileLength) : { ...stub, isDropped: true }
+}
+
+/**
+ * Deletes all segments in a directory, and then the directory itself if it is empty. The deletion is fsynced. Otherwise, files could
+ * reappear after a power failure, and the next context in this directory would treat them as its own.
+ */
+export async function removeSegments(
+  { fs, directory, suffix }: SegmentDirectory,
+  evidence: DeletionEvidence
+): Promise<void> {
+  const names = await fs.list(directory)
+  const ours = names.filter(
+    name => TEMPORARY_FILES.includes(name) || parseSegmentFileName(name, suffix) !== undefined
+  )
+  for (const name of ours) {
+    const path = join(directory, name)
+    await (TEMPORARY_FILES.includes(name) ? fs.remove(path) : unlinkEventFile(fs, path, evidence))
+  }
+  if (names.length > 0) await fs.syncDirectory(directory)
+  if (ours.length === names.length) await fs.removeIfEmpty(directory)
+}
+
+/**
+ * Checks that a file can be created, written, fsynced and removed in a context's directory, and rejects otherwise. Without this check, a
+ * replica on a failed disk would rejoin its group each time it is reopened, only to fail and leave again.
+ */
+export async function checkDirectoryWritable(fs: FileSystem, directory: string): Promise<void> {
+  const path = join(directory, PROBE_FILE)
+  await fs.createDirectory(directory)
+  await fs.remove(path)
+  const file = await fs.open(path, 'create')
+  try {
+    await file.write([Buffer.from('probe\n')], 0)
+    await file.sync()
+  } finally {
+    await file.close()
+    await fs.remove(path)
+  }
+  await fs.syncDirectory(directory)
 }

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
+import { asClassicEvent } from '../../../src/eventstore/core/append/stored-event.js'
 import {
   AggregateEntry,
   encodeAppendEntry
-} from '../../../src/eventstore/features/aggregates/append-entry.js'
+} from '../../../src/eventstore/features/aggregates/aggregate-state.js'
 import {
   aggregateFeature,
   asDcbEvent,

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
+import { OpenStreamCall } from '../../../plugins/eventstore/streams/stream-service.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/features/streams/stream-options.js'
 import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/features/streams/stream-state.js'
 import {

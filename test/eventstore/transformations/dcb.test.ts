@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
+import { asClassicEvent } from '../../../src/eventstore/core/append/stored-event.js'
 import { readEventAt } from '../../../src/eventstore/features/dcb/index/match-reader.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'

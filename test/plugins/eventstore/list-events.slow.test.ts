@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
-import { ListEventsCall } from '../../../plugins/eventstore/list-events.js'
+import { ListEventsCall } from '../../../plugins/eventstore/event-service.js'
 import { EventWithToken, GetEventsRequest } from '../../../src/wire/generated/event.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'

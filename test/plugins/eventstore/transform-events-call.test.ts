@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { TransformEventsCall } from '../../../plugins/eventstore/transformations/transform-events-call.js'
+import { TransformEventsCall } from '../../../plugins/eventstore/transformations/transformation-service.js'
 import type { ChangeRequest } from '../../../src/eventstore/index.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'

@@ -1,5 +1,5 @@
 import type { CommittedEntry, StateMachine, StateTransfer } from '../../../src/consensus/ports.js'
-import { readEventFrames } from '../../../src/eventstore/features/aggregates/append-entry.js'
+import { readEventFrames } from '../../../src/eventstore/features/aggregates/aggregate-state.js'
 import { decodeConditionalAppendEvents } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import type { SimulatedGroup } from './simulated-group.js'

@@ -1,10 +1,15 @@
 import {
+  type AggregateKey,
   type Envelope,
+  encodeAggregateFields,
   FieldReader,
   READ,
+  readAggregateKey,
   readEmbeddedMessage,
   type ScannedEvent,
   scanEvent,
+  toClassicEvent,
+  toDcbEvent,
   withEmbeddedMessage,
   withInt64,
   withTimestamp,
@@ -64,7 +69,7 @@ export function withoutTags(stored: Buffer): Buffer {
 }
 
 /** Returns a copy of a tagged event with the same tags, but a different `Event` of dcb.proto. */
-export function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
+function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
   return encodeTaggedEvent(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
 }
 
@@ -117,4 +122,31 @@ function withMarker(marker: number, message: Buffer): Buffer {
   stored[0] = marker
   stored.set(message, 1)
   return stored
+}
+
+/** Protobuf tag of `Event.aggregate_sequence_number` (event.proto). */
+const SEQUENCE_TAG = 24
+
+/**
+ * Converts a stored event of any form to an `Event` of event.proto. In a DCB context, the event's token serves as its sequence number. Tag
+ * changes made after the append are ignored, so an event always belongs to the same aggregate.
+ */
+export function asClassicEvent(stored: Buffer, token: number): Buffer {
+  if (isClassic(stored)) return stored
+  const event = withoutFormatByte(stored)
+  if (isTagged(stored)) return toClassicEvent(event, token)
+  return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
+}
+
+/** Like `asClassicEvent`, but the caller chooses the aggregate, because an event can be tagged with several aggregates. */
+export function asAggregateEvent(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
+  const event = withoutFormatByte(stored)
+  if (isTagged(stored)) return toClassicEvent(event, token, aggregate)
+  if (readAggregateKey(event)?.id.equals(aggregate.id)) return asClassicEvent(stored, token)
+  return Buffer.concat([event, encodeAggregateFields(aggregate, token)])
+}
+
+/** Converts a stored event of any form to an `Event` of dcb.proto. */
+export function asDcbEvent(stored: Buffer): Buffer {
+  return isTagged(stored) ? withoutTags(stored) : toDcbEvent(withoutFormatByte(stored))
 }

@@ -1,7 +1,7 @@
 import { type Clock, yieldToEventLoop } from '../../../kernel/index.js'
 import { FRAME_HEADER_BYTES } from '../../../storage/index.js'
 import { EventScanner } from '../../../wire/index.js'
-import { APPEND_SLICE_COST, passCost } from './append-slicer.js'
+import { APPEND_SLICE_COST, passCost } from '../pacing/time-slicer.js'
 import { isClassic, scanDcbStoredEvent } from './stored-event.js'
 
 /** A range of sequence numbers, inclusive at both ends. */

@@ -16,7 +16,7 @@ import { BUCKET_BYTES, bucketRange, decodeSortable, KeyKind } from '../state/key
 import { AggregateIndex } from './aggregate-index.js'
 import { decodeTimeIndex, ExtentIndex, type ExtentTimeIndex, NO_TIMESTAMP } from './extent-index.js'
 import type { IndexMemory } from './index-memory.js'
-import { writeIndexes } from './index-writes.js'
+import { writeIndexes } from './stored-index.js'
 import { TimeIndex } from './time-index.js'
 
 /** A context's event segments together with their aggregate and time indexes. */

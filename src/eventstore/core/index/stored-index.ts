@@ -4,14 +4,15 @@ import {
   bucketForContext,
   decodeSortable,
   encodeSortable,
+  type KeyChange,
   KeyKind,
-  prefixEnd
+  prefixEnd,
+  tokenKey
 } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
-import { type AggregateRun, decodeRun } from './extent-index.js'
-import type { IndexMemory } from './index-memory.js'
+import { type AggregateRun, decodeRun, type ExtentIndex, encodeRun, encodeTimeIndex } from './extent-index.js'
+import type { CachedRuns, IndexMemory } from './index-memory.js'
 import { mapKey } from './map-key.js'
-import type { CachedRuns } from './run-cache.js'
 
 export interface StoredIndexOptions {
   readonly keySpace: number
@@ -19,7 +20,7 @@ export interface StoredIndexOptions {
   readonly indexMemory: IndexMemory
 }
 
-/** Reads the indexes that checkpoints have written to the state store (see `index-writes.ts`), and caches the runs that it finds. */
+/** Reads the indexes that checkpoints have written to the state store (see `extentIndexWrites`), and caches the runs that it finds. */
 export class StoredIndex {
   readonly #keyPrefix: string
 
@@ -80,4 +81,48 @@ export class StoredIndex {
     // Copy the array to drop its spare capacity, which would take up memory in the cache.
     return { beforeExtent, from, runs: reverse ? runs.toReversed() : runs.slice() }
   }
+}
+
+/** Yields the writes that persist a completed extent's index. The marker comes last, since it shows that the index is complete. */
+export function* extentIndexWrites(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
+  yield* runChanges(keySpace, complete)
+  yield markerChange(keySpace, complete)
+}
+
+/**
+ * Writes the indexes of all extents of a sealed, checkpointed segment. The extent markers are written last. If the node crashes partway
+ * through, the next startup finds no markers and rebuilds the indexes.
+ */
+export async function writeIndexes(
+  store: KeyValueStore,
+  keySpace: number,
+  extents: readonly ExtentIndex[]
+): Promise<void> {
+  for (const extent of extents) {
+    // One batch per extent, because storage engines limit the size of a batch.
+    const batch = store.batch()
+    for (const change of runChanges(keySpace, extent)) change(batch)
+    await batch.write({ sync: false })
+  }
+  const markers = store.batch()
+  for (const extent of extents) markerChange(keySpace, extent)(markers)
+  await markers.write({ sync: true })
+}
+
+function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<KeyChange> {
+  const extent = encodeSortable(complete.extent)
+  const highest = bucketForContext(KeyKind.highestSequence, keySpace)
+  for (const [aggregateId, run] of complete.runs()) {
+    yield batch => {
+      const bucket = bucketForAggregate(KeyKind.aggregateRun, keySpace, aggregateId)
+      batch.put(Buffer.concat([bucket, extent]), encodeRun(run))
+      const last = run.firstSequence + run.positions.length - 1
+      batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeSortable(last))
+    }
+  }
+}
+
+function markerChange(keySpace: number, complete: ExtentIndex): KeyChange {
+  const key = tokenKey(KeyKind.extentMarker, keySpace, complete.extent)
+  return batch => batch.put(key, encodeTimeIndex(complete))
 }

@@ -18,8 +18,7 @@ import {
   varintSize,
   writeVarint
 } from '../../../wire/index.js'
-import { asAggregateEvent, asClassicEvent, asDcbEvent } from '../append/event-views.js'
-import { isClassic, isTagged } from '../append/stored-event.js'
+import { asAggregateEvent, asClassicEvent, asDcbEvent, isClassic, isTagged } from '../append/stored-event.js'
 import type { MatchedEvent } from '../tags/criteria.js'
 
 /** How events become response messages. It is plain data, so that it can be sent to a read worker. */

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../../kernel/index.js'
 import type { EventCursor, EventRun } from '../../../storage/index.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { asClassicEvent } from '../append/event-views.js'
+import { asClassicEvent } from '../append/stored-event.js'
 import {
   type BatchFormat,
   batchEncoding,

@@ -6,14 +6,13 @@ import {
   checkLongAggregateId,
   checkTransactionEntries,
   checkTransactionSize,
-  isValidAggregateId
+  isValidAggregateId,
+  validateClassicEvent
 } from '../../core/append/append-limits.js'
-import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
-import { validateClassicEvent } from '../../core/append/event-validation.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
-import type { Cancellable } from '../../core/pacing/time-slicer.js'
+import { appendSlicer, type Cancellable, passCost } from '../../core/pacing/time-slicer.js'
 import { takeMessages } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
@@ -23,19 +22,17 @@ import {
   readAggregateEvents
 } from './aggregate-reader.js'
 import {
+  AggregateEntry,
   AggregateState,
   type AggregateStateDeps,
-  CONTEXT_CONVERTED,
-  firstDcbToken,
-  wrongTokenError
-} from './aggregate-state.js'
-import {
-  AggregateEntry,
   APPEND_AT_FEATURE_VERSION,
+  CONTEXT_CONVERTED,
   encodeAppendAtEntry,
   encodeAppendEntry,
-  restoreAppendEntry
-} from './append-entry.js'
+  firstDcbToken,
+  restoreAppendEntry,
+  wrongTokenError
+} from './aggregate-state.js'
 import { type ConditionalAppender, DcbAggregateAppend } from './dcb-aggregate-append.js'
 import { invalidSequenceError, SequenceReserver, type TransactionReservations } from './sequence-reserver.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'

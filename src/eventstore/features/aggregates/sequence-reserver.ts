@@ -1,10 +1,9 @@
 import { ServerError } from '../../../wire/index.js'
-import { APPEND_SLICE_COST } from '../../core/append/append-slicer.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
-import { WorkCost } from '../../core/pacing/time-slicer.js'
+import { APPEND_SLICE_COST, WorkCost } from '../../core/pacing/time-slicer.js'
 
 /** The sequence number reservations held by one transaction. */
 export type TransactionReservations = readonly (readonly [aggregateId: string, SequenceReservation])[]

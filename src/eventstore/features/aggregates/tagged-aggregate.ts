@@ -1,6 +1,5 @@
 import { isValidAggregateType, readAggregateKey } from '../../../wire/index.js'
-import { asAggregateEvent } from '../../core/append/event-views.js'
-import { withoutFormatByte } from '../../core/append/stored-event.js'
+import { asAggregateEvent, withoutFormatByte } from '../../core/append/stored-event.js'
 import type { TimeSlicer } from '../../core/pacing/time-slicer.js'
 import { aggregateFormat, type EventBatch, takeMessages } from '../../core/read/event-batch.js'
 import type { Criteria } from '../../core/tags/criteria.js'

@@ -1,18 +1,25 @@
 import { yieldToEventLoop } from '../../../kernel/index.js'
-import { ServerError } from '../../../wire/index.js'
-import { appendSlicer, passCost } from '../../core/append/append-slicer.js'
+import type { EventSegments } from '../../../storage/index.js'
+import { FieldReader, ServerError } from '../../../wire/index.js'
+import { isTagged, scanStoredEvent, withoutTags } from '../../core/append/stored-event.js'
+import type { ContextOptions } from '../../core/event-store-options.js'
 import type { ApiServices, AppendResult } from '../../core/feature.js'
-import type { Cancellable, TimeSlicer } from '../../core/pacing/time-slicer.js'
+import { appendSlicer, type Cancellable, passCost, type TimeSlicer } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type AppendCondition, type ConditionCheckProgress, matchesTerms } from '../../core/tags/criteria.js'
+import {
+  type AppendCondition,
+  type ConditionCheckProgress,
+  type EventQuery,
+  matchesTerms,
+  termCount
+} from '../../core/tags/criteria.js'
 import { eventTerms } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
-import { ConflictMonitor } from './conflicts.js'
 import { DcbEntry, encodeConditionalAppend } from './dcb-entries.js'
 import type { AppendConflict, DcbState } from './dcb-state.js'
-import { findTransaction, readEventIdentifier } from './find-transaction.js'
-import { SlowCheckMonitor } from './slow-checks.js'
+import { BYTES_PER_READ } from './index/match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
+import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** The leader repeats a slow condition check until at most this many new events and tag changes are left for `apply` to check. */
 const UNCHECKED_BACKLOG_MAX = 256
@@ -179,4 +186,124 @@ function cannotRetryError(): ServerError {
     'AXONIQ-0001',
     'The append cannot be retried, because its events could be stored twice'
   )
+}
+
+/** Protobuf tag of `Event.identifier` in dcb.proto. */
+const IDENTIFIER = 10
+
+/** Returns the identifier of a stored tagged event, or an empty string if it has none. */
+function readEventIdentifier(stored: Buffer): string {
+  const reader = new FieldReader(withoutTags(stored))
+  return reader.find(IDENTIFIER) ? reader.string() : ''
+}
+
+/** Finds these events, stored consecutively at or after `from`. Returns undefined if they are not stored. */
+async function findTransaction(
+  { segments, index }: SearchScope,
+  events: readonly Buffer[],
+  { from, slicer }: { readonly from: number; readonly slicer: TimeSlicer }
+): Promise<AppendResult | undefined> {
+  const first = events[0]!
+  const [name, ...tags] = eventTerms(first)
+  const search = new TagSearch({ segments, index }, [{ names: [name!], tags }], slicer)
+  for await (const found of search.events(from, segments.nextToken - events.length + 1)) {
+    for (const { token, event } of found) {
+      if (isSameEvent(event, first) && (await areStoredAt(segments, token, events)))
+        return { firstToken: token, count: events.length }
+    }
+  }
+  return undefined
+}
+
+async function areStoredAt(
+  segments: EventSegments,
+  token: number,
+  events: readonly Buffer[]
+): Promise<boolean> {
+  const cursor = segments.cursor(token)
+  for (let compared = 0; compared < events.length; ) {
+    const run = await cursor.next(events.length - compared, BYTES_PER_READ)
+    for (const event of run.events) if (!isSameEvent(event, events[compared++]!)) return false
+  }
+  return true
+}
+
+/** Compares only identifier and timestamp, because an interceptor may have modified the two attempts differently. */
+function isSameEvent(a: Buffer, b: Buffer): boolean {
+  return (
+    isTagged(a) &&
+    readEventIdentifier(a) === readEventIdentifier(b) &&
+    scanStoredEvent(a).timestampMs === scanStoredEvent(b).timestampMs
+  )
+}
+
+/** The tests of released clients expect this exact text, so the message cannot mention the conflicting event. */
+const CONDITION_NOT_MET =
+  'io.axoniq.axonserver.eventstore.api.ConsistencyConditionException: Consistency condition is not met.'
+const CONFLICT_LOG_INTERVAL_MS = 1000
+
+/** Returns whether an error, from this node or another, means that an append's consistency condition was not met. */
+export function isConflict(error: unknown): boolean {
+  return error instanceof ServerError && error.description === CONDITION_NOT_MET
+}
+
+/** Counts and logs failed append conditions, so that operators can see which events caused them. */
+export class ConflictMonitor {
+  count = 0
+  /** Token of the event that caused the latest conflict, or −1 if there has been none. */
+  lastToken = -1
+  #loggedMs = Number.NEGATIVE_INFINITY
+
+  constructor(private readonly options: ContextOptions) {}
+
+  /** Records a conflict and returns the error for the client. */
+  reject(token: number, marker: number): ServerError {
+    this.record(token, marker)
+    const message = `Event ${token} violates the append condition with marker ${marker}`
+    return new ServerError('AXONIQ-0001', message, { description: CONDITION_NOT_MET })
+  }
+
+  /** Records a conflict. Conflicts are routine, so at most one per second is logged at info level. */
+  record(token: number, marker: number): void {
+    const { clock, log, name } = this.options
+    this.count++
+    this.lastToken = token
+    const isDue = clock.monotonicMs() >= this.#loggedMs + CONFLICT_LOG_INTERVAL_MS
+    if (isDue) this.#loggedMs = clock.monotonicMs()
+    log[isDue ? 'info' : 'debug'](
+      { context: name, event: token, marker, conflicts: this.count },
+      'rejected an append because an event at or after its marker matches its criteria'
+    )
+  }
+}
+
+const SLOW_CHECK_MS = 1000
+const SLOW_CHECK_LOG_INTERVAL_MS = 10_000
+
+/** Counts and logs condition checks that take a second or more. */
+export class SlowCheckMonitor {
+  count = 0
+  #loggedMs = Number.NEGATIVE_INFINITY
+
+  constructor(private readonly options: Pick<ContextOptions, 'clock' | 'log' | 'name'>) {}
+
+  /** Runs and times a check. Checks that throw are timed too, because the client may have cancelled the call after waiting too long. */
+  async measure<T>({ from, criteria }: EventQuery, check: () => Promise<T>): Promise<T> {
+    const { clock, log, name } = this.options
+    const startedMs = clock.monotonicMs()
+    try {
+      return await check()
+    } finally {
+      const nowMs = clock.monotonicMs()
+      const tookMs = Math.round(nowMs - startedMs)
+      if (tookMs >= SLOW_CHECK_MS) this.count++
+      if (tookMs >= SLOW_CHECK_MS && nowMs >= this.#loggedMs + SLOW_CHECK_LOG_INTERVAL_MS) {
+        this.#loggedMs = nowMs
+        log.info(
+          { context: name, tookMs, marker: from, terms: termCount(criteria), longChecks: this.count },
+          'checking an append condition was slow; use the consistency marker that the Source call returns, and check the metric myelin.dcb.index.behind'
+        )
+      }
+    }
+  }
 }

@@ -7,11 +7,10 @@ import type {
   TransactionRecord
 } from '../../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../../wire/index.js'
-import { APPEND_SLICE_COST, appendSlicer } from '../../core/append/append-slicer.js'
 import { scanFramesInSlices } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { FeatureState, StateServices, Transaction } from '../../core/feature.js'
-import { TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
+import { APPEND_SLICE_COST, appendSlicer, TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
   type ConditionCheckProgress,
@@ -32,8 +31,7 @@ import { decodeEventTags, type EventTags } from './event-tags.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type AppliedTransformations, VersionedTagIndex } from './index/versioned-tag-index.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
-import { findTagKeysByValue } from './tag-keys.js'
-import { type SearchScope, TagSearch } from './tag-search.js'
+import { findTagKeysByValue, type SearchScope, TagSearch } from './tag-search.js'
 
 /** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
 export interface AppendConflict {
@@ -123,7 +121,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return new TagSearch(this, criteria, slicer)
   }
 
-  /** See `keysWithValue` in `tag-keys.ts`. */
+  /** See `findTagKeysByValue`. */
   keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]> {
     return findTagKeysByValue(this, value, range)
   }

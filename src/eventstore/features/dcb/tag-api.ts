@@ -7,7 +7,7 @@ import {
   ServerError,
   validateMessage
 } from '../../../wire/index.js'
-import { checkDeliverableWithTags } from '../../core/append/deliverable-size.js'
+import { checkDeliverableWithTags } from '../../core/append/append-limits.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'

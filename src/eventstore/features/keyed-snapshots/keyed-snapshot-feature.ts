@@ -4,8 +4,14 @@ import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
-import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
-import { type KeyedSnapshot, KeyedSnapshotKeyKind, KeyedSnapshotState } from './keyed-snapshot-state.js'
+import {
+  encodeSequence,
+  hashSnapshotKey,
+  type KeyedSnapshot,
+  KeyedSnapshotEntry,
+  KeyedSnapshotKeyKind,
+  KeyedSnapshotState
+} from './keyed-snapshot-state.js'
 
 const SNAPSHOT = messageSchema('event.dcb.Snapshot')
 

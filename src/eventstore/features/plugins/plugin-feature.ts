@@ -1,6 +1,6 @@
 import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
-import type { ContextPlugins } from '../../core/plugin-records.js'
+import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import {

@@ -2,8 +2,12 @@ import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
-import { advanceFence } from '../../core/interceptor-fence.js'
-import { type ContextPlugins, interceptorKey, NO_PLUGINS } from '../../core/plugin-records.js'
+import {
+  advanceFence,
+  type ContextPlugins,
+  interceptorKey,
+  NO_PLUGINS
+} from '../../core/interceptor-fence.js'
 import { bucketForAggregate } from '../../core/state/keys.js'
 
 /** The log entry kinds of the plugin feature. */

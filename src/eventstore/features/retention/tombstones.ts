@@ -28,7 +28,7 @@ export const TOMBSTONE_KEY_KIND = 0x76
 
 const HASH_BYTES = 12
 const TOKEN_BYTES = 6
-/** One more than the number of tag keys that an aggregate may have (see `tag-keys.ts`). */
+/** One more than the number of tag keys that an aggregate may have (see `findTagKeysByValue`). */
 const KEYS_MAX = 1001
 
 /** Creates the tombstone for a term. If the term's key is `AGGREGATE_TAG_KEY`, `typeTag` is the tag that holds the aggregate type. */

@@ -1,15 +1,23 @@
 import { messageSchema, ServerError, scanEvent, validateMessage } from '../../../wire/index.js'
-import { checkAggregate, checkTransactionSize } from '../../core/append/append-limits.js'
-import { validateClassicEvent } from '../../core/append/event-validation.js'
+import {
+  checkAggregate,
+  checkTransactionSize,
+  validateClassicEvent
+} from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent, encodeWithEmptyTags } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
-import { encodeScheduleBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
 import { recoverSchedules } from './schedule-recovery.js'
-import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
-import { ScheduleKeyKind } from './schedule-store.js'
+import {
+  encodeScheduleBody,
+  type ScheduleBody,
+  ScheduleEntry,
+  ScheduleKeyKind,
+  ScheduleState,
+  type ScheduleStateDeps
+} from './schedule-state.js'
 import { Scheduler } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */

@@ -3,8 +3,7 @@ import { iterateEvents } from '../../../storage/index.js'
 import { withoutFormatByte, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureRecovery, RecoveryInput } from '../../core/feature.js'
-import { decodeScheduleBody, ScheduleEntry } from './schedule-entries.js'
-import { ScheduleStore } from './schedule-store.js'
+import { decodeScheduleBody, ScheduleEntry, ScheduleStore } from './schedule-state.js'
 
 /**
  * Recovers the schedules after the log has lost entries. If a lost entry published a scheduled event, the event is already in the event

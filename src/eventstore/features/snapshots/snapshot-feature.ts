@@ -1,6 +1,10 @@
 import { readEventContent, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
-import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
-import { validateClassicEvent } from '../../core/append/event-validation.js'
+import {
+  checkAggregate,
+  checkTransactionSize,
+  isValidAggregateId,
+  validateClassicEvent
+} from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
@@ -10,11 +14,13 @@ import {
   invalidSnapshotError,
   SEQUENCE_CHECK_VERSION,
   SnapshotEntry,
+  SnapshotKeyKind,
   type SnapshotOptions,
+  type SnapshotRange,
   SnapshotState,
-  type SnapshotStateDeps
+  type SnapshotStateDeps,
+  type StoredSnapshot
 } from './snapshot-state.js'
-import { SnapshotKeyKind, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
 export interface SnapshotDeps {
   readonly options: SnapshotOptions

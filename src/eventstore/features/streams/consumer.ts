@@ -1,7 +1,6 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
-import { retainedText } from './error-texts.js'
 import type { Lease, LeaseHolder } from './lease.js'
-import type { ProgressWriter } from './progress-writer.js'
+import { type ProgressWriter, retainedText } from './progress-writer.js'
 
 /** The transport to one client of a persistent stream. */
 export interface ConsumerSink {

@@ -1,6 +1,6 @@
 import type { EventCursor, EventRun, EventSegments } from '../../../storage/index.js'
 import { encodeEventSignal } from '../../../wire/index.js'
-import { asClassicEvent } from '../../core/append/event-views.js'
+import { asClassicEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import { readRun } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'

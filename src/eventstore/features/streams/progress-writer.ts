@@ -1,6 +1,5 @@
 import { DelayedTask } from '../../../kernel/index.js'
 import type { ApiServices } from '../../core/feature.js'
-import { ErrorAllowance } from './error-texts.js'
 import type { Lease } from './lease.js'
 import type { StreamOptions } from './stream-options.js'
 import type { SegmentProgress, StreamRecord } from './stream-record.js'
@@ -125,5 +124,51 @@ export class ProgressWriter {
         )
       this.#hasFailed = true
     }
+  }
+}
+
+/** The most bytes of one error text, and of all full-length texts of a stream. */
+const TEXT_BYTES_MAX = 1000
+const STREAM_BYTES_MAX = 8000
+/** The size to which texts are cut once the stream's allowance is used up. A segment in error must always have a text. */
+const SHORT_TEXT_BYTES = 32
+
+/** Returns a client's text in the form that is retained: truncated, and without control characters, which take six bytes in JSON. */
+export function retainedText(text: string, bytesMax = TEXT_BYTES_MAX): string {
+  const bytes = Buffer.from(text.slice(0, bytesMax).replace(/[^\P{Cc}\n\t]/gu, ' '))
+  let end = Math.min(bytesMax, bytes.length)
+  while (end < bytes.length && (bytes[end]! & 0xc0) === 0x80) end--
+  // Decoding makes a copy. A slice would keep the whole string in memory.
+  return bytes.toString('utf8', 0, end)
+}
+
+/**
+ * Limits the error texts of one generation of a stream. Every replica keeps them in memory and loads them at startup, so only the first few
+ * are stored in full.
+ */
+export class ErrorAllowance {
+  readonly #bytesBySegment = new Map<number, number>()
+  #usedBytes = 0
+
+  constructor(
+    readonly generation: number,
+    stored: Readonly<Record<number, string>>
+  ) {
+    for (const [segment, text] of Object.entries(stored)) this.#account(Number(segment), text)
+  }
+
+  /** Replaces a segment's error, and returns the text to store. An empty text clears the error. */
+  replace(segment: number, error: string): string {
+    this.#usedBytes -= this.#bytesBySegment.get(segment) ?? 0
+    const bytesLeft = Math.max(SHORT_TEXT_BYTES, STREAM_BYTES_MAX - this.#usedBytes)
+    const text = error === '' ? '' : retainedText(error, Math.min(TEXT_BYTES_MAX, bytesLeft))
+    this.#account(segment, text)
+    return text
+  }
+
+  #account(segment: number, text: string): void {
+    const bytes = Buffer.byteLength(text)
+    this.#bytesBySegment.set(segment, bytes)
+    this.#usedBytes += bytes
   }
 }

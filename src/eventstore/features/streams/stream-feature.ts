@@ -10,9 +10,10 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfServerError } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery-manager.js'
 import { EventPartitioner } from './event-partitioner.js'
+import type { StreamDelivery } from './stream-delivery.js'
 import { invalidRequestError } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
-import type { StreamDefinition } from './stream-record.js'
+import type { StreamDefinition, StreamRecord } from './stream-record.js'
 import {
   STREAM_FEATURE_VERSION,
   type StreamChange,
@@ -20,8 +21,7 @@ import {
   StreamKeyKind,
   StreamState
 } from './stream-state.js'
-import { type StreamStatus, type StreamTotals, streamStatuses, streamTotals } from './stream-status.js'
-import type { PersistentStreamSummary } from './stream-summary.js'
+import type { PersistentStreamSummary, SegmentStatus } from './stream-summary.js'
 
 /** The initial position that the Java connector sends to request only new events. */
 const HEAD = -99
@@ -228,3 +228,79 @@ export const streamFeature = defineFeature({
 
 /** Summarizes the streams of the contexts that this node leads, for the dashboard. */
 export const StreamStatistics = token<() => PersistentStreamSummary[]>('eventstore/StreamStatistics@1')
+
+/** A persistent stream's definition, client count and per-segment progress. */
+export interface StreamStatus extends StreamDefinition {
+  readonly id: string
+  readonly clients: number
+  readonly segments: readonly SegmentStatus[]
+}
+
+/**
+ * Yields the status of every stream, sorted by id. Each status is read when it is requested, because all of them together can take tens of
+ * megabytes. A stream that has been deleted by then is skipped.
+ */
+function* streamStatuses(
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
+  state: StreamState,
+  deliveries: Pick<DeliveryManager, 'get'>
+): Iterable<StreamStatus> {
+  for (const id of [...state.records.keys()].sort()) {
+    const record = state.records.get(id)
+    if (record !== undefined) yield statusOf(record, store, deliveries.get(id))
+  }
+}
+
+function statusOf(
+  { id, definition, generation, positions, errors }: StreamRecord,
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
+  delivery: StreamDelivery | undefined
+): StreamStatus {
+  const segments = positions.map((position, segment) => {
+    const lease = currentLease(delivery, segment, generation)
+    const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
+    const lag = lagAfter(store, lease?.processedToken ?? position)
+    return { segment, position, lag, clientId, error: errors[segment] ?? '' }
+  })
+  return { id, ...definition, clients: delivery?.clients ?? 0, segments }
+}
+
+/** The totals of one persistent stream over its segments. */
+export interface StreamTotals {
+  readonly id: string
+  readonly clients: number
+  readonly failingSegments: number
+  /** The lag of the slowest segment, in events. */
+  readonly lag: number
+}
+
+/** Yields the totals of every stream. Unlike `streamStatuses`, this allocates nothing per segment. */
+function* streamTotals(
+  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
+  state: StreamState,
+  deliveries: Pick<DeliveryManager, 'get'>
+): Iterable<StreamTotals> {
+  for (const { id, generation, positions, errors } of state.records.values()) {
+    const delivery = deliveries.get(id)
+    let slowest = Number.POSITIVE_INFINITY
+    let failingSegments = 0
+    for (let segment = 0; segment < positions.length; segment++) {
+      slowest = Math.min(
+        slowest,
+        currentLease(delivery, segment, generation)?.processedToken ?? positions[segment]!
+      )
+      if (errors[segment]) failingSegments++
+    }
+    yield { id, clients: delivery?.clients ?? 0, failingSegments, lag: lagAfter(store, slowest) }
+  }
+}
+
+function currentLease(delivery: StreamDelivery | undefined, segment: number, generation: number) {
+  const lease = delivery?.leases.get(segment)
+  return lease?.generation === generation ? lease : undefined
+}
+
+/** Returns the number of stored events after a token. */
+function lagAfter(store: Pick<ApiServices, 'firstToken' | 'lastToken'>, token: number): number {
+  return Math.max(0, store.lastToken() - Math.max(token, store.firstToken() - 1))
+}

@@ -1,7 +1,11 @@
 import { readEventContent, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
-import { validateClassicEvent } from '../../core/append/event-validation.js'
-import { asClassicEvent } from '../../core/append/event-views.js'
-import { encodeAggregateApiEvent, isAggregateApiEvent, isTagged } from '../../core/append/stored-event.js'
+import { validateClassicEvent } from '../../core/append/append-limits.js'
+import {
+  asClassicEvent,
+  encodeAggregateApiEvent,
+  isAggregateApiEvent,
+  isTagged
+} from '../../core/append/stored-event.js'
 import { FOOTER_BYTES_PER_CHANGE } from './disk-space.js'
 import { type ChangeBounds, transformationError } from './transformation.js'
 import type { EventChange } from './transformation-store.js'

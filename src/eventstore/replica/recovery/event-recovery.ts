@@ -1,9 +1,11 @@
+import assert from 'node:assert'
 import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import {
   findUncheckpointedTransactions,
   type KeyValueStore,
   parseSegmentFileName,
+  RECORD_HEADER_BYTES,
   REJOIN_ADVICE,
   REPLACE_NODE_ADVICE,
   type SegmentCheckpoint,
@@ -12,18 +14,17 @@ import {
   type TransactionRecord,
   type UncheckpointedTransactions
 } from '../../../storage/index.js'
-import type { Checkpointer, GroupCheckpoint } from '../../core/checkpointer.js'
-import { LOG_START } from '../../core/checkpointer.js'
-import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
+import { hasClassicEvents } from '../../core/append/transaction-scan.js'
+import { type Checkpointer, type GroupCheckpoint, LOG_START } from '../../core/checkpointer.js'
+import { ANY_EPOCH, decodeEntryHeader, encodeEntry } from '../../core/entry.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
+import type { Feature, FeatureRecovery, RecoveryInput, RestoredEntry } from '../../core/feature.js'
 import type { FeatureSet } from '../../core/feature-set.js'
 import type { RecoveredLog } from '../../core/ports.js'
 import { bucketRange, initialKeySpace, type KeyChange, KeyKind } from '../../core/state/keys.js'
 import { listKeys } from '../../core/state/purge.js'
 import { StateOverlay } from '../../core/state/state-overlay.js'
-import type { ContextCheckpoint } from '../../core/state-schema.js'
-import { FeatureRecoveryCoordinator } from './feature-recovery-coordinator.js'
-import { UncheckpointedRecords } from './uncheckpointed-records.js'
+import type { ContextCheckpoint, FeatureCheckpoints } from '../../core/state-schema.js'
 
 export interface EventRecoveryOptions extends ContextOptions {
   readonly features: FeatureSet
@@ -266,4 +267,107 @@ async function deleteMarkersFrom(
 ): Promise<KeyChange[]> {
   const keys = await listKeys(store, bucketRange(KeyKind.extentMarker, keySpace, segment))
   return keys.map(key => batch => batch.delete(key))
+}
+
+/** Maximum size of the lost transactions, which are held in memory. By default, checkpoints keep them below this size. */
+const LOST_BYTES_MAX = 256 * 1024 * 1024
+
+/** Collects the transactions in the event files that follow the checkpoint, and determines which of them lie beyond the end of the log. */
+export class UncheckpointedRecords {
+  firstIndex: number | undefined
+  /** Whether any of the transactions was stored by a DCB context. */
+  hasTags: boolean | undefined
+  /** The newest transaction whose log index is at most the last index of the log. The log is expected to contain this transaction. */
+  newestInLog: TransactionRecord | undefined
+  /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
+  readonly lost: TransactionRecord[] = []
+  lostEvents = 0
+  #lostBytes = 0
+
+  constructor(
+    private readonly checkpointIndex: number,
+    private readonly lastIndex: number
+  ) {}
+
+  get exceedsLimit(): boolean {
+    return this.#lostBytes > LOST_BYTES_MAX
+  }
+
+  add(record: TransactionRecord): void {
+    this.firstIndex ??= record.logIndex
+    this.hasTags ||= !hasClassicEvents(record.events)
+    if (record.logIndex <= this.lastIndex) this.newestInLog = record
+    else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
+  }
+
+  #addLost(record: TransactionRecord): void {
+    this.#lostBytes += RECORD_HEADER_BYTES + record.events.length
+    if (this.exceedsLimit) return
+    this.lost.push(record)
+    this.lostEvents += record.count
+  }
+}
+
+/** Coordinates the features during recovery. Each feature can claim a lost transaction that was stored by one of its own log entries. */
+export class FeatureRecoveryCoordinator {
+  readonly #recoveries = new Map<string, FeatureRecovery<unknown>>()
+
+  private constructor(
+    private readonly features: readonly Feature[],
+    private readonly lost: RecoveryInput,
+    private readonly saved: FeatureCheckpoints
+  ) {}
+
+  static async begin(
+    features: FeatureSet,
+    lost: RecoveryInput,
+    checkpoint: FeatureCheckpoints | undefined
+  ): Promise<FeatureRecoveryCoordinator> {
+    const recovering = new FeatureRecoveryCoordinator(features.all, lost, features.savedFeatures(checkpoint))
+    for (const { name, recover } of features.all) {
+      const recovery = await recover?.(lost, recovering.saved[name])
+      if (recovery !== undefined) recovering.#recoveries.set(name, recovery)
+    }
+    return recovering
+  }
+
+  /** Whether any feature needs to inspect the lost transactions. */
+  get mayClaim(): boolean {
+    return this.#recoveries.size > 0
+  }
+
+  /** The epoch for restored entries. Earlier releases can read them unless the context has had plugins. */
+  get epoch(): number {
+    return [...this.#recoveries.values()].some(({ bypassesFence }) => bypassesFence) ? ANY_EPOCH : 0
+  }
+
+  claim(record: TransactionRecord): RestoredEntry | undefined {
+    for (const recovery of this.#recoveries.values()) {
+      const entry = recovery.claim(record)
+      if (entry !== undefined) return entry
+    }
+    return undefined
+  }
+
+  /** Reconstructs the log entry that stored a transaction. If no feature claims the transaction, the result is a plain append entry. */
+  restore(record: TransactionRecord): RestoredEntry {
+    const entry =
+      this.claim(record) ??
+      this.features.find(feature => feature.restoreTransaction)?.restoreTransaction?.(record)
+    assert(entry !== undefined, 'at least one feature must implement restoreTransaction')
+    return entry
+  }
+
+  /**
+   * Returns the saved values and key changes for a checkpoint that includes the claimed entries. If the context's state was lost,
+   * `lostBefore` is the first token in the event files. Otherwise it is 0.
+   */
+  async finish(lostBefore: number): Promise<{ saved: FeatureCheckpoints; changes: Iterable<KeyChange> }> {
+    const saved = { ...this.saved }
+    for (const [name, recovery] of this.#recoveries) saved[name] = await recovery.finish()
+    for (const { name, recoverDeleted } of this.features)
+      if (lostBefore > 0 && recoverDeleted) saved[name] = recoverDeleted(lostBefore)
+    this.lost.overlay.freeze()
+    return { saved, changes: this.lost.overlay.frozenChanges() }
+  }
 }

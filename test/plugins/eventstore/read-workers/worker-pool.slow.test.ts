@@ -4,8 +4,11 @@ import { join } from 'node:path'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { COLLECTED_BYTES } from '../../../../plugins/eventstore/read-workers/batch-collector.js'
-import { IDLE_CHECK_MS, RESTART_DELAY_MS } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
+import {
+  COLLECTED_BYTES,
+  IDLE_CHECK_MS,
+  RESTART_DELAY_MS
+} from '../../../../plugins/eventstore/read-workers/worker-pool.js'
 import type { JobKind } from '../../../../src/storage/index.js'
 import { type JobFile, NodeFileSystem, ReadCache, type ReadWorkers } from '../../../../src/storage/index.js'
 import { until } from '../../../support/cluster-processes.js'

@@ -1,5 +1,5 @@
-import { STORED_TAGGED_EVENT } from '../../../../plugins/eventstore/dcb/tagged-transaction.js'
-import { isConflict } from '../../../../src/eventstore/features/dcb/conflicts.js'
+import { STORED_TAGGED_EVENT } from '../../../../plugins/eventstore/dcb/dcb-event-service.js'
+import { isConflict } from '../../../../src/eventstore/features/dcb/conditional-appends.js'
 import {
   aggregateFeature,
   dcbFeature,

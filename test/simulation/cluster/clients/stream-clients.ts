@@ -1,4 +1,4 @@
-import { OpenStreamCall } from '../../../../plugins/eventstore/streams/open-stream-call.js'
+import { OpenStreamCall } from '../../../../plugins/eventstore/streams/stream-service.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { EventWithToken } from '../../../../src/wire/generated/event.js'
 import { StreamSignal } from '../../../../src/wire/generated/persistent-streams.js'

@@ -208,7 +208,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a compaction leaves the old content of transformed events in the journal',
     patches: [
       {
-        file: 'src/eventstore/features/transformations/erasure',
+        file: 'src/eventstore/features/transformations/transformation-worker',
         find: 'await options.sequencer.beginErasure?.(options.group)',
         replace: 'undefined'
       }

@@ -8,9 +8,8 @@ import {
   type RecordLocation,
   type TransactionRecord
 } from '../../../../storage/index.js'
-import { appendSlicer, passCost } from '../../../core/append/append-slicer.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import { TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
+import { appendSlicer, passCost, TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
 import type { IndexTable, Page, SearchRange } from './posting-list.js'
