@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ContextDirectories } from '../../src/eventstore/replica/context-directories.js'
+import { ContextDirectories } from '../../src/eventstore/replica/directory/context-directories.js'
 import { NodeFileSystem } from '../../src/storage/index.js'
 
 const SEGMENT = '00000000000000000000.events'

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
-import { Quarantine } from '../../src/eventstore/replica/removal/quarantine.js'
+import { Quarantine } from '../../src/eventstore/replica/detached/detached-replicas.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'

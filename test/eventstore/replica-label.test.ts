@@ -1,5 +1,5 @@
 import t from 'tap'
-import { readLabel, removeLabel, writeLabel } from '../../src/eventstore/replica/removal/replica-label.js'
+import { readLabel, removeLabel, writeLabel } from '../../src/eventstore/replica/directory/replica-label.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 

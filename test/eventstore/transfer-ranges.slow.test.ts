@@ -1,12 +1,9 @@
 import t from 'tap'
+import { toAbsoluteKey, toRelativeKey } from '../../src/eventstore/core/state/key-values.js'
 import { bucketForContext, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/replica/transfer/chunks.js'
-import {
-  KeySpaceScan,
-  toAbsoluteKey,
-  toRelativeKey
-} from '../../src/eventstore/replica/transfer/key-space-scan.js'
+import { KeySpaceScan } from '../../src/eventstore/replica/transfer/key-space-scan.js'
 import {
   decodeInventory,
   encodeInventory,

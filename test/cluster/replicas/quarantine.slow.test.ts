@@ -1,7 +1,10 @@
 import t from 'tap'
 import { ReplicaAttester } from '../../../src/cluster/replicas/quarantine/replica-attester.js'
 import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
-import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/replica/removal/quarantine.js'
+import {
+  Quarantine,
+  type QuarantineOptions
+} from '../../../src/eventstore/replica/detached/detached-replicas.js'
 import { type FileSystem, findTransactionHeader, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'

@@ -1,9 +1,8 @@
 import type { GroupPosition } from '../../../consensus/index.js'
 import type { SegmentSummary } from '../../../storage/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
+import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
 import type { PortableCheckpoint } from '../../core/state-schema.js'
-import { encodeKeyValue } from '../transfer/chunks.js'
-import { toRelativeKey } from '../transfer/key-space-scan.js'
 
 /** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
 export interface PinnedContext {

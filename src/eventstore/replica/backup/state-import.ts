@@ -5,10 +5,9 @@ import {
   type SegmentSummary
 } from '../../../storage/index.js'
 import { encodeCheckpoints, type GroupCheckpoint } from '../../core/checkpointer.js'
+import { decodeKeyValues, importKeys } from '../../core/state/key-values.js'
 import { BUCKET_BYTES, initialKeySpace, KeyKind } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
-import { decodeKeyValues } from '../transfer/chunks.js'
-import { toAbsoluteKey } from '../transfer/key-space-scan.js'
 
 /** Populates the empty state store of a stopped node from a backup. */
 export class StateImport {
@@ -58,12 +57,4 @@ export function findInvalidKeys(items: Buffer, keyKinds: readonly number[]): str
     throw error
   }
   return undefined
-}
-
-/** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */
-export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
-  const batch = store.batch()
-  for (const [key, value] of decodeKeyValues(items))
-    batch.put(toAbsoluteKey(key, initialKeySpace(contextId)), value)
-  return batch.write({ sync: true })
 }

@@ -19,7 +19,7 @@ import type { ContextDefinition, CoreDeps } from '../../core/event-store-options
 import type { RepairSources } from '../../core/repair-sources.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
+import { type QuarantineOptions, quarantineFiles } from '../detached/detached-replicas.js'
 import { planPlaceholders } from './lost-events.js'
 import type { PlaceholderRebuildOptions, RepairableFiles } from './repairable-files.js'
 

@@ -3,9 +3,9 @@ import { REPLACE_NODE_ADVICE, StorageCorruptionError } from '../../../storage/in
 import type { Checkpointer } from '../../core/checkpointer.js'
 import { LOG_START } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
-import { type ContextDirectories, directoryGeneration } from '../context-directories.js'
-import { PreservedState } from '../preserved/preserved-state.js'
-import { LABEL_FILE } from '../removal/replica-label.js'
+import { type ContextDirectories, directoryGeneration } from '../directory/context-directories.js'
+import { PreservedState } from '../directory/preserved-state.js'
+import { LABEL_FILE } from '../directory/replica-label.js'
 import { unknownEventsError } from './event-recovery.js'
 
 export interface UnknownDirectoryOptions extends CoreDeps, Pick<CoreOptions, 'takeOverUnknown'> {

@@ -2,13 +2,13 @@ import { StorageCorruptionError, StorageFullError } from '../../../storage/index
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import type { KeySpacePurger } from '../../core/state/purge.js'
-import { writePreservedStore } from '../preserved/preserve.js'
+import { readLabel } from '../directory/replica-label.js'
 import { replayOnlySequencer } from '../recovery/replay-only.js'
 import type { RunningContext } from '../running-context.js'
 import type { UnavailableContexts } from '../unavailable-contexts.js'
+import { writePreservedStore } from './preserve.js'
 import type { ReplicaEraser } from './replica-eraser.js'
 import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
-import { readLabel } from './replica-label.js'
 
 export interface ContextRemovalDeps {
   readonly core: CoreDeps

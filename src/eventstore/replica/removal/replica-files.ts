@@ -10,16 +10,16 @@ import {
 } from '../../../storage/index.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import { writePreservedStore } from '../preserved/preserve.js'
-import { PreservedState } from '../preserved/preserved-state.js'
-import type { PreservedStores, PreservedStoresOptions } from '../preserved/preserved-stores.js'
-import { ReusableSegments } from '../preserved/reusable-segments.js'
+import type { PreservedStores, PreservedStoresOptions } from '../detached/adoption.js'
+import { RESTORED_DIRECTORY } from '../detached/detached-reader.js'
+import type { Quarantine, QuarantineMetadata, QuarantineOptions } from '../detached/detached-replicas.js'
+import { PreservedState } from '../directory/preserved-state.js'
+import { LABEL_FILE, labelReplica, readLabel, removeLabel } from '../directory/replica-label.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
+import { ReusableSegments } from '../recovery/returned-files.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
-import type { Quarantine, QuarantineMetadata, QuarantineOptions } from './quarantine.js'
-import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
-import { RESTORED_DIRECTORY } from './spare-segments.js'
+import { writePreservedStore } from './preserve.js'
 
 /** The details of a removal that are recorded in the quarantine metadata. */
 export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>

@@ -34,7 +34,6 @@ const SEGMENT_HEADER_BYTES = 11
 const RANGE_HEADER_BYTES = 6
 const UNCHANGED_FLAG = 1
 const MORE_FLAG = 2
-const ITEM_HEADER_BYTES = 8
 
 export function encodeChunk(chunk: TransferChunk): Buffer {
   if (chunk.kind === 'segment') {
@@ -71,26 +70,5 @@ export function decodeChunk(bytes: Buffer): TransferChunk {
     hasMore: (flags & MORE_FLAG) !== 0,
     end: bytes.subarray(RANGE_HEADER_BYTES, endAt),
     items: bytes.subarray(endAt)
-  }
-}
-
-/** Encodes one key-value pair as `u32 key length, u32 value length, key, value`. */
-export function encodeKeyValue(key: Buffer, value: Buffer): Buffer {
-  const item = Buffer.allocUnsafe(ITEM_HEADER_BYTES + key.length + value.length)
-  item.writeUInt32BE(key.length, 0)
-  item.writeUInt32BE(value.length, 4)
-  key.copy(item, ITEM_HEADER_BYTES)
-  value.copy(item, ITEM_HEADER_BYTES + key.length)
-  return item
-}
-
-/** Decodes a concatenation of `encodeKeyValue` results, as views into `items`. Throws a RangeError if the last pair is truncated. */
-export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
-  for (let offset = 0; offset < items.length; ) {
-    const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)
-    const end = keyEnd + items.readUInt32BE(offset + 4)
-    if (end > items.length) throw new RangeError('A key-value pair extends beyond the end of its buffer')
-    yield [items.subarray(offset + ITEM_HEADER_BYTES, keyEnd), items.subarray(keyEnd, end)]
-    offset = end
   }
 }

@@ -1,8 +1,9 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, bucketForContext, bucketRange } from '../../core/state/keys.js'
-import { CHUNK_BYTES_MAX, encodeKeyValue, type RangeChunk } from './chunks.js'
+import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
+import { bucketRange } from '../../core/state/keys.js'
+import { CHUNK_BYTES_MAX, type RangeChunk } from './chunks.js'
 import type { KeyRangeDigest } from './manifest.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
@@ -14,16 +15,6 @@ const CHUNK_ITEM_BYTES_MAX = CHUNK_BYTES_MAX - 256 * 1024
 /** A range that has grown beyond this size is sent without comparing its digest. */
 const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
 const NOTHING = Buffer.alloc(0)
-
-/** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
-export function toRelativeKey(key: Buffer): Buffer {
-  return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
-}
-
-/** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */
-export function toAbsoluteKey(relative: Buffer, keySpace: number): Buffer {
-  return Buffer.concat([bucketForContext(relative.readUInt8(0), keySpace), relative.subarray(1)])
-}
 
 /** Returns the truncated SHA-256 digest of a range's encoded items. */
 export function rangeDigest(items: Buffer): string {

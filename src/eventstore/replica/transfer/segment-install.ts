@@ -12,7 +12,7 @@ import {
   unlinkEventFile
 } from '../../../storage/index.js'
 import type { InstalledSegments } from '../../core/state-schema.js'
-import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
+import { type QuarantineOptions, quarantineFiles } from '../detached/detached-replicas.js'
 
 /** Subdirectory of a context's directory. When a node rejoins the context, the files of its preserved store are kept here for reuse. */
 export const REUSABLE_DIRECTORY = 'returned'

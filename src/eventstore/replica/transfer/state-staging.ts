@@ -1,9 +1,10 @@
 import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
+import { decodeKeyValues, toAbsoluteKey } from '../../core/state/key-values.js'
 import { bucketForContext, prefixEnd } from '../../core/state/keys.js'
 import { purgeRange } from '../../core/state/purge.js'
-import { decodeKeyValues, type RangeChunk } from './chunks.js'
-import { isLastKeyRange, rangeDigest, toAbsoluteKey } from './key-space-scan.js'
+import type { RangeChunk } from './chunks.js'
+import { isLastKeyRange, rangeDigest } from './key-space-scan.js'
 import type { KeyRangeDigest } from './manifest.js'
 
 const START = Buffer.alloc(0)

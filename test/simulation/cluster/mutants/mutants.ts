@@ -104,7 +104,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
         replace: '[]'
       },
       {
-        file: 'src/eventstore/replica/removal/spare-segments',
+        file: 'src/eventstore/replica/detached/detached-reader',
         find: 'await this.listDirectories(context)',
         replace: '[]'
       }
@@ -139,7 +139,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'offloaded events are not read from preserved stores or from quarantine',
     patches: [
       {
-        file: 'src/eventstore/replica/removal/spare-segments',
+        file: 'src/eventstore/replica/detached/detached-reader',
         find: 'await this.listDirectories(context)',
         replace: '[]'
       }

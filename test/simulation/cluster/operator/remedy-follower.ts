@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
-import { QUARANTINE_DIRECTORY } from '../../../../src/eventstore/replica/removal/quarantine.js'
+import { QUARANTINE_DIRECTORY } from '../../../../src/eventstore/replica/detached/detached-replicas.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'

@@ -6,9 +6,13 @@ import {
   type TokenRange,
   VirtualSegments
 } from '../../../storage/index.js'
-import { type QuarantineOptions, quarantineFiles, quarantineForReplica } from '../removal/quarantine.js'
+import {
+  type QuarantineOptions,
+  quarantineFiles,
+  quarantineForReplica
+} from '../detached/detached-replicas.js'
+import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
 import { REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
-import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 
 export interface ReusableFiles {
   readonly directory: string

@@ -3,15 +3,14 @@ import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../
 import type { Checkpointer } from '../../core/checkpointer.js'
 import { LOG_START } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
 import { bucketRange, initialKeySpace } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type { QuarantineOptions } from '../removal/quarantine.js'
-import { encodeKeyValue } from '../transfer/chunks.js'
-import { toRelativeKey } from '../transfer/key-space-scan.js'
+import type { QuarantineOptions } from '../detached/detached-replicas.js'
+import { PreservedState } from '../directory/preserved-state.js'
+import { ReusableSegments } from '../recovery/returned-files.js'
 import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
-import { PreservedState } from './preserved-state.js'
-import { ReusableSegments } from './reusable-segments.js'
 
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 

@@ -6,7 +6,7 @@ import {
   VirtualSegments
 } from '../../../storage/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
-import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-directories.js'
 import { REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
 import type { QuarantineReaderOptions } from './quarantined-events.js'
 

@@ -7,9 +7,9 @@ import {
   removeSegments
 } from '../../../storage/index.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
-import { PreservedState } from '../preserved/preserved-state.js'
-import { readJsonFile, writeJsonFile } from './json-file.js'
-import { LABEL_FILE, readLabel, readLabelIfIntact } from './replica-label.js'
+import { readJsonFile, writeJsonFile } from '../directory/json-file.js'
+import { PreservedState } from '../directory/preserved-state.js'
+import { LABEL_FILE, readLabel, readLabelIfIntact } from '../directory/replica-label.js'
 
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'

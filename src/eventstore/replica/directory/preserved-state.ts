@@ -7,9 +7,9 @@ import {
   StorageCorruptionError,
   writeFileAndSync
 } from '../../../storage/index.js'
+import { decodeKeyValues, encodeKeyValue } from '../../core/state/key-values.js'
 import { decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { PortableCheckpoint } from '../../core/state-schema.js'
-import { decodeKeyValues, encodeKeyValue } from '../transfer/chunks.js'
 
 /** Name of the subdirectory that holds a context's preserved state. */
 export const PRESERVED_DIRECTORY = 'preserved'

@@ -13,11 +13,11 @@ import {
 import { hasClassicEvents } from '../../core/append/transaction-scan.js'
 import { LOG_START } from '../../core/checkpointer.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
-import type { ContextDirectories } from '../context-directories.js'
+import type { ContextDirectories } from '../directory/context-directories.js'
+import { BACKUP_CONTEXT_ID, PreservedState } from '../directory/preserved-state.js'
 import { findPlaceholderTokens } from '../integrity/placeholders.js'
 import { mergeRanges } from '../integrity/token-ranges.js'
-import { BACKUP_CONTEXT_ID, PreservedState } from '../preserved/preserved-state.js'
-import type { Quarantine, QuarantineEntry } from './quarantine.js'
+import type { Quarantine, QuarantineEntry } from './detached-replicas.js'
 
 /** The half-open token range `[from, to)`. */
 export interface QuarantinedRange {

@@ -4,14 +4,14 @@ import { OfflineSegments, type RecordSource, type TransactionHeader } from '../.
 import type { Checkpointer } from '../../core/checkpointer.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../core/entry.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import { importKeys } from '../../core/state/key-values.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
-import { importKeys } from '../backup/state-import.js'
-import type { ContextDirectories } from '../context-directories.js'
-import { type QuarantineOptions, quarantineFiles } from '../removal/quarantine.js'
-import { labelReplica, removeLabel } from '../removal/replica-label.js'
-import { type PreservedManifest, PreservedState } from './preserved-state.js'
-import { ReusableSegments } from './reusable-segments.js'
+import type { ContextDirectories } from '../directory/context-directories.js'
+import { type PreservedManifest, PreservedState } from '../directory/preserved-state.js'
+import { labelReplica, removeLabel } from '../directory/replica-label.js'
+import { ReusableSegments } from '../recovery/returned-files.js'
+import { type QuarantineOptions, quarantineFiles } from './detached-replicas.js'
 
 export interface PreservedStoresOptions extends CoreDeps {
   readonly directories: ContextDirectories

@@ -1,8 +1,8 @@
 import { basename, join, sep } from 'node:path'
-import { type FileSystem, parseSegmentFileName, StorageIoError } from '../../storage/index.js'
-import { PRESERVED_DIRECTORY, PreservedState } from './preserved/preserved-state.js'
-import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
-import { isStagingDirectory, REUSABLE_DIRECTORY } from './transfer/segment-install.js'
+import { type FileSystem, parseSegmentFileName, StorageIoError } from '../../../storage/index.js'
+import { isStagingDirectory, REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
+import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
+import { LABEL_FILE, type ReplicaLabel, readLabel } from './replica-label.js'
 
 export interface ContextDirectoriesOptions {
   readonly fs: FileSystem

@@ -1,0 +1,45 @@
+import type { KeyValueStore } from '../../../storage/index.js'
+import { BUCKET_BYTES, bucketForContext, initialKeySpace } from './keys.js'
+
+// The form in which a context's keys leave the state store: in a state transfer, a backup or a detached replica.
+
+const ITEM_HEADER_BYTES = 8
+
+/** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
+export function toRelativeKey(key: Buffer): Buffer {
+  return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
+}
+
+/** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */
+export function toAbsoluteKey(relative: Buffer, keySpace: number): Buffer {
+  return Buffer.concat([bucketForContext(relative.readUInt8(0), keySpace), relative.subarray(1)])
+}
+
+/** Encodes one key-value pair as `u32 key length, u32 value length, key, value`. */
+export function encodeKeyValue(key: Buffer, value: Buffer): Buffer {
+  const item = Buffer.allocUnsafe(ITEM_HEADER_BYTES + key.length + value.length)
+  item.writeUInt32BE(key.length, 0)
+  item.writeUInt32BE(value.length, 4)
+  key.copy(item, ITEM_HEADER_BYTES)
+  value.copy(item, ITEM_HEADER_BYTES + key.length)
+  return item
+}
+
+/** Decodes a concatenation of `encodeKeyValue` results, as views into `items`. Throws a RangeError if the last pair is truncated. */
+export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
+  for (let offset = 0; offset < items.length; ) {
+    const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)
+    const end = keyEnd + items.readUInt32BE(offset + 4)
+    if (end > items.length) throw new RangeError('A key-value pair extends beyond the end of its buffer')
+    yield [items.subarray(offset + ITEM_HEADER_BYTES, keyEnd), items.subarray(keyEnd, end)]
+    offset = end
+  }
+}
+
+/** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */
+export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
+  const batch = store.batch()
+  for (const [key, value] of decodeKeyValues(items))
+    batch.put(toAbsoluteKey(key, initialKeySpace(contextId)), value)
+  return batch.write({ sync: true })
+}
