@@ -98,7 +98,9 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
   }
 }
 
-function* readCache({ cache: { stats, bytesMax, scheduler } }: EventStore): Iterable<Measurement> {
+function* readCache(eventStore: EventStore): Iterable<Measurement> {
+  const { cache, openFiles, readSlots, readScheduler } = eventStore.readResources
+  const { stats, bytesMax } = cache
   const prefix = 'myelin.read.cache'
   yield gauge(
     `${prefix}.used`,
@@ -122,9 +124,9 @@ function* readCache({ cache: { stats, bytesMax, scheduler } }: EventStore): Iter
     'Blocks read into the read cache before they were needed',
     stats.readsAhead
   )
-  yield gauge(`${prefix}.files`, 'Segment files that are open for reading', stats.openFiles)
-  yield gauge(`${prefix}.waiting`, 'Disk reads waiting for the thread pool', stats.waitingReads)
-  const { waiting, inProcess } = scheduler.stats
+  yield gauge(`${prefix}.files`, 'Segment files that are open for reading', openFiles.open)
+  yield gauge(`${prefix}.waiting`, 'Disk reads waiting for the thread pool', readSlots.waiting)
+  const { waiting, inProcess } = readScheduler.stats
   for (const [kind, jobs] of Object.entries(waiting))
     yield gauge('myelin.read.jobs.waiting', 'Read jobs that are waiting for their turn', jobs, { kind })
   yield counter(

@@ -33,7 +33,7 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
-export type { RunJob } from './read-scheduler.js'
+export type { ReadScheduler, RunJob } from './read-scheduler.js'
 export type {
   Cacheable,
   JobControl,
@@ -76,7 +76,8 @@ export {
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
 export { defineEventTask, type EventEncoder, type EventEncoding } from './segments/read/event-task.js'
-export { cacheKey, ReadCache } from './segments/read/read-cache.js'
+export { cacheKey, type ReadCache } from './segments/read/read-cache.js'
+export { createReadResources, type ReadResources } from './segments/read/read-resources.js'
 export { decodeTransactionId, readFirstTransactionId } from './segments/recovery/segment-identity.js'
 export {
   findUncheckpointedTransactions,

@@ -24,6 +24,7 @@ export type RunJob = <Input, Output extends TaskOutput>(job: ReadJob<Input, Outp
 export class ReadScheduler {
   readonly #permits: Readonly<Record<JobKind, Semaphore>>
   #inProcess = 0
+  #lastOwner = 0
 
   constructor(
     private readonly cache: TaskCache,
@@ -40,6 +41,11 @@ export class ReadScheduler {
       waiting: { short: short.waiting, bulk: bulk.waiting },
       inProcess: this.#inProcess
     }
+  }
+
+  /** Returns a new id under which jobs can queue. */
+  newOwner(): number {
+    return ++this.#lastOwner
   }
 
   /**

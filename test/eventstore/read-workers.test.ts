@@ -64,7 +64,7 @@ t.test('workers search the tag index and read the matches, even while they are b
   const readAll = () => Promise.all(queries.map(async ([query]) => (await source(store, query)).join()))
   const expected = queries.map(([, ids]) => ids.join())
   t.same(await readAll(), expected)
-  t.same([member.eventStore.cache.scheduler.stats.inProcess, pool.counts.failed], [0, 0])
+  t.same([member.eventStore.readResources.readScheduler.stats.inProcess, pool.counts.failed], [0, 0])
   const { completed } = pool.counts
   threads[0]!.on('message', () => pool.counts.completed > completed + 5 && void threads[0]!.terminate())
   t.same(await readAll(), expected)
@@ -118,6 +118,6 @@ t.test(
       numbers(n => n < 5000 || (n - 4999) % 1001 === 0).join()
     )
     t.ok(pool.counts.completed > completed)
-    t.same([member.eventStore.cache.scheduler.stats.inProcess, pool.counts.failed], [0, 0])
+    t.same([member.eventStore.readResources.readScheduler.stats.inProcess, pool.counts.failed], [0, 0])
   }
 )

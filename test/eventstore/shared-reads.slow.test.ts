@@ -83,7 +83,7 @@ t.test('a context has its own queue for reads of its tag index', async t => {
   t.teardown(() => member.close())
   await assertOvertakes(
     t,
-    () => member.eventStore.cache.limiter.run(tick),
+    () => member.eventStore.readResources.readSlots.run(tick),
     async () => t.same(await source(member.store, { from: 0, criteria: [{ tags: [tag(7)] }] }), ['7'])
   )
 })

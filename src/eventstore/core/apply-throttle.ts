@@ -1,4 +1,4 @@
-import { type Clock, sleep, yieldToEventLoop } from '../../kernel/index.js'
+import { sleep, yieldToEventLoop } from '../../kernel/index.js'
 import { type EventSegments, StorageFullError } from '../../storage/index.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { StateOverlay } from './state/state-overlay.js'
@@ -12,20 +12,25 @@ const BYTES_PER_PAUSE = 8 * 1024 * 1024
 export const UNCHECKPOINTED_BYTES_MAX = 16 * 1024 * 1024
 /** The same limit for aggregate indexes. It is higher because every append adds to them. */
 const UNWRITTEN_INDEX_BYTES_MAX = 64 * 1024 * 1024
+const FULL_DISK_RETRY_MS = 500
 
 /**
- * Applies backpressure by the bytes that entries write. The size of the log is no measure of that: an entry of a few bytes may move a
- * snapshot, rewrite an event's tags or publish a scheduled event, each of which can have megabytes.
+ * Writes applied transactions to the segment files, and holds up the log when the disk cannot keep up. It counts the bytes that entries
+ * write. The size of the log is no measure of that: an entry of a few bytes may move a snapshot, rewrite an event's tags or publish a
+ * scheduled event, each of which can have megabytes.
  */
 export class ApplyThrottle {
   #eventBytes = 0
   #nextPauseBytes = BYTES_PER_PAUSE
+  #flushing: Promise<void> | undefined
+  #isDiskFull = false
+  #isClosed = false
 
   constructor(
+    private readonly segments: EventSegments,
     private readonly overlay: StateOverlay,
     private readonly index: { readonly pendingBytes: number },
-    private readonly flusher: SegmentFlusher,
-    private readonly clock: Clock
+    private readonly options: ContextOptions
   ) {}
 
   eventsStored(bytes: number): void {
@@ -40,8 +45,8 @@ export class ApplyThrottle {
   /** Lets other work run, and waits if the disk has not kept up. `checkpoint` writes the changed keys, and never rejects. */
   async pause(checkpoint: () => Promise<void> | undefined): Promise<void> {
     this.#nextPauseBytes = this.#writtenBytes + BYTES_PER_PAUSE
-    await this.flusher.endBatch()
-    await yieldToEventLoop(this.clock)
+    await this.endBatch()
+    await yieldToEventLoop(this.options.clock)
     const { unfrozenBytes } = this.overlay
     if (unfrozenBytes >= UNCHECKPOINTED_BYTES_MAX || this.index.pendingBytes > UNWRITTEN_INDEX_BYTES_MAX)
       await checkpoint()
@@ -52,20 +57,6 @@ export class ApplyThrottle {
   get #writtenBytes(): number {
     return this.#eventBytes + this.overlay.writtenBytes
   }
-}
-
-const FULL_DISK_RETRY_MS = 500
-
-/** Writes applied transactions to the segment files, and applies backpressure to the log when the disk cannot keep up. */
-export class SegmentFlusher {
-  #flushing: Promise<void> | undefined
-  #isDiskFull = false
-  #isClosed = false
-
-  constructor(
-    private readonly segments: EventSegments,
-    private readonly options: ContextOptions
-  ) {}
 
   /** Whether the disk is full and more than `unwrittenBytesMax` bytes are waiting to be written. A leader must then reject appends. */
   get isBehind(): boolean {
@@ -76,7 +67,7 @@ export class SegmentFlusher {
    * Flushes the segments, and never rejects. If the disk is full, the journal still has the events, and the next call retries. The segments
    * report I/O errors themselves.
    */
-  #run(): Promise<void> {
+  #flush(): Promise<void> {
     this.#flushing ??= this.segments
       .flush()
       .then(() => this.#setDiskFull(false))
@@ -91,7 +82,7 @@ export class SegmentFlusher {
 
   /** Called after each batch of applied entries. If it returns a promise, the next batch waits for it. */
   endBatch(): Promise<void> | undefined {
-    const flushing = this.#run()
+    const flushing = this.#flush()
     return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())
       : undefined
@@ -111,7 +102,7 @@ export class SegmentFlusher {
     const canRecover = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
     while (canRecover() && this.segments.unwrittenBytes > 2 * unwrittenBytesMax) {
       await sleep(clock, FULL_DISK_RETRY_MS)
-      await this.#run()
+      await this.#flush()
     }
     // The context is about to be closed, or is still replaying its log. Stop applying entries, so that memory does not fill up.
     if (this.segments.failure !== undefined) throw this.segments.failure

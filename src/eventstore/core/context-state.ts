@@ -2,7 +2,7 @@ import type { CommittedEntry } from '../../consensus/index.js'
 import { type BeforeReadHook, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import { scanStoredEvent } from './append/stored-event.js'
-import { ApplyThrottle, SegmentFlusher } from './apply-throttle.js'
+import { ApplyThrottle } from './apply-throttle.js'
 import { decodeEntryHeader, type EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { AppendResult, BackgroundServices, FeatureState, StateServices, Transaction } from './feature.js'
@@ -33,7 +33,6 @@ export class ContextState implements StateServices {
   readonly #opened: FeatureState<unknown>[] = []
   readonly #byEntryKind: (FeatureState<unknown> | undefined)[] = []
   readonly #eventObservers: FeatureState<unknown>[] = []
-  readonly #flush: SegmentFlusher
   #hasApplied = false
   #wasRejected = false
 
@@ -49,8 +48,7 @@ export class ContextState implements StateServices {
     this.index = events.index
     this.times = events.times
     this.overlay = new StateOverlay(options.store)
-    this.#flush = new SegmentFlusher(events.segments, options)
-    this.applyThrottle = new ApplyThrottle(this.overlay, this.index, this.#flush, options.clock)
+    this.applyThrottle = new ApplyThrottle(this.segments, this.overlay, this.index, options)
   }
 
   /** Opens the state as of a checkpoint, or an empty state if there is none. `quarantineFile` receives unclaimed event files. */
@@ -84,11 +82,6 @@ export class ContextState implements StateServices {
       throw error
     }
     return context
-  }
-
-  /** Whether the disk is full and too many applied events are still waiting to be written. A leader must then reject appends. */
-  get isBehind(): boolean {
-    return this.#flush.isBehind
   }
 
   /** Returns the state of a feature. Only the core and white-box tests call this; all other code uses `ContextStore.feature`. */
@@ -194,7 +187,7 @@ export class ContextState implements StateServices {
     this.#hasApplied = false
     this.index.trim()
     this.options.tail.notify()
-    return this.#flush.endBatch()
+    return this.applyThrottle.endBatch()
   }
 
   /** Returns the checkpoint payload for the current state. */
@@ -220,7 +213,7 @@ export class ContextState implements StateServices {
     this.segments.abortPendingReads()
     for (const state of this.#opened) await state.close?.()
     this.index.close()
-    await this.#flush.close()
+    await this.applyThrottle.close()
   }
 
   #isFencedOff(header: EntryHeader): boolean {

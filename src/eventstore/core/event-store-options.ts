@@ -4,7 +4,7 @@ import type {
   FileSystem,
   KeyValueStore,
   OffloadedReader,
-  ReadCache,
+  ReadResources,
   ReadWorkers
 } from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
@@ -98,12 +98,11 @@ export interface ContextDefinition {
 export type ContextRef = Pick<ContextDefinition, 'name' | 'group'>
 
 /** The configuration and dependencies of one context's state and features. A state transfer does not change them. */
-export interface ContextOptions extends CoreOptions, CoreDeps, ContextDefinition {
+export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, ContextDefinition {
   /** Path of the directory that holds the context's event files. */
   readonly directory: string
   /** Becomes true when the context is converted to DCB. `DcbApi.isActive` reports whether the context serves DCB calls yet. */
   dcb?: boolean
-  readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly readOffloaded?: OffloadedReader | undefined
   /** Returns the current storage quota of a context, in bytes. */

@@ -4,9 +4,10 @@ import { token } from '../../kernel/index.js'
 import {
   CheckpointChain,
   checkDirectoryWritable,
+  createReadResources,
   type OffloadedRead,
   protectEventFiles,
-  ReadCache,
+  type ReadResources,
   StorageCorruptionError,
   StorageIoError,
   UnreadableSegmentError
@@ -56,7 +57,7 @@ const FULL_TAILS_MAX = 16
 /** Opens, closes and looks up the contexts that store events on this node. */
 export class EventStore {
   readonly checkpointer: Checkpointer
-  readonly cache: ReadCache
+  readonly readResources: ReadResources
   readonly indexMemory: IndexMemory
   /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
@@ -92,8 +93,8 @@ export class EventStore {
     this.deps = deps
     this.unavailable = new UnavailableContexts(deps.log)
     this.#purger = new KeySpacePurger(deps.store, features.keyKinds)
-    this.cache = new ReadCache({
-      bytesMax: options.readCacheBytesMax,
+    this.readResources = createReadResources({
+      cacheBytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax,
       workers: deps.readWorkers
     })
@@ -373,8 +374,8 @@ export class EventStore {
       ...this.options,
       ...deps,
       ...definition,
+      ...this.readResources,
       directory,
-      cache: this.cache,
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
       quotaOf: this.quotaOf,

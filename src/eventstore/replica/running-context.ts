@@ -199,10 +199,12 @@ export class RunningContext implements StateMachine {
   }
 
   get #writeRefusal(): string | undefined {
-    const { isBehind, options } = this.state
+    const { applyThrottle, options } = this.state
     return (
       this.options.refuseWrites() ??
-      (isBehind ? `The disk that holds ${options.directory} is full. Free up disk space` : undefined)
+      (applyThrottle.isBehind
+        ? `The disk that holds ${options.directory} is full. Free up disk space`
+        : undefined)
     )
   }
 

@@ -91,14 +91,14 @@ export class EventSegments {
       error => options.onStorageFailure?.(error)
     )
     this.#countTail(this.#list.active)
-    this.#blocks = new BlockReader(options.cache, options.readOffloaded)
+    this.#blocks = new BlockReader(options, options.readOffloaded)
     this.#source = {
       segments: this.#list,
       tail,
       blocks: this.#blocks,
       recover: (segment, error, known) => this.integrity.recover(segment, error, known)
     }
-    this.jobs = new JobReader(this.#source)
+    this.jobs = new JobReader(this.#source, options)
     this.#points = new IndexedReader(this.#source, this.jobs)
     this.versions = new SegmentVersions(options, this.#source, () => this.integrity.repairs?.changed())
     this.retention = new SegmentRetention(options, this.#list, this.#blocks)
@@ -107,9 +107,7 @@ export class EventSegments {
       ...this.#source,
       retention,
       versions,
-      flush: () => this.flush(),
-      reopenWriter: segment => this.#writer.reopen(segment),
-      failWriter: error => this.#writer.fail(error)
+      writer: this.#writer
     })
     this.views = VirtualSegments.of(this.#list, this.#blocks, this.integrity.source)
   }
@@ -292,13 +290,13 @@ export class EventSegments {
       )
     )
     await this.#writer.idle()
-    this.options.cache.tails.remove(this.#shrinkTail)
+    this.options.tailBudget.remove(this.#shrinkTail)
     for (const segment of this.#list.all) await this.#release(segment)
   }
 
   #countTail(lastWritten: Segment): void {
     this.#readableToken = lastWritten.readableToken
-    this.options.cache.tails.update(this.#shrinkTail, this.#tail.bytes)
+    this.options.tailBudget.update(this.#shrinkTail, this.#tail.bytes)
   }
 
   #checksumFrameHeaders({ events, count }: TransactionRecord): void {
@@ -327,7 +325,7 @@ export class EventSegments {
   async #release(segment: Segment): Promise<void> {
     segment.closed = true
     this.options.cache.evictFile(segment.cacheId)
-    await this.options.cache.files.close(segment)
+    await this.options.openFiles.close(segment)
     // A network file system may report a failed write only on close. Checkpointed data is safe, because it has been fsynced.
     await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))
     segment.writer = undefined

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ReadCache } from '../../../src/storage/index.js'
+import { createReadResources } from '../../../src/storage/index.js'
 import { BLOCK_BYTES } from '../../../src/storage/segments/format/block-index.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import { FRAME, MIB, newDisk, openEmpty } from './stores.js'
@@ -38,7 +38,7 @@ t.test('events that are read from the tail are views of its buffers, not copies'
 
 t.test('the tails of all contexts share one limit, which never evicts unwritten events', async t => {
   const options = {
-    cache: new ReadCache({ tailsBytesMax: 300_000 }),
+    ...createReadResources({ tailsBytesMax: 300_000 }),
     segmentBytesMax: 250_000,
     tailBytesMax: 200_000
   }
@@ -53,5 +53,5 @@ t.test('the tails of all contexts share one limit, which never evicts unwritten 
   t.ok(busy.stats.tailBytes > 150_000)
   t.equal(firstDifference(await readFrom(idle, 0), model.events), -1)
   await Promise.all([idle.close(), busy.close()])
-  t.equal(options.cache.tails.used, 0)
+  t.equal(options.tailBudget.used, 0)
 })

@@ -2,10 +2,10 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import {
+  createReadResources,
   EventSegments,
   NodeFileSystem,
   RECORD_HEADER_BYTES,
-  ReadCache,
   type ReadWorkers,
   segmentFileName
 } from '../../../src/storage/index.js'
@@ -35,8 +35,8 @@ async function stored(t: Test, segmentBytesMax = 600_000, openFilesMax = 128) {
     }
   }
   const directory = testDirectory(t)
-  const cache = new ReadCache({ workers, openFilesMax })
-  const options = optionsOn(new NodeFileSystem(), { directory, cache, segmentBytesMax, tailBytesMax: 0 })
+  const shared = createReadResources({ workers, openFilesMax })
+  const options = optionsOn(new NodeFileSystem(), { directory, ...shared, segmentBytesMax, tailBytesMax: 0 })
   const segments = await EventSegments.open(options, undefined, () => {})
   t.teardown(() => segments.close())
   const model = new Model()
@@ -45,7 +45,7 @@ async function stored(t: Test, segmentBytesMax = 600_000, openFilesMax = 128) {
   const path = join(directory, segmentFileName(0, '.events'))
   return {
     pool,
-    cache,
+    openFiles: shared.openFiles,
     segments,
     model,
     path,
@@ -102,13 +102,13 @@ t.test(
 )
 
 t.test('a job opens at most 16 segments, and only one while all files in the cache are in use', async t => {
-  const { points, hold, cache } = await stored(t, 20_000, 16)
+  const { points, hold, openFiles } = await stored(t, 20_000, 16)
   const tokens = range(0, 1900, 19)
   const finish = await hold(() => points(tokens))
   const second = points(tokens.slice(50))
   t.equal((await finish())?.nextToken, tokens[15]! + 1)
   t.equal((await second)?.nextToken, tokens[50]! + 1)
-  t.ok(cache.stats.openFiles <= 17)
+  t.ok(openFiles.open <= 17)
 })
 
 t.test('offloading and deletion wait for a job that is reading the file', async t => {

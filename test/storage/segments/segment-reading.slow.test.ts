@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { NodeFileSystem } from '../../../src/storage/node-file-system.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
-import { ReadCache } from '../../../src/storage/segments/read/read-cache.js'
+import { createReadResources } from '../../../src/storage/segments/read/read-resources.js'
 import type { TransactionRecord } from '../../../src/storage/segments/types.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import {
@@ -95,8 +95,8 @@ t.test('cursors, point reads and scans return the appended events, before and af
 t.test('cursors read all events in order during appends, rollovers, flushes and checkpoints', async t => {
   const directory = await mkdtemp(join(tmpdir(), 'segments-'))
   t.teardown(() => rm(directory, { recursive: true }))
-  const cache = new ReadCache({ bytesMax: 600_000 })
-  const limits = { directory, cache, segmentBytesMax: 700_000, tailBytesMax: 50_000 }
+  const shared = createReadResources({ cacheBytesMax: 600_000 })
+  const limits = { directory, ...shared, segmentBytesMax: 700_000, tailBytesMax: 50_000 }
   const segments = await EventSegments.open(optionsOn(new NodeFileSystem(), limits), undefined, () => {})
   const model = new Model()
   const random = new SeededRandom(11)
@@ -138,7 +138,7 @@ t.test('cursors read all events in order during appends, rollovers, flushes and 
   finished = true
   for (const token of await Promise.all(followers)) t.equal(token, model.events.length)
   t.ok(segments.sealed().length > 3)
-  t.ok(cache.stats.hits > 0 && cache.stats.misses > 0 && cache.stats.bytes <= 600_000)
+  t.ok(shared.cache.stats.hits > 0 && shared.cache.stats.misses > 0 && shared.cache.stats.bytes <= 600_000)
   await segments.close()
 })
 
@@ -191,8 +191,8 @@ t.test('a cursor rejects overlapping reads, and returns nothing if it is closed 
 
 t.test('a thousand cursors share reads, open files and memory', async t => {
   const disk = newDisk()
-  const cache = new ReadCache({ bytesMax: MIB, openFilesMax: 4, readsMax: 3 })
-  const limits = { cache, segmentBytesMax: 200_000, tailBytesMax: 0 }
+  const shared = createReadResources({ cacheBytesMax: MIB, openFilesMax: 4, readsMax: 3 })
+  const limits = { ...shared, segmentBytesMax: 200_000, tailBytesMax: 0 }
   const segments = await openEmpty(disk, limits)
   const model = new Model()
   for (let i = 0; i < 4000; i++) model.append(segments, [500])
@@ -214,14 +214,16 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
     return cursor.token > i * 4 || i * 4 === model.events.length
   })
   t.ok((await Promise.all(everywhere)).every(Boolean))
-  const { bytes, openFiles, waitingReads, hits, misses } = cache.stats
+  const { bytes, hits, misses } = shared.cache.stats
+  const openFiles = shared.openFiles.open
+  const waitingReads = shared.readSlots.waiting
   t.ok(
     bytes <= MIB && openFiles <= 4 + 3 && waitingReads === 0 && hits > 0 && misses > 0,
-    JSON.stringify(cache.stats)
+    JSON.stringify(shared.cache.stats)
   )
   await reopened.close()
-  t.equal(cache.stats.entries, 0)
-  t.equal(cache.stats.openFiles, 0)
+  t.equal(shared.cache.stats.entries, 0)
+  t.equal(shared.openFiles.open, 0)
 })
 
 t.test('a sequential reader rarely waits, because the next blocks are prefetched', async t => {
@@ -232,8 +234,8 @@ t.test('a sequential reader rarely waits, because the next blocks are prefetched
   for (let i = 0; i < 12_000; i++) model.append(segments, [500])
   const at = await checkpoint(segments)
   await segments.close()
-  const cache = new ReadCache()
-  const reopened = await reopen(disk, at, { ...limits, cache })
+  const shared = createReadResources()
+  const reopened = await reopen(disk, at, { ...limits, ...shared })
   const cursor = reopened.cursor(0)
   let waits = 0
   for (;;) {
@@ -242,8 +244,8 @@ t.test('a sequential reader rarely waits, because the next blocks are prefetched
     if ((await next).events.length === 0) break
     await setImmediate()
   }
-  t.ok(waits <= 6, `${waits} waits for ${cache.stats.readsAhead} prefetched blocks`)
-  t.ok(cache.stats.readsAhead > 30)
+  t.ok(waits <= 6, `${waits} waits for ${shared.cache.stats.readsAhead} prefetched blocks`)
+  t.ok(shared.cache.stats.readsAhead > 30)
 })
 
 t.test('nearby events are read together, distant ones separately, and long ones in full', async t => {
@@ -287,7 +289,7 @@ t.test('nearby events are read together, distant ones separately, and long ones 
 })
 
 t.test('a flood of reads in one context does not delay the reads of another', async t => {
-  const limits = { cache: new ReadCache({ bytesMax: 0, readsMax: 1 }), tailBytesMax: 0 }
+  const limits = { ...createReadResources({ cacheBytesMax: 0, readsMax: 1 }), tailBytesMax: 0 }
   async function openStored() {
     const disk = newDisk()
     const segments = await openEmpty(disk, limits)
@@ -307,11 +309,11 @@ t.test('a flood of reads in one context does not delay the reads of another', as
     await readBusy()
     completed++
   })
-  t.ok(limits.cache.stats.waitingReads > 100)
+  t.ok(limits.readSlots.waiting > 100)
   await readOther()
   t.ok(completed < 10, `${completed} reads of the flood came first`)
   await Promise.all(flood)
-  t.equal(limits.cache.stats.waitingReads, 0)
+  t.equal(limits.readSlots.waiting, 0)
 })
 
 t.test('a point read reads nothing beyond its size limit', async t => {
@@ -321,8 +323,8 @@ t.test('a point read reads nothing beyond its size limit', async t => {
   for (let i = 0; i < 1000; i++) model.append(segments, [1000])
   const at = await checkpoint(segments)
   await segments.close()
-  const cache = new ReadCache({ bytesMax: 8 * MIB, readsMax: 4 })
-  const reopened = await reopen(disk, at, { cache, tailBytesMax: 0 })
+  const shared = createReadResources({ cacheBytesMax: 8 * MIB, readsMax: 4 })
+  const reopened = await reopen(disk, at, { ...shared, tailBytesMax: 0 })
   t.teardown(() => reopened.close())
   await reopened.cursor(0).next(1, 1)
   const positions = Array.from({ length: 40 }, (_, i) => framePositions(model, i)[0]!)

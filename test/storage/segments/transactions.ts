@@ -2,7 +2,7 @@ import { silentLogger } from '../../../src/kernel/index.js'
 import type { FileSystem } from '../../../src/storage/file-system.js'
 import type { EventSegments, EventSegmentsOptions } from '../../../src/storage/segments/event-segments.js'
 import { encodeEventFrames } from '../../../src/storage/segments/format/event-frames.js'
-import { ReadCache } from '../../../src/storage/segments/read/read-cache.js'
+import { createReadResources } from '../../../src/storage/segments/read/read-resources.js'
 import type { RecordLocation, TransactionRecord } from '../../../src/storage/segments/types.js'
 
 export const DIRECTORY = '/data/orders'
@@ -14,7 +14,7 @@ export function optionsOn(fs: FileSystem, changes: Partial<EventSegmentsOptions>
     suffix: '.events',
     segmentBytesMax: 4096,
     tailBytesMax: 1024,
-    cache: new ReadCache(),
+    ...createReadResources(),
     log: silentLogger,
     ...changes
   }

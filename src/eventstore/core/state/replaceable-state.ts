@@ -8,8 +8,8 @@ export interface LiveState<State> {
    * if the data is corrupt.
    */
   read<T>(read: (state: State) => Promise<T>): Promise<T>
-  /** Like `read`, for a streamed result. When the callback is retried, it must resume after the last chunk that was yielded. */
-  readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
+  /** Like `read`, for a streamed result. `advance` sees each chunk just before it is yielded. A retried `read` must resume after it. */
+  readChunks<T>(read: (state: State) => AsyncIterable<T>, advance?: (chunk: T) => void): AsyncGenerator<T>
 }
 
 /** The state that serves client reads. While a state transfer replaces it, reads wait. They then continue with the new state. */
@@ -66,12 +66,16 @@ export class ReplaceableState<State> implements LiveState<State> {
     }
   }
 
-  async *readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
+  async *readChunks<T>(
+    read: (state: State) => AsyncIterable<T>,
+    advance?: (chunk: T) => void
+  ): AsyncGenerator<T> {
     for (;;) {
       const state = await this.#settled()
       try {
         for await (const chunk of read(state)) {
           if (!this.#isCurrent(state)) break
+          advance?.(chunk)
           yield chunk
         }
       } catch (error) {
@@ -107,7 +111,7 @@ export class LiveStateView<Whole, State> implements LiveState<State> {
     return this.whole.read(whole => read(this.select(whole)))
   }
 
-  readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
-    return this.whole.readChunks(whole => read(this.select(whole)))
+  readChunks<T>(read: (state: State) => AsyncIterable<T>, advance?: (chunk: T) => void): AsyncGenerator<T> {
+    return this.whole.readChunks(whole => read(this.select(whole)), advance)
   }
 }

@@ -128,23 +128,22 @@ export class DcbReads {
     }
   }
 
-  async *#select(
+  #select(
     { from, criteria }: EventQuery,
     format: BatchFormat,
     { head, caller, deleted }: { head: number; caller: Cancellable; deleted: 'fail' | 'skip' }
   ): AsyncGenerator<EventBatch> {
     const slicer = this.store.createTimeSlicer(caller)
     let next = from
-    for await (const batch of this.state.readChunks(state =>
+    const read = (state: DcbState) =>
       state.search(criteria, slicer).batches(format, next, head, async at => {
         const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, slicer) : undefined
         if (token !== undefined)
           throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)
       })
-    )) {
+    return this.state.readChunks(read, batch => {
       if (batch.count > 0) next = batch.nextToken
-      yield batch
-    }
+    })
   }
 
   /** Streams never complete with OK, because clients reopen a stream only after an error. */

@@ -80,7 +80,7 @@ export class ContextStateSource implements StateSource {
       for (let offset = from; offset < summary.fileLength; ) {
         this.#assertPinned()
         const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, summary.fileLength - offset))
-        const count = await this.options.cache.limiter.run(() => file.read(bytes, offset))
+        const count = await this.options.readSlots.run(() => file.read(bytes, offset))
         if (count < bytes.length) throw deletedError(path)
         yield encodeChunk({ kind: 'segment', manifestIndex, offset, bytes })
         offset += count

@@ -117,7 +117,7 @@ export class SegmentRetention {
    */
   offload(summary: SegmentSummary, evidence: DeletionEvidence, isStillSafe: () => boolean): Promise<boolean> {
     return this.runExclusive(async replacement => {
-      const { fs, cache } = this.options
+      const { fs, openFiles } = this.options
       let isFull = false
       await writeStub(fs, replacement, summary).catch((error: unknown) => {
         if (!(error instanceof StorageFullError)) throw error
@@ -129,7 +129,7 @@ export class SegmentRetention {
       segment.corruption = undefined
       await segment.patched
       // Disk space is reclaimed only once the file is closed.
-      await cache.files.close(segment)
+      await openFiles.close(segment)
       const { path } = segment
       if (isFull) await shrinkToStub(fs, { path, summary }, evidence)
       else await replaceEventFile(fs, { from: replacement, path }, evidence)
@@ -168,12 +168,12 @@ export class SegmentRetention {
   /** Removes the files that end at or before the token. A durable checkpoint must already record that their events are deleted. */
   removeBefore(token: number): Promise<void> {
     return this.runExclusive(async () => {
-      const { fs, cache } = this.options
+      const { fs, cache, openFiles } = this.options
       for (const segment of this.isHeld ? [] : this.list.removeBefore(token)) {
         segment.closed = true
         await segment.patched
         cache.evictFile(segment.cacheId)
-        await cache.files.close(segment)
+        await openFiles.close(segment)
         await unlinkEventFile(fs, segment.path, {
           kind: 'expired',
           nextToken: segment.nextToken,

@@ -90,11 +90,11 @@ export class SegmentVersions {
 
   /** Closes the old `Segment` before the rename, so that its readers never see the new file. */
   async #swapFiles(old: Segment, next: Segment, path: string): Promise<void> {
-    const { fs, cache } = this.options
+    const { fs, cache, openFiles } = this.options
     old.closed = true
     try {
       await old.patched
-      await cache.files.close(old)
+      await openFiles.close(old)
       await replaceEventFile(fs, { from: path, path: next.path }, { kind: 'successor' })
     } catch (error) {
       old.closed = false

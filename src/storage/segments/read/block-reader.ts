@@ -1,13 +1,14 @@
 import { setMaxListeners } from 'node:events'
 import { type Limiter, Semaphore } from '../../../kernel/index.js'
-import type { JobFile } from '../../read-task.js'
+import type { Cacheable, JobFile } from '../../read-task.js'
 import type { BlockIndex } from '../format/block-index.js'
 import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
 import type { Segment } from '../segment.js'
 import { corruptSegmentError, isMediaError } from '../segment-errors.js'
 import { summarizeSegment } from '../segment-summary.js'
 import type { OffloadedReader } from '../types.js'
-import { cacheKey, type ReadCache } from './read-cache.js'
+import { cacheKey } from './read-cache.js'
+import type { ReadResources } from './read-resources.js'
 import { type BlockExtent, SegmentBlock } from './segment-block.js'
 
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
@@ -23,10 +24,10 @@ export class BlockReader {
   readonly #diskReads: Limiter
 
   constructor(
-    readonly cache: ReadCache,
+    private readonly shared: Pick<ReadResources, 'cache' | 'openFiles' | 'readSlots'>,
     private readonly readOffloaded?: OffloadedReader
   ) {
-    this.#diskReads = cache.limiter.newQueue()
+    this.#diskReads = shared.readSlots.newQueue()
     // Every read that waits for a repair adds a listener.
     setMaxListeners(0, this.closing.signal)
   }
@@ -40,12 +41,14 @@ export class BlockReader {
   }
 
   index(segment: Segment): BlockIndex | Promise<BlockIndex> {
-    if (segment.index !== undefined) return segment.index
-    const key = cacheKey(segment.cacheId, 0)
-    return (
-      this.cache.get<BlockIndex>(key) ??
-      this.cache.load(key, () => this.#loadIndex(segment), this.limiterFor(segment))
-    )
+    return segment.index ?? this.cached(segment, 0, () => this.#loadIndex(segment))
+  }
+
+  /** Returns an item of a segment (see `cacheKey`) from the cache, or loads and caches it. */
+  cached<T extends Cacheable>(segment: Segment, item: number, load: () => Promise<T>): T | Promise<T> {
+    const { cache } = this.shared
+    const key = cacheKey(segment.cacheId, item)
+    return cache.get<T>(key) ?? cache.load(key, load, this.limiterFor(segment))
   }
 
   block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
@@ -55,18 +58,20 @@ export class BlockReader {
         this.#loadBlock(segment, locateBlock(segment, index, block), false)
       )
     const key = cacheKey(segment.cacheId, block + 1)
-    const known = this.cache.get<SegmentBlock>(key)
+    const known = this.shared.cache.get<SegmentBlock>(key)
     if (known !== undefined) return known
     const location = locateBlock(segment, index, block)
-    return this.cache.load(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
+    return this.shared.cache.load(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
   }
 
   /** Prefetches a block that a sequential reader will need soon, unless that would slow down other readers. */
   readAhead(segment: Segment, index: BlockIndex, block: number): void {
     const key = cacheKey(segment.cacheId, block + 1)
-    if (segment.corruption !== undefined || !this.cache.canReadAhead || this.cache.has(key)) return
+    const { cache, readSlots } = this.shared
+    const isDiskBusy = readSlots.available <= readSlots.permits / 2
+    if (segment.corruption !== undefined || isDiskBusy || !cache.canReadAhead || cache.has(key)) return
     const location = locateBlock(segment, index, block)
-    this.cache.loadAhead(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
+    cache.loadAhead(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
   }
 
   /** Fills `target` with the bytes at `position`. Throws StorageCorruptionError if the file is too short. */
@@ -109,7 +114,7 @@ export class BlockReader {
     if (corruption !== undefined && corruption.identity !== 'proven')
       throw corruptSegmentError(path, 0, corruption.reason)
     try {
-      return await this.cache.files.read(segment, target, position)
+      return await this.shared.openFiles.read(segment, target, position)
     } catch (error) {
       if (segment.isOffloaded) return this.#readRemote(segment, target, position)
       if (isMediaError(error)) throw corruptSegmentError(path, position, 'the disk cannot read it', error)

@@ -7,6 +7,7 @@ import { locateBlock } from './block-reader.js'
 import type { EventEncoding, EventTaskInput } from './event-task.js'
 import { GUESS_BYTES } from './point-read.js'
 import type { SegmentReadDeps } from './read-deps.js'
+import type { ReadResources } from './read-resources.js'
 import type { BlockExtent } from './segment-block.js'
 import { ShiftReader } from './shift-reader.js'
 
@@ -40,9 +41,11 @@ export class JobReader {
   /** Replays queue as an owner of their own, so that the context's other reads take turns with them. */
   readonly #owners: { readonly replays: number; readonly others: number }
 
-  constructor(private readonly source: SegmentReadDeps) {
-    const { cache } = source.blocks
-    this.#owners = { replays: cache.newId(), others: cache.newId() }
+  constructor(
+    private readonly source: SegmentReadDeps,
+    private readonly shared: Pick<ReadResources, 'readScheduler' | 'openFiles'>
+  ) {
+    this.#owners = { replays: shared.readScheduler.newOwner(), others: shared.readScheduler.newOwner() }
   }
 
   /** Reads at least the first of the events with `fromToken` ≤ token < `toToken`. */
@@ -106,11 +109,10 @@ export class JobReader {
 
   /** Groups the leading locations by segment, as far as one job can read them. */
   #group({ segmentTokens, positions }: EventLocations) {
-    const { blocks } = this.source
     const segments: Segment[] = []
     const groupEnds: number[] = []
     const dataEnds: number[] = []
-    const segmentsMax = blocks.cache.files.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
+    const segmentsMax = this.shared.openFiles.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
     for (let i = 0; i < positions.length && segments.length < segmentsMax; ) {
       const segment = this.#readableSegment(segmentTokens[i]!)
       if (segment === undefined || segment === segments.at(-1)) break
@@ -141,7 +143,7 @@ export class JobReader {
     prepare: (run: RunJob) => Promise<Output | undefined>
   ): Promise<Output | undefined> {
     const owner = remainingEvents >= REPLAY_EVENTS_MIN ? this.#owners.replays : this.#owners.others
-    return this.source.blocks.cache.scheduler.schedule(kind, owner, prepare).catch(() => undefined)
+    return this.shared.readScheduler.schedule(kind, owner, prepare).catch(() => undefined)
   }
 
   #run<Format, Output extends TaskOutput>(
@@ -151,7 +153,7 @@ export class JobReader {
     input: EventTaskInput<Format>
   ): Promise<Output> {
     const { blocks } = this.source
-    return blocks.cache.files.pin(segments, open => {
+    return this.shared.openFiles.pin(segments, open => {
       const files = segments.map((segment, i) => blocks.fileOf(segment, open[i]!.descriptor))
       return run({ task, input, files, staysInProcess })
     })

@@ -1,22 +1,6 @@
 import { LRUCache } from 'lru-cache'
-import { defaultNumber, type Limiter, Semaphore } from '../../../kernel/index.js'
-import { CacheBudget } from '../../cache-budget.js'
-import { ReadScheduler } from '../../read-scheduler.js'
-import type { Cacheable, ReadWorkers, TaskCache } from '../../read-task.js'
-import { OpenFileCache } from './open-file-cache.js'
-
-export interface ReadCacheOptions {
-  /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
-  readonly bytesMax?: number
-  /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
-  readonly tailsBytesMax?: number
-  /** Maximum number of segment files open for reading. Default: 128. */
-  readonly openFilesMax?: number
-  /** Maximum number of concurrent reads in the thread pool. Default: 8. */
-  readonly readsMax?: number
-  /** The threads for read jobs. Default: none, so that all jobs run in process. */
-  readonly workers?: ReadWorkers | undefined
-}
+import { defaultNumber, type Limiter } from '../../../kernel/index.js'
+import type { Cacheable, TaskCache } from '../../read-task.js'
 
 interface Entry {
   readonly value: Cacheable
@@ -29,15 +13,6 @@ const ITEMS_PER_FILE = 2 ** 20
 
 /** A process-wide LRU cache of verified blocks and block indexes. */
 export class ReadCache implements TaskCache {
-  readonly files: OpenFileCache
-  readonly scheduler: ReadScheduler
-  /**
-   * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
-   * readers, because each reader waits for its queued read. Each context reads through a queue of its own (see `Semaphore.newQueue`).
-   */
-  readonly limiter: Semaphore
-  readonly tails: CacheBudget
-  readonly bytesMax: number
   readonly #entries: LRUCache<number, Entry>
   readonly #loading = new Map<number, Promise<Cacheable>>()
   #lastId = 0
@@ -46,16 +21,11 @@ export class ReadCache implements TaskCache {
   #misses = 0
   #readsAhead = 0
 
-  constructor(options: ReadCacheOptions = {}) {
-    this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
+  constructor(readonly bytesMax = defaultNumber('myelin.event.read-cache-size')) {
     this.#entries = new LRUCache({
       maxSize: Math.max(1, Math.floor(this.bytesMax)),
       dispose: entry => this.#markUsed(entry)
     })
-    this.files = new OpenFileCache(options.openFilesMax ?? 128)
-    this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
-    this.limiter = new Semaphore(options.readsMax ?? 8)
-    this.scheduler = new ReadScheduler(this, options.workers)
   }
 
   get stats() {
@@ -64,9 +34,7 @@ export class ReadCache implements TaskCache {
       entries: this.#entries.size,
       hits: this.#hits,
       misses: this.#misses,
-      readsAhead: this.#readsAhead,
-      openFiles: this.files.open,
-      waitingReads: this.limiter.waiting
+      readsAhead: this.#readsAhead
     }
   }
 
@@ -98,9 +66,9 @@ export class ReadCache implements TaskCache {
     return this.#load(key, () => limiter.run(load), false)
   }
 
-  /** Whether read-ahead is allowed. Most read slots must be free, and only a few prefetched blocks may be waiting to be used. */
+  /** Whether there is room for read-ahead: only a few prefetched blocks may be waiting to be used. */
   get canReadAhead(): boolean {
-    return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
+    return this.#aheadBytes < this.bytesMax / 4
   }
 
   loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter): void {

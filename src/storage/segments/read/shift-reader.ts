@@ -12,7 +12,6 @@ import {
 import type { Segment } from '../segment.js'
 import { corruptSegmentError } from '../segment-errors.js'
 import type { BlockReader } from './block-reader.js'
-import { cacheKey } from './read-cache.js'
 
 /** Item numbers in the read cache, chosen to be above the block numbers of the largest possible segment. */
 const CacheItem = { count: 0x8000, directory: 0x8001, firstPage: 0x8002 } as const
@@ -47,12 +46,7 @@ export class ShiftReader {
   }
 
   #read(item: number, range: SectionRange): Buffer | Promise<Buffer> {
-    const { cache } = this.blocks
-    const key = cacheKey(this.segment.cacheId, item)
-    return (
-      cache.get<Buffer>(key) ??
-      cache.load(key, () => this.#load(range, verifySection), this.blocks.limiterFor(this.segment))
-    )
+    return this.blocks.cached(this.segment, item, () => this.#load(range, verifySection))
   }
 
   async #load(range: SectionRange, decode: (bytes: Buffer) => Buffer | undefined): Promise<Buffer> {

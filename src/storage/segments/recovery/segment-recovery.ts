@@ -12,7 +12,7 @@ import {
 } from '../format/segment-extent.js'
 import { TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
-import type { ReadCache } from '../read/read-cache.js'
+import type { ReadResources } from '../read/read-resources.js'
 import { scanRecords } from '../read/record-scan.js'
 import { FOREIGN_FILE_REASON, readUnverified, wholeFileCorruption } from '../repair/corruption-scan.js'
 import { parseSegmentFileName, Segment, segmentPath, TEMPORARY_FILES } from '../segment.js'
@@ -28,8 +28,7 @@ import type {
 } from '../types.js'
 import { matchesManifest } from './segment-identity.js'
 
-export interface SegmentFilesOptions extends SegmentDirectory {
-  readonly cache: ReadCache
+export interface SegmentFilesOptions extends SegmentDirectory, ReadResources {
   readonly log: Logger
   /** Overrides `EXTENT_BYTES` in tests. Must never change for a context that has data. */
   readonly extentBytes?: number

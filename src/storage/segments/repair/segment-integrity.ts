@@ -11,6 +11,7 @@ import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from '../segment.js'
 import { UnreadableSegmentError } from '../segment-errors.js'
 import { isSameSegment, summarizeSegment } from '../segment-summary.js'
 import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from '../types.js'
+import type { SegmentWriter } from '../write/segment-writer.js'
 import { type BeforeReadHook, findCorruption, readUnverified } from './corruption-scan.js'
 import { repairRecords } from './partial-repair.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
@@ -20,9 +21,7 @@ import { patchFile, rebuildSegment } from './segment-repair.js'
 interface Dependencies extends Pick<SegmentReadDeps, 'segments' | 'blocks'> {
   readonly retention: SegmentRetention
   readonly versions: SegmentVersions
-  readonly flush: () => Promise<void>
-  readonly failWriter: (error: StorageIoError) => StorageIoError
-  readonly reopenWriter: (segment: Segment) => Promise<void>
+  readonly writer: SegmentWriter
 }
 
 /** Detects, tracks and repairs corruption in open segments. The caller schedules the work, and must run only one repair at a time. */
@@ -160,7 +159,7 @@ export class SegmentIntegrity {
     const expected = summarizeSegment(segment)
     if (expected === undefined || expected.dataLength === 0) return
     if (segment.isOffloaded) return this.#checkStub(segment)
-    if (segment.written < expected.fileLength) await this.dependencies.flush()
+    if (segment.written < expected.fileLength) await this.dependencies.writer.flush()
     const { fileChanges } = segment
     const found = await findCorruption(fs, segment.path, expected, async bytes => {
       await throttle?.(bytes)
@@ -187,14 +186,14 @@ export class SegmentIntegrity {
   }
 
   async #setCorruption(segment: Segment, corruption: Corruption | undefined): Promise<void> {
-    const { cache } = this.options
+    const { cache, openFiles } = this.options
     segment.corruption = corruption
     if (corruption === undefined) this.#corrupt.delete(segment)
     else this.#corrupt.add(segment)
     cache.evictFile(segment.cacheId)
     this.repairs?.changed()
     // The descriptor may refer to a file that has been removed or replaced.
-    await cache.files.reopen(segment)
+    await openFiles.reopen(segment)
   }
 
   async #repair(
@@ -217,7 +216,7 @@ export class SegmentIntegrity {
       check: () => this.dependencies.blocks.closing.signal.throwIfAborted()
     }
     try {
-      await this.dependencies.flush()
+      await this.dependencies.writer.flush()
       if (segment.sealed && segment.writer === undefined) {
         const { replace } = await this.dependencies.versions.rebuild(rebuilding)
         await this.dependencies.retention.runExclusive(replace)
@@ -229,11 +228,11 @@ export class SegmentIntegrity {
           patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
             (error: unknown) => {
               // The failed fsync may also have lost appended records.
-              throw error instanceof StorageIoError ? this.dependencies.failWriter(error) : error
+              throw error instanceof StorageIoError ? this.dependencies.writer.fail(error) : error
             }
           )
         )
-        await this.dependencies.reopenWriter(segment)
+        await this.dependencies.writer.reopen(segment)
         // Check again. If the file had been removed externally, the patch recreated it without the records appended in the meantime.
         await this.#check(segment)
         if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
@@ -257,18 +256,18 @@ export class SegmentIntegrity {
       (error: unknown) => {
         // The failed fsync may also have lost appended records.
         if (error instanceof StorageIoError && segment.writer !== undefined)
-          throw this.dependencies.failWriter(error)
+          throw this.dependencies.writer.fail(error)
         this.options.log.warn({ file: path, error }, 'failed to write repaired records')
       }
     )
   }
 
   async #fileOf(token: number): Promise<RecordFile | undefined> {
-    const { segments, flush } = this.dependencies
+    const { segments, writer } = this.dependencies
     if (token < segments.all[0]!.firstToken || token >= segments.active.nextToken) return undefined
     const segment = segments.segmentForToken(token)
     if (segment.isOffloaded || segment.corruption?.identity === 'foreign') return undefined
-    if (segment.written < segment.fileLength) await flush()
+    if (segment.written < segment.fileLength) await writer.flush()
     if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))
     return this.#files.get(segment)
   }

@@ -10,7 +10,12 @@ import {
   RESTART_DELAY_MS
 } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
 import type { JobKind } from '../../../../src/storage/index.js'
-import { type JobFile, NodeFileSystem, ReadCache, type ReadWorkers } from '../../../../src/storage/index.js'
+import {
+  createReadResources,
+  type JobFile,
+  NodeFileSystem,
+  type ReadWorkers
+} from '../../../../src/storage/index.js'
 import { until } from '../../../support/cluster-processes.js'
 import { testDirectory } from '../../../support/test-directory.js'
 import { testPool, WORKER_BYTES } from './test-pool.js'
@@ -35,7 +40,7 @@ async function openFile(t: Test): Promise<JobFile> {
 
 /** Returns a function that runs one step as a job. */
 function stepper(workers: ReadWorkers, files: JobFile[] = []) {
-  const { scheduler } = new ReadCache({ workers })
+  const { readScheduler: scheduler } = createReadResources({ workers })
   return (input: Step = {}, kind: JobKind = 'short', isCancelled = () => false, owner = 1) => {
     const pause = () => (isCancelled() ? Promise.reject(new Error('cancelled in process')) : setImmediate())
     const job = { task: stepTask, input, files, control: { pause, isCancelled } }
@@ -173,7 +178,7 @@ t.test('a file without a descriptor is read in process', async t => {
 })
 
 t.test('each kind of job has its own limit, and the owners of waiting jobs take turns', async t => {
-  const { scheduler } = new ReadCache()
+  const { readScheduler: scheduler } = createReadResources()
   const started: string[] = []
   const finish: (() => void)[] = []
   const submit = (kind: JobKind, owner: number) =>

@@ -37,7 +37,7 @@ export class SSTableFiles {
     version: number
   ) {
     this.#directory = versionPath(options.directory, version)
-    this.#diskReads = options.cache.limiter.newQueue()
+    this.#diskReads = options.readSlots.newQueue()
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { JobControl, ReadCache, RunJob } from '../../../../storage/index.js'
+import type { JobControl, ReadScheduler, RunJob } from '../../../../storage/index.js'
 import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { type IndexMatch, type Page, type SearchRange, searchedRangeEnd } from './posting-list.js'
@@ -26,10 +26,10 @@ export class TableSearcher {
   readonly #owner: number
 
   constructor(
-    private readonly cache: ReadCache,
+    private readonly scheduler: ReadScheduler,
     private readonly currentTables: () => readonly SSTable[]
   ) {
-    this.#owner = cache.newId()
+    this.#owner = scheduler.newOwner()
   }
 
   /** Searches one or more tables. The first must cover `range.from`. Throws `UnusableTableError` if one is corrupt or has been closed. */
@@ -39,7 +39,7 @@ export class TableSearcher {
     if (slicer.isSpent) await slicer.pause()
     if (query.tables.length === 0) return { found: [], next: query.end }
     const page =
-      isShort && (await this.cache.scheduler.schedule('short', this.#owner, run => runSearch(run, query)))
+      isShort && (await this.scheduler.schedule('short', this.#owner, run => runSearch(run, query)))
     return page || this.#searchFirstTable(query, slicer)
   }
 
@@ -58,7 +58,7 @@ export class TableSearcher {
   }
 
   async #searchFirstTable({ criteria, range, tables, end }: TableQuery, slicer: TimeSlicer): Promise<Page> {
-    const { scheduler } = this.cache
+    const { scheduler } = this
     const table = tables[0]!
     const query = {
       criteria: pruneCriteria(table, criteria),

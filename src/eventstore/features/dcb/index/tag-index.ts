@@ -84,7 +84,7 @@ export class TagIndex {
   ) {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
-    this.#searcher = new TableSearcher(options.cache, () => this.#tables)
+    this.#searcher = new TableSearcher(options.readScheduler, () => this.#tables)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]

@@ -1,0 +1,43 @@
+import { Semaphore } from '../../../kernel/index.js'
+import { CacheBudget } from '../../cache-budget.js'
+import { ReadScheduler } from '../../read-scheduler.js'
+import type { ReadWorkers } from '../../read-task.js'
+import { OpenFileCache } from './open-file-cache.js'
+import { ReadCache } from './read-cache.js'
+
+/** The bounded resources that the readers of all contexts on a node share. */
+export interface ReadResources {
+  readonly cache: ReadCache
+  readonly openFiles: OpenFileCache
+  /**
+   * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
+   * readers, because each reader waits for its queued read. Each context reads through a queue of its own (see `Semaphore.newQueue`).
+   */
+  readonly readSlots: Semaphore
+  readonly readScheduler: ReadScheduler
+  readonly tailBudget: CacheBudget
+}
+
+export interface ReadResourceOptions {
+  /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
+  readonly cacheBytesMax?: number
+  /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
+  readonly tailsBytesMax?: number
+  /** Maximum number of segment files open for reading. Default: 128. */
+  readonly openFilesMax?: number
+  /** Maximum number of concurrent reads in the thread pool. Default: 8. */
+  readonly readsMax?: number
+  /** The threads for read jobs. Default: none, so that all jobs run in process. */
+  readonly workers?: ReadWorkers | undefined
+}
+
+export function createReadResources(options: ReadResourceOptions = {}): ReadResources {
+  const cache = new ReadCache(options.cacheBytesMax)
+  return {
+    cache,
+    openFiles: new OpenFileCache(options.openFilesMax ?? 128),
+    readSlots: new Semaphore(options.readsMax ?? 8),
+    readScheduler: new ReadScheduler(cache, options.workers),
+    tailBudget: new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
+  }
+}
