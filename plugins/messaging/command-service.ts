@@ -30,8 +30,9 @@ export function commandService(
 ): GrpcService {
   const intake = new RequestIntake('command', commands, interception)
   const dispatch = (call: UnaryCall, command: Buffer, reply: (response: Buffer) => void) => {
-    const pending = commands.dispatch(call.context, command, reply)
-    if (pending !== undefined) call.onCancel(() => commands.abandon(pending))
+    const router = commands.context(call.context)
+    const pending = router.dispatch(command, reply)
+    if (pending !== undefined) call.onCancel(() => router.abandon(pending))
   }
   return {
     methods: [

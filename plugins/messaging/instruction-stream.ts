@@ -5,6 +5,7 @@ import type { OversizeReader, StreamCall, StreamListener } from '../../src/wire/
 import {
   admit,
   decodeMessage,
+  encodeMessage,
   MalformedMessageError,
   MessageOutline,
   type MessageSchema,
@@ -12,9 +13,9 @@ import {
   retainableSlice,
   ServerError,
   scanEnvelope,
-  validateMessage
+  validateMessage,
+  wrapMessage
 } from '../../src/wire/index.js'
-import { InstructionAcks } from './instruction-acks.js'
 
 /** Maximum number of warnings logged per stream. Without this limit, a client could fill the disk by sending invalid messages. */
 const WARNINGS_MAX = 10
@@ -59,6 +60,9 @@ export interface InstructionStreamOptions {
   /** Called instead of `process` for a message that is invalid. */
   readonly refuse?: (message: Buffer, error: unknown) => void
 }
+
+/** The server stops reading from a client when this many acks are waiting for the client to read them. */
+const UNREAD_ACKS_MAX = 1000
 
 /** Receives and acknowledges the instructions on a command, query or platform stream. */
 export class InstructionStream implements StreamListener {
@@ -199,7 +203,7 @@ export class InstructionStream implements StreamListener {
   #receive(field: number, request: Buffer, instructionId: string): void {
     try {
       if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
-      if (this.options.process(field, request)) this.#acks.received(instructionId)
+      if (this.options.process(field, request)) this.#acks.send(instructionId)
       else this.#acks.unsupported(instructionId)
     } catch (error) {
       this.#fail(instructionId, error)
@@ -230,5 +234,50 @@ export class InstructionStream implements StreamListener {
       { clientId: stream.clientId, instructionId: instructionId.slice(0, 100) },
       `a ${sender} rejected an instruction as unsupported`
     )
+  }
+}
+
+/** Acknowledges the instructions on one stream as received, failed or unsupported. Instructions without an id are not acknowledged. */
+export class InstructionAcks {
+  #unread = 0
+  #hasBackpressure = false
+
+  constructor(
+    private readonly call: Pick<StreamCall, 'write' | 'pause' | 'resume'>,
+    /** The number of the `ack` field in messages to the client. */
+    private readonly ackField: number,
+    private readonly nodeName: string
+  ) {}
+
+  unsupported(instructionId: string): void {
+    const details = ['This server does not support the instruction. The client may be newer than the server.']
+    this.send(instructionId, { errorCode: 'AXONIQ-1002', message: 'Unsupported instruction', details })
+  }
+
+  /** Acknowledges an instruction with an error, so that the client does not rely on a failed registration. */
+  failed(instructionId: string, reason: unknown): void {
+    const errorCode = reason instanceof ServerError ? reason.code : 'AXONIQ-0001'
+    const message = reason instanceof Error ? reason.message : String(reason)
+    this.send(instructionId, { errorCode, message, details: [] })
+  }
+
+  /** Resumes reading, if it was paused, after the transport has drained. */
+  resume(): void {
+    if (!this.#hasBackpressure) return
+    if (this.#unread >= UNREAD_ACKS_MAX) this.call.resume()
+    this.#hasBackpressure = false
+    this.#unread = 0
+  }
+
+  /** Acknowledges an instruction as processed, unless `failure` is given. */
+  send(instructionId: string, failure?: { errorCode: string; message: string; details: string[] }): void {
+    if (instructionId === '') return
+    const error = failure && { ...failure, location: this.nodeName }
+    const ack = { instructionId, success: error === undefined, error }
+    if (!this.call.write(wrapMessage(this.ackField, encodeMessage(InstructionAck, ack))))
+      this.#hasBackpressure = true
+    if (!this.#hasBackpressure) return
+    this.#unread++
+    if (this.#unread === UNREAD_ACKS_MAX) this.call.pause()
   }
 }

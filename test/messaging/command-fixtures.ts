@@ -32,5 +32,5 @@ export function dispatchMany(
   options: Parameters<typeof command>[0] = {}
 ) {
   for (let number = 0; number < count; number++)
-    commands.dispatch('default', command(options), responses.reply)
+    commands.context('default').dispatch(command(options), responses.reply)
 }

@@ -104,7 +104,7 @@ function atWork() {
   const stock = new Handler(queries, { clientId: 'stock' })
   const responses = new CommandResponses()
   const send = (options: Parameters<typeof command>[0]) =>
-    commands.dispatch('default', command(options), responses.reply)
+    commands.context('default').dispatch(command(options), responses.reply)
   send({ id: 'first' })
   let isReady = false
   const leaving = messaging.drain(5000).then(() => {
@@ -195,7 +195,7 @@ t.test('an endless streaming query does not prevent a node from stopping', async
   const leaving = messaging.drain(5000)
   const ofTicker = command({ clientId: 'ticker' })
   t.throws(
-    () => commands.dispatch('default', ofTicker, () => {}),
+    () => commands.context('default').dispatch(ofTicker, () => {}),
     elsewhere,
     'a command from the streaming handler is not needed by work in progress'
   )

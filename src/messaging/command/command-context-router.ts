@@ -54,7 +54,10 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     })
   }
 
-  /** Routes a command from a local client; see `CommandRouter.dispatch`. */
+  /**
+   * Routes a `Command` from a local client. `reply` receives exactly one `CommandResponse`, possibly before this method returns. Returns the
+   * pending command for use with `abandon`, or undefined if it has already failed. Throws if `readCommand` or `ShutdownGate` rejects it.
+   */
   dispatch(command: Buffer, reply: CommandCallback): PendingCommand | undefined {
     const pending = this.#receive(readCommand(command), command, reply)
     this.shared.admission.checkMessage(this.name, pending.head.clientId, () => scanRequestMetaData(command))
@@ -164,7 +167,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
   }
 
   #receive(head: ScannedCommand, command: Buffer, caller: CommandCaller): PendingCommand {
-    return new PendingCommand(head, command, caller, this.name, this.shared.clock.monotonicMs())
+    return new PendingCommand(head, command, caller, this.shared.clock.monotonicMs())
   }
 
   /** Starts tracking a command. Returns false, after sending an error to the caller, if a limit is reached or the id is in use. */

@@ -42,7 +42,7 @@ export class PendingCommand {
     /** The encoded `Command`; empty after delivery. */
     public command: Buffer,
     readonly caller: CommandCaller,
-    readonly context: string,
+
     readonly receivedAtMs: number
   ) {}
 

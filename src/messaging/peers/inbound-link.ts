@@ -4,8 +4,13 @@ import type { MessagingComponents } from '../components.js'
 import { PermitGranter } from '../flow/permit-granter.js'
 import { InboundCommandRelay } from './inbound-command-relay.js'
 import { InboundQueryRelay } from './inbound-query-relay.js'
-import { LinkRecordWriter } from './link-record-writer.js'
-import { decodeRecord, type LinkRecord, type PermitsJson, RECORD_KINDS } from './link-records.js'
+import {
+  decodeRecord,
+  type LinkRecord,
+  LinkRecordWriter,
+  type PermitsJson,
+  RECORD_KINDS
+} from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
 import { StreamAdvertiser } from './stream-advertiser.js'
 

@@ -1,18 +1,23 @@
 import { QueryFlowControl, QueryReference, SubscriptionQueryRequest } from '../../wire/generated/query.js'
-import { decodeMessage, scanEnvelope, scanQueryRequest } from '../../wire/index.js'
+import { decodeMessage, type ScannedQuery, scanEnvelope, scanQueryRequest } from '../../wire/index.js'
 import type { MessageFailure } from '../handlers/error-response.js'
 import type { QueryContextRouter } from '../query/query-context-router.js'
+import type { QueryDispatcher } from '../query/query-dispatcher.js'
+import { linkCongestedFailure } from '../query/query-failure.js'
+import type { QueryHandler } from '../query/query-handler.js'
+import { QueryRegistration } from '../query/query-handler.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
+import { QueryTarget } from '../query/query-target.js'
+import { RunningQuery } from '../query/running-query.js'
 import { type FailureJson, RECORD_KINDS } from './link-records.js'
-import { RemoteCallerQuery, type RemoteQueryCaller } from './remote-caller-query.js'
 import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
 import type { StreamAdvertiser } from './stream-advertiser.js'
 
 /** Field numbers of `QueryProviderInbound` in query.proto. */
 const FIELDS = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
 
-/** Passes the queries of another node to local handlers, and sends the outcomes back. */
-export class InboundQueryRelay implements RemoteQueryCaller {
+/** Passes the queries of another node to local handlers, and sends the outcomes back. That node gathers the responses and grants their permits. */
+export class InboundQueryRelay {
   readonly #subscriptions: RemoteCallerSubscriptions
 
   constructor(
@@ -21,10 +26,6 @@ export class InboundQueryRelay implements RemoteQueryCaller {
   ) {
     this.#subscriptions = new RemoteCallerSubscriptions(context, streams)
     context.observers.add(this.#subscriptions).add(streams)
-  }
-
-  now(): number {
-    return this.context.active.now()
   }
 
   /** Processes a `QueryProviderInbound` for the stream with this number. Returns true if the other node spent a permit on the message. */
@@ -62,33 +63,27 @@ export class InboundQueryRelay implements RemoteQueryCaller {
     }
   }
 
-  responded(handler: QueryHandlerStream, response: Buffer): boolean {
+  /** Forwards a `QueryResponse`. Returns false, without sending it, if the link has too many unsent bytes. */
+  responded(handler: QueryHandler, response: Buffer): boolean {
     const { output } = this.streams
     if (output.isFullOfResponses) return false
     output.send(RECORD_KINDS.queryResponse, this.streams.numberOf(handler), response)
     return true
   }
 
-  completed(handler: QueryHandlerStream, queryId: string): void {
+  completed(handler: QueryHandler, queryId: string): void {
     this.streams.output.sendText(RECORD_KINDS.queryCompleted, this.streams.numberOf(handler), queryId)
   }
 
-  returned(handler: QueryHandlerStream, queryId: string): void {
+  /** Sends a query back, because its handler went away before receiving it. */
+  returned(handler: QueryHandler, queryId: string): void {
     this.streams.output.sendText(RECORD_KINDS.queryReturned, this.streams.numberOf(handler), queryId)
   }
 
-  failed(
-    handler: QueryHandlerStream,
-    id: string,
-    { code, message }: MessageFailure,
-    isRefused: boolean
-  ): void {
+  /** Reports a failure. If `isRefused` is set, the query ends for all its handlers, not only for `handler`. */
+  failed(handler: QueryHandler, id: string, { code, message }: MessageFailure, isRefused: boolean): void {
     const failure: FailureJson = { id, code, message, isRefused }
     this.streams.output.sendJson(RECORD_KINDS.queryFailed, this.streams.numberOf(handler), failure)
-  }
-
-  ended(query: RemoteCallerQuery): void {
-    this.context.active.ended(query)
   }
 
   /** Cancels all queries from the other node after the link has closed. The other node reports the errors to the callers. */
@@ -109,7 +104,7 @@ export class InboundQueryRelay implements RemoteQueryCaller {
       return
     }
     const existing = this.#find(id)
-    const query = existing ?? new RemoteCallerQuery(head, Buffer.from(request), this)
+    const query = existing ?? new RemoteCallerQuery(head, Buffer.from(request), this, this.context.active)
     const rejection = existing === undefined ? this.context.active.accept(query) : undefined
     if (rejection === undefined) query.offer(stream)
     else this.failed(stream, id, rejection, true)
@@ -118,5 +113,104 @@ export class InboundQueryRelay implements RemoteQueryCaller {
   #find(id = ''): RemoteCallerQuery | undefined {
     const query = this.context.active.get(id)
     return query instanceof RemoteCallerQuery && query.caller === this ? query : undefined
+  }
+}
+
+/** A query from another node, tracked until the local handlers have completed it. */
+class RemoteCallerQuery extends RunningQuery {
+  #hasResponse = false
+  #isEnded = false
+
+  constructor(
+    head: ScannedQuery,
+    request: Buffer,
+    readonly caller: InboundQueryRelay,
+    private readonly dispatcher: QueryDispatcher
+  ) {
+    super(head, request, dispatcher, 0)
+  }
+
+  get hasSource(): boolean {
+    return this.isStreaming && this.#hasResponse
+  }
+
+  /** Offers the query to a handler. Called once per handler, because several local components may handle the same query. */
+  offer(handler: QueryHandler): void {
+    const target = new QueryTarget(new QueryRegistration(this.head.query, handler), this)
+    this.targets = [...this.targets, target]
+    const failure = target.offer()
+    if (failure === undefined) return
+    this.caller.failed(handler, this.id, failure, true)
+    this.#endIfFinished()
+  }
+
+  /** Allows a handler to send `permits` more responses. */
+  grant(handler: QueryHandler, permits: number): void {
+    this.#targetOf(handler)?.grant(permits)
+  }
+
+  cancel(handler: QueryHandler): void {
+    this.#targetOf(handler)?.cancel()
+    this.#endIfFinished()
+  }
+
+  respond(handler: QueryHandler, response: Buffer): boolean {
+    const target = this.#targetOf(handler)
+    if (target === undefined) return false
+    this.#hasResponse = true
+    if (!this.caller.responded(target.handler, response)) this.#failCongested(target)
+    return true
+  }
+
+  complete(handler: QueryHandler): void {
+    const target = this.#targetOf(handler)
+    if (target === undefined) return
+    target.finish()
+    this.caller.completed(target.handler, this.id)
+    this.#endIfFinished()
+  }
+
+  /** Cancels the query at all handlers, because the link or the context has closed. */
+  terminate(): void {
+    for (const target of this.targets) target.cancel()
+    this.#endIfFinished()
+  }
+
+  /** Enforces only the deadline for delivery. The caller's node enforces the timeout of the query as a whole. */
+  timeOut(): void {
+    this.expireWaiting()
+  }
+
+  targetReturned({ handler }: QueryTarget): void {
+    this.caller.returned(handler, this.id)
+    this.#endIfFinished()
+  }
+
+  protected targetFailed({ handler }: QueryTarget, failure: MessageFailure): void {
+    this.caller.failed(handler, this.id, failure, false)
+    this.#endIfFinished()
+  }
+
+  /** Fails a target because the link is congested. More responses could overflow the connection, which carries all traffic to that node. */
+  #failCongested(target: QueryTarget): void {
+    target.cancel()
+    this.targetFailed(target, linkCongestedFailure(this.head))
+  }
+
+  /**
+   * Finds a handler's unfinished target. If the handler has no target, the lookup falls back to the client id, because a reconnecting
+   * client may respond on its other stream. There is no fallback if the handler's target has finished, because separate applications can
+   * share a client id.
+   */
+  #targetOf(handler: QueryHandler): QueryTarget | undefined {
+    const own = this.targets.findLast(target => target.handler === handler)
+    if (own !== undefined) return own.isFinished ? undefined : own
+    return this.targets.find(target => !target.isFinished && target.handler.clientId === handler.clientId)
+  }
+
+  #endIfFinished(): void {
+    if (this.#isEnded || this.targets.some(({ isFinished }) => !isFinished)) return
+    this.#isEnded = true
+    this.dispatcher.ended(this)
   }
 }

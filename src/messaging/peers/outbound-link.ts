@@ -1,12 +1,12 @@
 import { type Reservation, reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
 import type { MessagingComponents } from '../components.js'
-import { LinkRecordWriter } from './link-record-writer.js'
 import {
   decodeRecord,
   type ExpectedHandlerJson,
   type HandlerJson,
   type LinkRecord,
+  LinkRecordWriter,
   type PermitsJson,
   parseJsonBody,
   RECORD_KINDS

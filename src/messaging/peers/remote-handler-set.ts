@@ -7,7 +7,7 @@ import {
   registrationBytes
 } from '../handlers/handler.js'
 import type { PerContextRouter } from '../handlers/per-context-router.js'
-import type { LinkRecordWriter } from './link-record-writer.js'
+import type { LinkRecordWriter } from './link-records.js'
 import {
   type HandlerJson,
   type HandlerRemovalJson,

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver, PerContextRouter } from '../handlers/per-context-router.js'
-import type { LinkRecordWriter } from './link-record-writer.js'
+import type { LinkRecordWriter } from './link-records.js'
 import {
   type ExpectedHandlerJson,
   type HandlerJson,

@@ -1,9 +1,9 @@
 import { groupBy, type Timer } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
-import { chooseNode, countMatchingTags } from './choose-node.js'
 import type { ClientMover } from './client-mover.js'
 import type { ClientPlacement, NodeWithLoad } from './client-placement.js'
+import { chooseNode, countMatchingTags } from './client-placement.js'
 
 /** Settings for the automatic rebalancing of clients across nodes. */
 export interface BalancingOptions {

@@ -1,6 +1,7 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
-import type { Handler } from '../handlers/handler.js'
+import { type Handler, RESULT_NAMES_MAX } from '../handlers/handler.js'
 import type { SubscriptionFeed } from '../subscription/subscription-feed.js'
+import type { InstanceLoad } from './instance-load.js'
 
 /** A local or remote handler of queries. */
 export interface QueryHandler extends Handler {
@@ -34,4 +35,21 @@ export interface AssignedQuery {
   returned(): void
   /** Fails the task because the connection to the handler was lost. */
   handlerLost(reason: string): void
+}
+
+/** A handler's entry in the route of a query, with its observed load. */
+export class QueryRegistration {
+  readonly resultNames = new Set<string>()
+  /** Undefined unless a `LoadBalancer` has had to choose between this handler and another. */
+  load: InstanceLoad | undefined
+
+  constructor(
+    readonly query: string,
+    readonly stream: QueryHandler
+  ) {}
+
+  /** Records a result type name. At most `RESULT_NAMES_MAX` names are stored, which is harmless because they are only displayed. */
+  addResultName(resultName: string): void {
+    if (this.resultNames.size < RESULT_NAMES_MAX) this.resultNames.add(resultName)
+  }
 }

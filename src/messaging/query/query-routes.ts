@@ -3,7 +3,7 @@ import type { ClientRegistry } from '../clients/client-registry.js'
 import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { HandlerSelector } from './handler-selector.js'
 import type { QueryHandler } from './query-handler.js'
-import { QueryRegistration } from './query-registration.js'
+import { QueryRegistration } from './query-handler.js'
 
 /** The instances of one component that handle a query. */
 interface QueryComponent {

@@ -67,8 +67,8 @@ t.test('command handler registrations', async t => {
     const { messaging } = messagingWith()
     const { stream, out } = handler(messaging.commands, { permits: 1 })
     const responses = new CommandResponses()
-    messaging.commands.dispatch('default', command({ id: 'delivered' }), responses.reply)
-    messaging.commands.dispatch('default', command({ id: 'waiting' }), responses.reply)
+    messaging.commands.context('default').dispatch(command({ id: 'delivered' }), responses.reply)
+    messaging.commands.context('default').dispatch(command({ id: 'waiting' }), responses.reply)
     stream.unsubscribe('order')
     stream.unsubscribe('never subscribed')
     const later = new CommandResponses()
@@ -103,7 +103,7 @@ t.test('when a handler stream closes', async t => {
     const leaving = handler(messaging.commands, { clientId: 'leaving', permits: 2 })
     const responses = new CommandResponses()
     for (let number = 1; number <= 6; number++) {
-      messaging.commands.dispatch('default', command({ id: `c${number}` }), responses.reply)
+      messaging.commands.context('default').dispatch(command({ id: `c${number}` }), responses.reply)
     }
     const staying = handler(messaging.commands, { clientId: 'staying' })
     leaving.stream.close('connection lost')

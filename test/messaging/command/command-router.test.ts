@@ -10,7 +10,7 @@ t.test('delivery of commands and responses', async t => {
     const { out, stream } = handler(messaging.commands)
     const responses = new CommandResponses()
     const sent = Buffer.concat([command({ id: 'c1' }), Buffer.from([0xa2, 0x06, 3, 1, 2, 3])])
-    messaging.commands.dispatch('default', sent, responses.reply)
+    messaging.commands.context('default').dispatch(sent, responses.reply)
     const [received] = out.written
     t.ok(received?.includes(sent), 'the bytes are copied, not re-encoded')
     const envelope = decodeMessage(CommandProviderInbound, received!)
@@ -26,7 +26,7 @@ t.test('delivery of commands and responses', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
     const responses = new CommandResponses()
-    messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+    messaging.commands.context('default').dispatch(command({ id: 'c1' }), responses.reply)
     const response = commandResponse('c1', 'AXONIQ-4002')
     stream.respond(response)
     t.equal(responses.bytes[0], response)
@@ -37,7 +37,7 @@ t.test('delivery of commands and responses', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
     const responses = new CommandResponses()
-    messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+    messaging.commands.context('default').dispatch(command({ id: 'c1' }), responses.reply)
     stream.respond(commandResponse('unknown'))
     stream.respond(commandResponse('c1'))
     stream.respond(commandResponse('c1'))
@@ -53,7 +53,7 @@ t.test('delivery of commands and responses', async t => {
       const foreign = handler(messaging.commands, { context: 'other' })
       const second = handler(messaging.commands, { names: ['something else'] })
       const responses = new CommandResponses()
-      messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+      messaging.commands.context('default').dispatch(command({ id: 'c1' }), responses.reply)
       foreign.stream.respond(commandResponse('c1'))
       t.equal(responses.bytes.length, 0)
       second.stream.respond(commandResponse('c1'))
@@ -86,11 +86,9 @@ t.test('delivery of commands and responses', async t => {
         ['h2', 10]
       ]
       for (const [id, priority] of priorities) {
-        messaging.commands.dispatch(
-          'default',
-          command(priority === undefined ? { id } : { id, priority }),
-          () => {}
-        )
+        messaging.commands
+          .context('default')
+          .dispatch(command(priority === undefined ? { id } : { id, priority }), () => {})
       }
       stream.addPermits('handler', 10)
       t.same(out.commandIds(), ['h', 'h2', 'n', 'n2', 'm'])
@@ -114,10 +112,12 @@ t.test('abandons the commands of a caller that disconnects', async t => {
   const { messaging } = messagingWith()
   const { out, stream } = handler(messaging.commands, { permits: 1 })
   const responses = new CommandResponses()
-  const delivered = messaging.commands.dispatch('default', command({ id: 'delivered' }), responses.reply)
-  const waiting = messaging.commands.dispatch('default', command({ id: 'waiting' }), responses.reply)
-  messaging.commands.abandon(delivered!)
-  messaging.commands.abandon(waiting!)
+  const delivered = messaging.commands
+    .context('default')
+    .dispatch(command({ id: 'delivered' }), responses.reply)
+  const waiting = messaging.commands.context('default').dispatch(command({ id: 'waiting' }), responses.reply)
+  messaging.commands.context('default').abandon(delivered!)
+  messaging.commands.context('default').abandon(waiting!)
   t.equal(messaging.commands.inProgress, 1, 'the delivered command is still being handled')
   stream.addPermits('handler', 5)
   t.same(out.commandIds(), ['delivered'], 'the waiting command is removed')
@@ -160,10 +160,10 @@ t.test('a stopped node ends all streams and accepts no more commands', async t =
 t.test('commands are counted and timed', async t => {
   const { messaging, clock } = messagingWith()
   const { stream } = handler(messaging.commands)
-  messaging.commands.dispatch('default', command({ id: 'c1', name: 'order' }), () => {})
+  messaging.commands.context('default').dispatch(command({ id: 'c1', name: 'order' }), () => {})
   clock.advance(40)
   stream.respond(commandResponse('c1'))
-  messaging.commands.dispatch('default', command({ name: 'unknown' }), () => {})
+  messaging.commands.context('default').dispatch(command({ name: 'unknown' }), () => {})
   const { stats } = messaging.commands
   t.match(
     [...stats.timers.values()],
@@ -191,6 +191,6 @@ t.test('a command just below the maximum size is delivered', async t => {
     ...decodeMessage(Command, command({ id: 'large' })),
     payload: { type: 'Large', revision: '', data }
   })
-  messaging.commands.dispatch('default', large, () => {})
+  messaging.commands.context('default').dispatch(large, () => {})
   t.ok(out.commands()[0]?.payload?.data.equals(data))
 })

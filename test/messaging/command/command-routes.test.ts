@@ -10,7 +10,7 @@ t.test('command handler selection', async t => {
       const handlers = ['one', 'two', 'three'].map(clientId => handler(messaging.commands, { clientId }))
       for (let round = 0; round < 4; round++) {
         for (let key = 0; key < 100; key++) {
-          messaging.commands.dispatch('default', command({ routingKey: `key ${key}` }), () => {})
+          messaging.commands.context('default').dispatch(command({ routingKey: `key ${key}` }), () => {})
         }
       }
       const seen = new Map<string, number>()
@@ -30,7 +30,7 @@ t.test('command handler selection', async t => {
     const handlers = ['one', 'two'].map(clientId => handler(messaging.commands, { clientId }))
     const responses = new CommandResponses()
     for (let round = 0; round < 3; round++) {
-      messaging.commands.dispatch('default', command({ id: 'fixed' }), responses.reply)
+      messaging.commands.context('default').dispatch(command({ id: 'fixed' }), responses.reply)
       for (const { stream } of handlers) stream.respond(commandResponse('fixed'))
     }
     t.same(handlers.map(({ out }) => out.written.length).sort(), [0, 3])

@@ -116,7 +116,7 @@ t.test('a context that fills the capacity for commands does not stop the command
   const other = handler(commands, { context: 'other' })
   const responses = new CommandResponses()
   dispatchMany(commands, 21, responses)
-  commands.dispatch('other', command(), responses.reply)
+  commands.context('other').dispatch(command(), responses.reply)
   t.same([responses.codes, other.out.written.length], [['AXONIQ-1900'], 1])
 })
 

@@ -30,7 +30,7 @@ function measured({ commands, queries }: Messaging, metric: string): string[] {
 t.test('each kind of failure is counted by name and reason', async t => {
   const { messaging, clock } = messagingWith({ commands: { ...defaultOptions.commands, waitingMax: 1 } })
   const { commands, queries } = messaging
-  const send = (name: string) => commands.dispatch('default', command({ name }), ignore)
+  const send = (name: string) => commands.context('default').dispatch(command({ name }), ignore)
   handler(commands, { names: ['slow'] })
   handler(commands, { names: ['busy'], permits: 0 })
   const lost = handler(commands, { names: ['lost'] })
@@ -63,7 +63,7 @@ t.test("failures and latencies are counted once, on the caller's node", async t 
   const { stream } = handler(far.commands)
   const queryHandler = new Handler(far.queries)
   cluster.network.settle()
-  for (const id of ['answered', 'lost']) near.commands.dispatch('default', command({ id }), ignore)
+  for (const id of ['answered', 'lost']) near.commands.context('default').dispatch(command({ id }), ignore)
   near.queries.query('default', queryRequest({ id: 'q' }), new Caller())
   cluster.network.settle()
   cluster.clock.advance(40)

@@ -33,7 +33,10 @@ t.test('a query whose responses congest a link fails, and other messages are una
   const caller = new Caller()
   const responses = new CommandResponses()
   cluster.get('b').queries.query('default', queryRequest({ id: 'q1' }), caller)
-  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ id: 'c1' }), responses.reply)
   cluster.network.settle()
   Object.assign(cluster.network, { windowMax: 1, unsentBytesMax: 2000 })
   for (let n = 0; n < 30; n++) asked.respond('q1', 'x'.repeat(100))

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { peerMetrics } from '../../../plugins/messaging/peer-metrics.js'
+import { peerMetrics } from '../../../plugins/messaging/connection-metrics.js'
 import { handler } from '../command-fixtures.js'
 import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
@@ -10,7 +10,10 @@ t.test('a command reaches its handler on another node, and the caller receives t
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()
   const responses = new CommandResponses()
-  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ id: 'c1' }), responses.reply)
   cluster.network.settle()
   t.same(out.commandIds(), ['c1'])
   const response = commandResponse('c1')
@@ -33,7 +36,10 @@ t.test('all nodes select the same handler for a routing key, regardless of the l
   const owners = new Map<string, number>()
   for (let key = 0; key < 50; key++) {
     for (const name of names) {
-      cluster.get(name).commands.dispatch('default', command({ routingKey: `key ${key}` }), () => {})
+      cluster
+        .get(name)
+        .commands.context('default')
+        .dispatch(command({ routingKey: `key ${key}` }), () => {})
       cluster.network.settle()
       const owner = handlers.findIndex(({ out }) => out.written.length > 0)
       handlers[owner]!.out.written.length = 0
@@ -57,7 +63,10 @@ t.test('nodes exchange the tags of their handlers', async t => {
   const send = (region: string) => {
     const metaData = { region: { data: { $case: 'textValue' as const, value: region } } }
     for (let n = 0; n < 10; n++)
-      cluster.get('b').commands.dispatch('default', command({ metaData }), () => {})
+      cluster
+        .get('b')
+        .commands.context('default')
+        .dispatch(command({ metaData }), () => {})
     cluster.network.settle()
     return [eu, us, late].map(({ out }) => out.written.splice(0).length)
   }
@@ -70,7 +79,10 @@ t.test("a handler's permits and priorities apply across the commands from all no
   const { out, stream } = handler(cluster.get('a').commands, { permits: 1 })
   cluster.network.settle()
   const send = (node: string, id: string, priority: number) => {
-    cluster.get(node).commands.dispatch('default', command({ id, priority }), () => {})
+    cluster
+      .get(node)
+      .commands.context('default')
+      .dispatch(command({ id, priority }), () => {})
     cluster.network.settle()
   }
   send('b', 'first', 0)
@@ -99,16 +111,25 @@ t.test('callers on another node get the same error codes as callers on the same 
   cluster.network.settle()
   const responses = new CommandResponses()
   const send = (id?: string) => {
-    cluster.get('b').commands.dispatch('default', command(id === undefined ? {} : { id }), responses.reply)
+    cluster
+      .get('b')
+      .commands.context('default')
+      .dispatch(command(id === undefined ? {} : { id }), responses.reply)
     cluster.network.settle()
     return responses.codes.at(-1)
   }
-  cluster.get('a').commands.dispatch('default', command({ id: 'twice' }), () => {})
+  cluster
+    .get('a')
+    .commands.context('default')
+    .dispatch(command({ id: 'twice' }), () => {})
   t.equal(send('twice'), 'AXONIQ-4005')
   t.equal(send(), 'AXONIQ-4005', 'waits')
   t.equal(send(), 'AXONIQ-4005', 'waits')
   t.equal(send(), 'AXONIQ-1900', 'the queue of the handler is full')
-  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ name: 'unknown' }), responses.reply)
   t.equal(responses.codes.at(-1), 'AXONIQ-4000')
   stream.close('left')
   cluster.network.settle()
@@ -128,7 +149,7 @@ t.test('commands for a slow node are queued up to a limit and do not delay other
   cluster.network.windowMax = 1
   const responses = new CommandResponses()
   const send = (options: Parameters<typeof command>[0]) =>
-    cluster.get('b').commands.dispatch('default', command(options), responses.reply)
+    cluster.get('b').commands.context('default').dispatch(command(options), responses.reply)
   for (const id of ['given', 'waits', 'waits too', 'refused']) send({ id })
   t.same(responses.codes, ['AXONIQ-1900'])
   send({ name: 'other' })
@@ -148,10 +169,13 @@ t.test('when a handler leaves, delivered commands fail and the others go to anot
   const first = handler(cluster.get('a').commands, { clientId: 'first', permits: 1 })
   cluster.network.settle()
   for (const id of ['delivered', 'waits']) {
-    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
+    cluster.get('b').commands.context('default').dispatch(command({ id }), responses.reply)
   }
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'under way' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ id: 'under way' }), responses.reply)
   const second = handler(cluster.get('b').commands, { clientId: 'second' })
   first.stream.close('left')
   cluster.network.settle()
@@ -172,7 +196,7 @@ t.test('when a link breaks, sent commands fail and queued ones are rerouted', as
   cluster.network.settle()
   cluster.network.windowMax = 1
   for (const id of ['given', 'waits']) {
-    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
+    cluster.get('b').commands.context('default').dispatch(command({ id }), responses.reply)
   }
   const other = handler(cluster.get('b').commands, { clientId: 'other' })
   cluster.network.break('a', 'b')
@@ -183,7 +207,10 @@ t.test('when a link breaks, sent commands fail and queued ones are rerouted', as
   other.stream.close('left')
   cluster.clock.advance(250)
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'again' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ id: 'again' }), responses.reply)
   cluster.network.settle()
   t.same(out.commandIds(), ['again'], 'the link is reopened')
 })
@@ -194,11 +221,11 @@ t.test('commands of a caller that disconnects are no longer delivered', async t 
   cluster.network.settle()
   const responses = new CommandResponses()
   const [delivered, waiting] = ['delivered', 'waiting'].map(id =>
-    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
+    cluster.get('b').commands.context('default').dispatch(command({ id }), responses.reply)
   )
   cluster.network.settle()
-  cluster.get('b').commands.abandon(delivered!)
-  cluster.get('b').commands.abandon(waiting!)
+  cluster.get('b').commands.context('default').abandon(delivered!)
+  cluster.get('b').commands.context('default').abandon(waiting!)
   cluster.network.settle()
   stream.addPermits('handler', 5)
   t.same(out.commandIds(), ['delivered'], 'the waiting command is not delivered')
@@ -219,7 +246,7 @@ t.test('a command waits while its only handler moves to another node', async t =
   cluster.network.settle()
   const responses = new CommandResponses()
   const send = (node: string, id: string) =>
-    cluster.get(node).commands.dispatch('default', command({ id }), responses.reply)
+    cluster.get(node).commands.context('default').dispatch(command({ id }), responses.reply)
   send('a', 'c1')
   send('b', 'c2')
   cluster.clock.advance(4000)
@@ -235,12 +262,12 @@ t.test('a node that has just started waits a limited time for the handlers of ot
   cluster.network.settle()
   const { messaging } = cluster.start('c')
   const responses = new CommandResponses()
-  messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
-  messaging.commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  messaging.commands.context('default').dispatch(command({ id: 'c1' }), responses.reply)
+  messaging.commands.context('default').dispatch(command({ name: 'unknown' }), responses.reply)
   t.same(responses.codes, [])
   cluster.network.settle()
   t.same([out.commandIds(), responses.codes], [['c1'], ['AXONIQ-4000']])
-  messaging.commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  messaging.commands.context('default').dispatch(command({ name: 'unknown' }), responses.reply)
   t.equal(responses.codes.length, 2, 'afterwards, a missing handler is reported immediately')
 })
 
@@ -249,7 +276,7 @@ t.test('the links of a context close when it is removed, and reopen when it is r
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()
   const responses = new CommandResponses()
-  cluster.get('b').commands.dispatch('default', command(), responses.reply)
+  cluster.get('b').commands.context('default').dispatch(command(), responses.reply)
   cluster.network.settle()
   for (const name of ['a', 'b']) cluster.get(name).closeContext('default')
   cluster.network.settle()
@@ -258,8 +285,14 @@ t.test('the links of a context close when it is removed, and reopen when it is r
   cluster.network.settle()
   const again = handler(cluster.get('a').commands)
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'c2' }), responses.reply)
-  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ id: 'c2' }), responses.reply)
+  cluster
+    .get('b')
+    .commands.context('default')
+    .dispatch(command({ name: 'unknown' }), responses.reply)
   cluster.network.settle()
   t.same([out.written.length, again.out.commandIds()], [1, ['c2']])
   t.same(responses.codes.slice(1), ['AXONIQ-4000'])

@@ -60,9 +60,9 @@ export const commands: MessageKindFixture = {
   },
   send(cluster, node, id, n) {
     const replies = new CommandResponses()
-    const router = cluster.get(node).commands
+    const router = cluster.get(node).commands.context('default')
     const bytes = command({ id, name: n % 3 === 0 ? 'other' : 'order' })
-    const pending: PendingCommand | undefined = router.dispatch('default', bytes, replies.reply)
+    const pending: PendingCommand | undefined = router.dispatch(bytes, replies.reply)
     return {
       id,
       responses: () => replies.all.map(responseText),

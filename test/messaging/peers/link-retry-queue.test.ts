@@ -1,5 +1,5 @@
 import t from 'tap'
-import { LinkRetryQueue } from '../../../src/messaging/peers/link-retry-queue.js'
+import { LinkRetryQueue } from '../../../src/messaging/peers/handler-links.js'
 
 t.test('closed links are retried a few at a time per node, until the node accepts one', async t => {
   const links = new LinkRetryQueue()

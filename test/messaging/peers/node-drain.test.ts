@@ -12,7 +12,10 @@ t.test('a stopping node loses no commands or queries, even if it hosted the only
   let sent = 0
   const send = () => {
     for (const node of ['b', 'c']) {
-      cluster.get(node).commands.dispatch('default', command({ id: `c${++sent}` }), responses.reply)
+      cluster
+        .get(node)
+        .commands.context('default')
+        .dispatch(command({ id: `c${++sent}` }), responses.reply)
       const caller = new Caller()
       callers.push(caller)
       cluster.get(node).queries.query('default', queryRequest({ id: `q${sent}` }), caller)
@@ -85,7 +88,8 @@ t.test('after a node was killed, commands for its handlers wait until their clie
   cluster.kill('a')
   cluster.network.settle()
   const responses = new CommandResponses()
-  const send = (id: string) => cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
+  const send = (id: string) =>
+    cluster.get('b').commands.context('default').dispatch(command({ id }), responses.reply)
   send('c1')
   cluster.clock.advance(2000)
   const { out, stream } = handler(cluster.get('b').commands, { clientId: 'worker' })
@@ -106,7 +110,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   const asked = new Handler(a.queries)
   // The node cannot stop until this command has completed.
   const busy = handler(a.commands, { clientId: 'busy', names: ['slow'] })
-  a.commands.dispatch('default', command({ name: 'slow' }), () => {})
+  a.commands.context('default').dispatch(command({ name: 'slow' }), () => {})
   t.equal(busy.out.written.length, 1)
   cluster.network.settle()
   void a.drain(10_000)
@@ -117,7 +121,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   cluster.network.settle()
   const responses = new CommandResponses()
   const caller = new Caller()
-  a.commands.dispatch('default', command(), responses.reply)
+  a.commands.context('default').dispatch(command(), responses.reply)
   a.queries.query('default', queryRequest(), caller)
   cluster.clock.advance(6000)
   t.same([responses.codes, caller.results], [['AXONIQ-4000'], ['AXONIQ-5000']])
@@ -130,7 +134,7 @@ t.test('a stopped node immediately fails all commands that are queued for anothe
   cluster.network.settle()
   const responses = new CommandResponses()
   for (const id of ['sent', 'waiting'])
-    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
+    cluster.get('b').commands.context('default').dispatch(command({ id }), responses.reply)
   cluster.get('b').stop()
   t.same(responses.codes.sort(), ['AXONIQ-4001', 'AXONIQ-4003'])
   t.equal(cluster.get('b').commands.inProgress, 0)
@@ -145,7 +149,7 @@ t.test('messages that a moving client did not receive wait until it registers on
   cluster.network.settle()
   a.clients.markMoving('worker')
   for (const { stream } of [worker, asked]) stream.queue.pause()
-  b.commands.dispatch('default', command(), () => {})
+  b.commands.context('default').dispatch(command(), () => {})
   b.queries.query('default', queryRequest(), new Caller())
   cluster.network.settle()
   for (const { stream } of [worker, asked]) stream.unsubscribeAll()
@@ -170,7 +174,7 @@ t.test('a node that starts while the only handlers are reconnecting', async t =>
     cluster.network.settle()
     cluster.clock.advance(delayMs)
     const [responses, caller] = [new CommandResponses(), new Caller()]
-    b.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+    b.commands.context('default').dispatch(command({ id: 'c1' }), responses.reply)
     b.queries.query('default', queryRequest({ id: 'q1' }), caller)
     return { b, responses, caller }
   }
@@ -194,7 +198,7 @@ t.test('a node that starts while the only handlers are on a stopping node holds 
   void cluster.get('a').drain(5000)
   const c = cluster.start('c').messaging
   cluster.network.settle()
-  c.commands.dispatch('default', command({ id: 'c1' }), () => {})
+  c.commands.context('default').dispatch(command({ id: 'c1' }), () => {})
   c.queries.query('default', queryRequest({ id: 'q1' }), new Caller())
   t.same(handler(c.commands).out.commandIds(), ['c1'])
   t.match(new Handler(c.queries).queries, [{ messageIdentifier: 'q1' }])
@@ -212,7 +216,7 @@ t.test('a stopping node still serves a client that had already been directed to 
     await Promise.resolve()
   }
   const dispatch = (id: string) => {
-    a.commands.dispatch('default', command({ id }), responses.reply)
+    a.commands.context('default').dispatch(command({ id }), responses.reply)
     cluster.network.settle()
     worker.stream.respond(commandResponse(id))
     cluster.network.settle()
@@ -242,7 +246,7 @@ t.test(
     const a = cluster.get('a')
     const local = new Handler(a.queries)
     handler(a.commands, { clientId: 'busy' })
-    a.commands.dispatch('default', command({ id: 'c1' }), () => {})
+    a.commands.context('default').dispatch(command({ id: 'c1' }), () => {})
     cluster.network.settle()
     void a.drain(5000)
     cluster.network.settle()
@@ -273,12 +277,12 @@ t.test(
     const cluster = new TestCluster(['a', 'b'])
     const a = cluster.get('a')
     const { out } = handler(a.commands)
-    a.commands.dispatch('default', command({ id: 'c1' }), () => {})
+    a.commands.context('default').dispatch(command({ id: 'c1' }), () => {})
     void a.drain(5000)
     cluster.network.settle()
-    a.commands.dispatch('default', command({ id: 'unrelated' }), () => {})
+    a.commands.context('default').dispatch(command({ id: 'unrelated' }), () => {})
     const metaData = { correlationId: { data: { $case: 'textValue' as const, value: 'c1' } } }
-    a.commands.dispatch('default', command({ id: 'needed', metaData }), () => {})
+    a.commands.context('default').dispatch(command({ id: 'needed', metaData }), () => {})
     t.same(out.commandIds(), ['c1', 'needed'])
   }
 )
@@ -305,7 +309,8 @@ t.test('a stopping node hands back all commands that it has not delivered', asyn
   handler(cluster.get('a').commands, { permits: 0 })
   await cluster.settle()
   const responses = new CommandResponses()
-  for (let n = 0; n < 700; n++) cluster.get('b').commands.dispatch('default', command(), responses.reply)
+  for (let n = 0; n < 700; n++)
+    cluster.get('b').commands.context('default').dispatch(command(), responses.reply)
   await cluster.settle()
   const { out } = handler(cluster.get('b').commands, { clientId: 'successor' })
   cluster.get('a').stop()

@@ -74,7 +74,10 @@ t.test(
     listener.onMessage = record => {
       onMessage(record)
       if (record[0] === RECORD_KINDS.handlerClosed)
-        cluster.get('b').commands.dispatch('default', command({ id: 'c' }), responses.reply)
+        cluster
+          .get('b')
+          .commands.context('default')
+          .dispatch(command({ id: 'c' }), responses.reply)
     }
     await cluster.settle()
     t.same([responses.codes, out.commandIds()], [[], ['c']])
@@ -96,7 +99,7 @@ for (const loss of ['link', 'stream']) {
       t.ok(registered(cluster, node) > NAMES.length / 2)
       const responses = new CommandResponses()
       for (let n = 0; n < 50; n++)
-        commands.dispatch('default', command({ name, routingKey: `${n}` }), responses.reply)
+        commands.context('default').dispatch(command({ name, routingKey: `${n}` }), responses.reply)
       t.ok(successor.out.written.length < 50, 'some commands are routed to the lost handler')
       await cluster.settle()
       t.same([registered(cluster, node), successor.out.written.length, responses.codes], [1, 50, []])

@@ -13,7 +13,7 @@ function moving() {
   const { out: asked } = connect(messaging, { clientId: 'worker' })
   const { out, stream } = handler(commands, { clientId: 'worker' })
   const responses = new CommandResponses()
-  const send = (id: string) => commands.dispatch('default', command({ id }), responses.reply)
+  const send = (id: string) => commands.context('default').dispatch(command({ id }), responses.reply)
   send('first')
   new ClientMover({ clock, clients, commands, queries, platform }).move('worker', 'a test')
   send('second')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { chooseNode } from '../../../src/messaging/placement/choose-node.js'
+import { chooseNode } from '../../../src/messaging/placement/client-placement.js'
 import { defaultOptions } from '../fixtures.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect } from '../platform-fixtures.js'

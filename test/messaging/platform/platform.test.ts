@@ -125,7 +125,7 @@ t.test("a client's timers are removed when its last stream closes", async t => {
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())
   stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
   stream.addPermits('handler', 5)
-  messaging.commands.dispatch('default', command({ id: 'c1' }), new CommandResponses().reply)
+  messaging.commands.context('default').dispatch(command({ id: 'c1' }), new CommandResponses().reply)
   stream.respond(commandResponse('c1'))
   t.equal([...messaging.commands.stats.timers.values()].length, 1)
   client.session.close('gone')

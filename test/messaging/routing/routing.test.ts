@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
-import { RoundRobinSelector } from '../../../src/messaging/query/handler-selector.js'
+import { LocalRoundRobinSelector } from '../../../src/messaging/query/handler-selector.js'
+import type { QueryRegistration } from '../../../src/messaging/query/query-handler.js'
 import { HashRing, WEIGHT_MAX } from '../../../src/messaging/routing/consistent-hash.js'
 import { selectBestTagMatches } from '../../../src/messaging/routing/tag-preference.js'
 
@@ -150,13 +151,14 @@ t.test(
 )
 
 t.test('round-robin keeps rotating when candidates come and go', async t => {
-  const selected = new RoundRobinSelector()
-  const counts = new Map<string, number>()
+  const selected = new LocalRoundRobinSelector()
+  const candidates = ['a', 'b', 'c'].map(clientId => ({ stream: { clientId } }) as QueryRegistration)
+  const counts = new Map<QueryRegistration, number>()
   for (let index = 0; index < 9; index++) {
-    const chosen = selected.next(['a', 'b', 'c'])!
+    const chosen = selected.next(candidates)!
     counts.set(chosen, (counts.get(chosen) ?? 0) + 1)
   }
   t.same([...counts.values()], [3, 3, 3])
   t.equal(selected.next([]), undefined)
-  t.equal(selected.next(['only']), 'only')
+  t.equal(selected.next(candidates.slice(0, 1)), candidates[0])
 })

@@ -142,7 +142,7 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
   connect(b, { clientId: 'caller' })
   cluster.network.settle()
   for (const name of ['order', 'order', 'order', 'cancel'])
-    b.commands.dispatch('default', command({ name }), () => {})
+    b.commands.context('default').dispatch(command({ name }), () => {})
   for (const query of ['find', 'list'])
     b.queries.query('default', queryRequest({ id: query, query }), new Caller())
   cluster.network.settle()

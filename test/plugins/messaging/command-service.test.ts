@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
-import { InstructionAcks } from '../../../plugins/messaging/instruction-acks.js'
+import { InstructionAcks } from '../../../plugins/messaging/instruction-stream.js'
 import { Command, type CommandProviderInbound, CommandResponse } from '../../../src/wire/generated/command.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, wrapMessage } from '../../../src/wire/index.js'
@@ -251,7 +251,7 @@ t.test('a client that does not read its acks is paused until it does', async t =
   }
   const acks = new InstructionAcks(call as unknown as StreamCall, 1, 'node-1')
   const acknowledge = (count: number) => {
-    for (let number = 0; number < count; number++) acks.received(`i${number}`)
+    for (let number = 0; number < count; number++) acks.send(`i${number}`)
   }
   acknowledge(5000)
   t.same(flowCalls, [], 'there is no limit while the transport accepts acks')

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { openQueryCall, openSubscriptionCall } from '../../../plugins/messaging/query-calls.js'
+import { openQueryCall, openSubscriptionCall } from '../../../plugins/messaging/query-service.js'
 import { RequestIntake } from '../../../plugins/messaging/request-intake.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, type Hooks } from '../../../src/wire/index.js'

@@ -44,8 +44,8 @@ function withWaitingCommand() {
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())
   stream.subscribe({ name: 'com.acme.Order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
   stream.addPermits('handler', 1)
-  messaging.commands.dispatch('default', command({ id: 'c1', name: 'com.acme.Order' }), () => {})
-  messaging.commands.dispatch('default', command({ id: 'c2', name: 'com.acme.Order' }), () => {})
+  messaging.commands.context('default').dispatch(command({ id: 'c1', name: 'com.acme.Order' }), () => {})
+  messaging.commands.context('default').dispatch(command({ id: 'c2', name: 'com.acme.Order' }), () => {})
   return { ...registered, stream }
 }
 
@@ -92,7 +92,7 @@ t.test('the command properties take effect', async t => {
   stream.addPermits('handler', 1)
   const codes: string[] = []
   const reply = (response: Buffer) => codes.push(/AXONIQ-\d+/.exec(response.toString('latin1'))?.[0] ?? '')
-  for (let number = 0; number < 3; number++) messaging.commands.dispatch('default', command(), reply)
+  for (let number = 0; number < 3; number++) messaging.commands.context('default').dispatch(command(), reply)
   t.same(codes, ['AXONIQ-1900'])
   clock.advance(1100)
   t.same(codes, ['AXONIQ-1900', 'AXONIQ-4002', 'AXONIQ-4002'])

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { routerHealth } from '../../../plugins/messaging/router-health.js'
+import { routerHealth } from '../../../plugins/messaging/health.js'
 import { queryMetrics } from '../../../plugins/messaging/router-metrics.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../../messaging/query/fixtures.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { routerHealth } from '../../../plugins/messaging/router-health.js'
+import { routerHealth } from '../../../plugins/messaging/health.js'
 import type { Health } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'

@@ -58,7 +58,7 @@ for (const place of ['the same node', 'another node']) {
     const responses = new CommandResponses()
     const sizes = Array.from({ length: 40 }, (_, less) => BYTES_MAX - less)
     const calls = sizes.map(bytes => {
-      entry.commands.dispatch('default', padded(command(), bytes), responses.reply)
+      entry.commands.context('default').dispatch(padded(command(), bytes), responses.reply)
       const caller = new Caller()
       entry.queries.query('default', padded(queryRequest({ timeoutMs: 2 ** 40 }), bytes), caller)
       const subscriber = new Subscriber(entry.queries)
@@ -187,7 +187,7 @@ t.test('a caller on another node learns of an invalid response', async t => {
   const queryHandler = new Handler(far.queries)
   cluster.network.settle()
   const [responses, caller, subscriber] = [new CommandResponses(), new Caller(), new Subscriber(near.queries)]
-  near.commands.dispatch('default', command({ id: 'c' }), responses.reply)
+  near.commands.context('default').dispatch(command({ id: 'c' }), responses.reply)
   near.queries.query('default', queryRequest({ id: 'q' }), caller)
   subscriber.subscribe('s')
   cluster.network.settle()

@@ -85,7 +85,7 @@ t.test('handlers, waiting messages and messages in progress can be listed', asyn
   const { messaging, app, get, commandHandler, queryHandler } = await serveMessaging(t)
   const { stream } = commandHandler('default', 'a', 'orders', ['ship', 'order'])
   const client = `${stream.streamId}.default`
-  for (let i = 0; i < 103; i++) messaging.commands.dispatch('default', command(), () => {})
+  for (let i = 0; i < 103; i++) messaging.commands.context('default').dispatch(command(), () => {})
   t.same(await get('/v1/commands'), [
     { client, component: 'orders', proxy: null, commands: ['order', 'ship'] }
   ])
@@ -124,7 +124,7 @@ t.test('messages are counted by handler, not by sender', async t => {
   const { out, stream } = commandHandler('default', 'a', 'orders', ['order', 'ship'])
   commandHandler('other', 'a', 'orders', ['order'])
   out.onWrite = () => stream.respond(commandResponse(out.commandIds().at(-1)!))
-  for (let i = 0; i < 3; i++) messaging.commands.dispatch('default', command(), () => {})
+  for (let i = 0; i < 3; i++) messaging.commands.context('default').dispatch(command(), () => {})
   const common = { clientId: 'a', componentName: 'orders' }
   t.same(await get('/v1/public/command-metrics'), [
     { ...common, command: 'order', context: 'default', count: 3 },

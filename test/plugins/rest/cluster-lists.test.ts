@@ -34,7 +34,10 @@ t.test('every node lists the same clients, and counts each command once', async 
   const { stream } = handler(cluster.get('a').commands, { clientId: 'on a' })
   cluster.network.settle()
   for (const node of ['a', 'b', 'c'])
-    cluster.get(node).commands.dispatch('default', command({ id: node }), () => {})
+    cluster
+      .get(node)
+      .commands.context('default')
+      .dispatch(command({ id: node }), () => {})
   cluster.network.settle()
   for (const id of ['a', 'b']) stream.respond(commandResponse(id))
   cluster.network.settle()

@@ -35,7 +35,7 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
   await t.rejects(client.append([event('a', 7)]))
   await client.aggregate({ aggregateId: 'a' })
   await client.highest('a')
-  messaging.commands.dispatch('default', command(), new CommandResponses().reply)
+  messaging.commands.context('default').dispatch(command(), new CommandResponses().reply)
   new Handler(messaging.queries)
   const subscriber = new Subscriber(messaging.queries)
   subscriber.permits(1)

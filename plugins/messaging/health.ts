@@ -1,5 +1,5 @@
 import { type Clock, type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
-import type { HandlerStream, MessageKind, MessageRouter } from '../../src/messaging/index.js'
+import type { HandlerStream, MessageKind, MessageRouter, Messaging } from '../../src/messaging/index.js'
 
 const WAITING_KEYS = { command: 'waitingCommands', query: 'waitingQueries' }
 const PLURALS = { command: 'commands', query: 'queries' }
@@ -85,5 +85,27 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
     title: `${who} is overloaded`,
     meaning: `It has used up its permits. ${queued}`,
     remedy: 'Make the handler faster, or add instances. To list the instances, run'
+  }
+}
+
+/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a client of this node reports a processor in error. */
+export function processorHealth({ processors }: Pick<Messaging, 'processors'>): HealthCheck {
+  return {
+    name: 'eventProcessors',
+    check: () => {
+      const problems = processors.failing().map(
+        ({ context, name, clientId, error }): Problem => ({
+          kind: 'processorFailing',
+          severity: 'degraded',
+          context,
+          isClusterWide: true,
+          title: `An event processor of ${context} is in error: ${name}`,
+          meaning: `Its projections may be out of date. Client ${clientId} reports: ${error || 'no details'}`,
+          remedy: 'Fix the cause in the application. To see the error of each segment',
+          command: ['processors', 'segments', '-c', context]
+        })
+      )
+      return healthOf(problems, { inError: problems.length })
+    }
   }
 }
