@@ -43,8 +43,7 @@ export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } f
 export { parseTime, sleep, TIMED_OUT, withTimeout, yieldToEventLoop } from './kernel/index.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
-export { counter, gauge } from './kernel/measurements.js'
-export { type Measurement, MetricsSource } from './kernel/observability.js'
+export { counter, gauge, type Measurement, MetricsSource } from './kernel/measurements.js'
 export type {
   CheckContext,
   Findings,

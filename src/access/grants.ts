@@ -1,4 +1,12 @@
-import { isRole, OPERATIONS, type Operation, ROLES, type Role, ServerError } from '../wire/index.js'
+import {
+  CallRights,
+  isRole,
+  OPERATIONS,
+  type Operation,
+  ROLES,
+  type Role,
+  ServerError
+} from '../wire/index.js'
 
 /** The wildcard context. Its grants apply to all contexts, including future ones. */
 export const ALL_CONTEXTS = '*'
@@ -66,4 +74,21 @@ function parseRole(name: string): Role {
 function splitAtFirst(text: string, separator: string): string[] {
   const at = text.indexOf(separator)
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)]
+}
+
+/** Returns the rights of a caller inside the server, whose roles never change. Throws AXONIQ-2510 for an unknown role. */
+export function rightsOfRoles(name: string, roles: readonly string[]): CallRights {
+  const grants = parseGrants(roles)
+  const may = (_identity: unknown, operation: Operation, context: string | undefined) =>
+    allows(grants, operation, context)
+  const check = (identity: unknown, operation: Operation, context: string | undefined) => {
+    if (may(identity, operation, context)) return
+    const required =
+      operation in OPERATIONS ? OPERATIONS[operation as keyof typeof OPERATIONS].join(', ') : 'any'
+    throw new ServerError(
+      'AXONIQ-1001',
+      `${name} is not authorized for ${operation} in context ${context ?? 'any'}. The plugin must declare one of these roles: ${required}`
+    )
+  }
+  return new CallRights({ may, check, hold: () => () => {} }, { id: name, name, roles }, 'AUTHENTICATED')
 }

@@ -1,6 +1,8 @@
 export type { Principal } from '../wire/index.js'
 export {
   AccessAdministration,
+  rejectOwnAccountChange,
+  requireRemainingAdministrator,
   type SaveApplicationRequest,
   type SaveUserRequest
 } from './access-administration.js'
@@ -23,11 +25,10 @@ export {
   formatGrants,
   type Grants,
   mergeGrants,
-  parseGrants
+  parseGrants,
+  rightsOfRoles
 } from './grants.js'
 export { LogRateLimiter } from './log-rate-limiter.js'
 export { LoginProvider } from './login-provider.js'
-export { rejectOwnAccountChange, requireRemainingAdministrator } from './own-account.js'
 export { PasswordHasher } from './password-hasher.js'
 export { PendingAuthLimiter } from './pending-auth-limiter.js'
-export { rightsOfRoles } from './role-rights.js'

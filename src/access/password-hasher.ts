@@ -1,6 +1,6 @@
-import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
-import { Mutex } from '../kernel/index.js'
+import { type Clock, lruCache, Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 
 /** OWASP's recommendation for scrypt with 16 MiB of memory. */
@@ -49,5 +49,42 @@ export class PasswordHasher {
     if (this.waiting >= WAITING_MAX)
       throw new ServerError('AXONIQ-1900', 'Too many password checks are in progress. Try again shortly')
     return this.#mutex.run(() => deriveKey(password.normalize('NFC'), salt, KEY_BYTES, cost))
+  }
+}
+
+interface Login {
+  /** The stored password hash at the time of the login. If it changes, the password must be verified again. */
+  readonly storedHash: string
+  readonly digest: Buffer
+  readonly untilMs: number
+}
+
+const USERS_MAX = 1_000
+
+/** Caches verified passwords as HMACs, because scripts send their credentials with every request and scrypt is slow. */
+export class PasswordCache {
+  readonly #key = randomBytes(32)
+  readonly #logins = lruCache<string, Login>(USERS_MAX)
+
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    private readonly ttlMs: number
+  ) {}
+
+  /** Returns whether this password was recently verified against this stored hash. */
+  has(user: string, password: string, storedHash: string | undefined): boolean {
+    const login = this.#logins.get(user)
+    if (login === undefined || login.storedHash !== storedHash || this.clock.monotonicMs() >= login.untilMs)
+      return false
+    return timingSafeEqual(login.digest, this.#digest(password))
+  }
+
+  add(user: string, password: string, storedHash: string): void {
+    const untilMs = this.clock.monotonicMs() + this.ttlMs
+    this.#logins.set(user, { storedHash, digest: this.#digest(password), untilMs })
+  }
+
+  #digest(password: string): Buffer {
+    return createHmac('sha256', this.#key).update(password).digest()
   }
 }

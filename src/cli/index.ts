@@ -4,7 +4,6 @@ import { registerConfigCommand, registerDemoCommand, registerStartCommand } from
 import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
 import { addPluginCommands } from './plugin-commands.js'
 
-export { writeBanner } from './banner.js'
 export type { NamedCommand } from './cli-command.js'
 /** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
@@ -15,15 +14,22 @@ export type {
   DemoRequest,
   StartRequest
 } from './environment.js'
-export { restrictFilePermissions, warnIfDataIsWorldReadable } from './file-permissions.js'
-export { tuneGarbageCollection } from './garbage-collection.js'
-export { warnIfAdvertisedHostIsClosed, warnIfUnauthenticated } from './network-warnings.js'
 export type { ParsedArguments } from './options.js'
+export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
-export { printChunks } from './print-chunks.js'
-export { StatusLine } from './status-line.js'
-export { listenForStop, type StopRequest } from './stop-request.js'
-export { exitOnUnexpectedErrors } from './unexpected-errors.js'
+export {
+  exitOnUnexpectedErrors,
+  listenForStop,
+  restrictFilePermissions,
+  type StopRequest,
+  tuneGarbageCollection
+} from './server-process.js'
+export {
+  warnIfAdvertisedHostIsClosed,
+  warnIfDataIsWorldReadable,
+  warnIfUnauthenticated,
+  writeBanner
+} from './startup-messages.js'
 
 /** Parses the arguments, runs the command, and returns the process exit code. */
 export async function runCommandLine(argv: readonly string[], environment: CliEnvironment): Promise<number> {

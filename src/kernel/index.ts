@@ -54,8 +54,7 @@ export { type Binding, contribute, provide } from './di/binding.js'
 export { all, type Dependency, lazy, optional, type Resolved } from './di/dependency.js'
 export { extensionPoint, perContextToken, token } from './di/token.js'
 export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
-export { DurationTimer } from './duration-timer.js'
-export { DurationWindow } from './duration-window.js'
+export { DurationTimer, DurationWindow } from './duration-timer.js'
 export { Fatal } from './fatal.js'
 export { Fifo } from './fifo.js'
 export { CLUSTER_FINDING_KINDS, type FindingKind, PROBLEM_KINDS } from './finding-kinds.js'
@@ -72,11 +71,17 @@ export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
-export { counter, gauge, histogram, maxGauge, rateGauges, type Tags, timer } from './measurements.js'
 export {
+  counter,
+  gauge,
+  histogram,
   type Measurement,
-  MetricsSource
-} from './observability.js'
+  MetricsSource,
+  maxGauge,
+  rateGauges,
+  type Tags,
+  timer
+} from './measurements.js'
 export { parseTime } from './parse-time.js'
 export {
   type CheckContext,

@@ -15,7 +15,7 @@ import { PluginRunner, type RegisteredPlugin } from './lifecycle/plugin-runner.j
 import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
-import { MetricsSource } from './observability.js'
+import { MetricsSource } from './measurements.js'
 import type { Plugin } from './plugin.js'
 import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'

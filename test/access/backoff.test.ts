@@ -1,6 +1,5 @@
 import t from 'tap'
-import { LoginBackoff } from '../../src/access/login-backoff.js'
-import { PasswordSprayBackoff } from '../../src/access/password-spray-backoff.js'
+import { LoginBackoff, PasswordSprayBackoff } from '../../src/access/login-throttle.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('doubles the delay with each further failure', async t => {

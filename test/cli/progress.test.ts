@@ -1,6 +1,6 @@
 import t from 'tap'
+import { StatusLine } from '../../src/cli/output.js'
 import { Progress } from '../../src/cli/progress.js'
-import { StatusLine } from '../../src/cli/status-line.js'
 
 t.test('progress shows the rate and the time left, without counting the work of an earlier run', async t => {
   let nowMs = 0

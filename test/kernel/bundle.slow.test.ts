@@ -108,13 +108,13 @@ t.test('myelin/testing starts a kernel with built-in and third-party plugins', a
 })
 
 t.test('npm start picks up an edit, even in a file that is older than the bundle', async t => {
-  const file = join(clone, 'src/cli/banner.ts')
+  const file = join(clone, 'src/cli/startup-messages.ts')
   writeFileSync(file, readFileSync(file, 'utf8').replace('message router', 'MESSAGE ROUTER'))
   utimesSync(file, 1, 1)
   t.match((await npmStart(t, { 'myelin.plugins': '+./examples/greeter' })).output, 'MESSAGE ROUTER')
 })
 
 t.test('npm start does not run the previous bundle if a source does not compile', async t => {
-  writeFileSync(join(clone, 'src/cli/banner.ts'), 'export function (')
-  await t.rejects(npmStart(t), { message: /the server exited with 1.*banner\.ts/s })
+  writeFileSync(join(clone, 'src/cli/startup-messages.ts'), 'export function (')
+  await t.rejects(npmStart(t), { message: /the server exited with 1.*startup-messages\.ts/s })
 })

@@ -3,11 +3,10 @@ import t from 'tap'
 import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
 import type { ExtensionPoint, Token } from '../../src/kernel/di/token.js'
 import { all, contribute, extensionPoint, lazy, optional, provide, token } from '../../src/kernel/index.js'
-import { checkDependencies } from '../../src/kernel/loader/dependency-check.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectPluginProperties } from '../../src/kernel/loader/property-claims.js'
-import { selectServiceProviders } from '../../src/kernel/loader/provider-selection.js'
+import { checkDependencies, selectServiceProviders } from '../../src/kernel/loader/provider-selection.js'
 import type { Plugin } from '../../src/kernel/plugin.js'
 
 const A = token('test/A@1')

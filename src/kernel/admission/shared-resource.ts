@@ -1,6 +1,5 @@
 import type { Clock } from '../clock.js'
-import { Account, type AccountLevel, type Owner } from './account.js'
-import { accountsAboveCeiling, evictionOrder } from './eviction.js'
+import { Account, type AccountLevel, type Evictable, type Owner } from './account.js'
 import { type Lender, Loan, LoanQueue } from './loan.js'
 import { type ResourceOptions, SharingPolicy, UNAUTHENTICATED } from './policy.js'
 import { type Ledger, Reservation } from './reservation.js'
@@ -163,4 +162,27 @@ function countAccounts({ children }: Account): number {
   let count = 1
   for (const child of children.values()) count += countAccounts(child)
   return count
+}
+
+/** Yields the accounts that are above their ceiling, children first. Each is checked only after the previous one has been dealt with. */
+function* accountsAboveCeiling(account: Account): Generator<Account> {
+  for (const child of account.children.values()) yield* accountsAboveCeiling(child)
+  if (account.used > account.ceiling) yield account
+}
+
+/**
+ * Yields the evictable amounts below an account in the order in which to evict them: the heaviest context first, within it the heaviest
+ * caller, then the heaviest client, and then its largest amount. Only what can be evicted counts as weight.
+ */
+function* evictionOrder(account: Account): Generator<Evictable> {
+  yield* [...account.evictables].sort((a, b) => b.amount - a.amount)
+  const children = [...account.children.values()].map(child => ({ child, weight: evictableAmount(child) }))
+  for (const { child } of children.sort((a, b) => b.weight - a.weight)) yield* evictionOrder(child)
+}
+
+function evictableAmount({ evictables, children }: Account): number {
+  let total = 0
+  for (const { amount } of evictables) total += amount
+  for (const child of children.values()) total += evictableAmount(child)
+  return total
 }

@@ -4,7 +4,7 @@ import { ConfigurationError } from './configuration-error.js'
 import { fromDeclaration } from './declared-settings.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
 import { isPluginListed } from './listed-plugins.js'
-import { findMalformedValues, findUnescapedWindowsPaths } from './malformed-values.js'
+import { findMalformedValues, findUnescapedWindowsPaths, findUnknownKeys } from './mistakes.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
 import { type ResolvedValues, resolveValues } from './resolved-values.js'
@@ -13,7 +13,6 @@ import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
 import { type ConfigurationInputs, readConfigurationSources } from './sources/gather.js'
 import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
-import { findUnknownKeys } from './unknown-keys.js'
 
 export interface ConfigLoadOptions extends ConfigurationInputs {
   /** Properties declared by third-party plugins. `collectPluginProperties` checks that their names are unique. */

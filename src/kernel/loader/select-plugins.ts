@@ -13,13 +13,12 @@ import { LoggerControl } from '../logging/logger-control.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
-import { checkDependencies } from './dependency-check.js'
 import { type LoadedPlugin, loadPlugins, type PluginLoadListener } from './load-plugins.js'
 import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
 import { collectPluginProperties } from './property-claims.js'
-import { selectServiceProviders } from './provider-selection.js'
+import { checkDependencies, selectServiceProviders } from './provider-selection.js'
 
 /** The plugins that will run. They have passed every check that is possible without creating a service. */
 export interface PluginSelection {

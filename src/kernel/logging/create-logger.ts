@@ -1,16 +1,24 @@
 import { pid } from 'node:process'
 import { isMainThread, threadId } from 'node:worker_threads'
 import { type Logger as PinoLogger, pino } from 'pino'
+import type { Logger, LogMethod } from '../logger.js'
 import type { Settings } from '../settings.js'
-import { createBoundLogger } from './bound-logger.js'
 import { ConsoleOutput, type LogStream } from './console-output.js'
-import { LevelTable, type LogLevel, parseLevel } from './level-table.js'
+import { sanitizeFields, sanitizeText } from './fields.js'
+import { LevelTable, type LogLevel, levelRank, parseLevel } from './level-table.js'
 import { type LogFiles, openLogFiles, type WarningReporter } from './log-files.js'
 import type { LoggerControl } from './logger-control.js'
 import { formatTextLine, type LogRecord } from './text-layout.js'
 
 const DEFAULT_NAME = 'io.axoniq.axonserver'
 const OWN_NAME = 'io.axoniq.axonserver.logging'
+
+interface LoggerCore {
+  readonly levels: LevelTable
+  readonly pino: PinoLogger
+}
+
+type PinoMethod = 'trace' | 'debug' | 'info' | 'warn' | 'error'
 
 /** Creates the root logger, which writes to `output` and to the configured log files. Also returns its `LoggerControl`. */
 export function createLogger(
@@ -78,4 +86,36 @@ function createPino(write: (json: string) => void): PinoLogger {
     },
     { write }
   )
+}
+
+/** Creates a logger with the given bindings. The logger caches its level, and refreshes it after any change to the level table. */
+function createBoundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
+  const name = sanitizeText(String(bindings.logger))
+  const { logger: _, ...fields } = bindings
+  // Always derive from the root logger: pino writes a field twice if both parent and child define it.
+  const target = core.pino.child({ logger: name, ...sanitizeFields(fields) })
+  const { levels } = core
+  levels.register(name)
+  let version = -1
+  let rank = 0
+  const method = (pinoMethod: PinoMethod): LogMethod => {
+    const ownRank = levelRank(pinoMethod.toUpperCase() as LogLevel)
+    return (first: object | string, message?: string) => {
+      if (version !== levels.version) {
+        version = levels.version
+        rank = levels.rank(name)
+      }
+      if (ownRank < rank) return
+      if (typeof first === 'string') target[pinoMethod](first)
+      else target[pinoMethod](sanitizeFields(first), message ?? '')
+    }
+  }
+  return {
+    trace: method('trace'),
+    debug: method('debug'),
+    info: method('info'),
+    warn: method('warn'),
+    error: method('error'),
+    child: more => createBoundLogger(core, { ...bindings, ...more })
+  }
 }

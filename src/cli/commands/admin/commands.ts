@@ -3,16 +3,8 @@ import type { OptionDefinition } from '../../options.js'
 import { exportCommand, importCommand } from '../import-export/commands.js'
 import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
-import { cluster } from './cluster.js'
-import {
-  addNodeToContext,
-  contexts,
-  convertContext,
-  deleteContext,
-  deleteNodeFromContext,
-  registerContext,
-  updateContext
-} from './contexts.js'
+import { cluster, status } from './cluster.js'
+import { contextCommands } from './contexts.js'
 import { diagnose } from './diagnose/index.js'
 import { erase } from './erase/index.js'
 import { events } from './events.js'
@@ -23,20 +15,11 @@ import { processors } from './processors.js'
 import { purgeEvents } from './purge-events.js'
 import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
-import { repair } from './repair.js'
-import {
-  addNodeToReplicationGroup,
-  deleteNodeFromReplicationGroup,
-  deleteReplicationGroup,
-  registerReplicationGroup,
-  replicationGroups,
-  transferLeadership
-} from './replication-groups.js'
-import { scrub } from './scrub.js'
+import { groupCommands } from './replication-groups.js'
+import { repair, scrub } from './scrub.js'
 import { shred } from './shred.js'
-import { status } from './status.js'
 import { streams } from './streams.js'
-import { deleteUser, registerUser, users } from './users.js'
+import { userCommands } from './users.js'
 
 /** The admin commands by heading, in the order in which the help and the documentation list them. */
 const GROUPS: Record<string, readonly AdminCommand[]> = {
@@ -55,26 +38,11 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     ...quarantineCommands,
     updateLicense
   ],
-  Context: [
-    registerContext,
-    contexts,
-    updateContext,
-    convertContext,
-    deleteContext,
-    addNodeToContext,
-    deleteNodeFromContext
-  ],
-  'Replication group': [
-    registerReplicationGroup,
-    replicationGroups,
-    deleteReplicationGroup,
-    addNodeToReplicationGroup,
-    deleteNodeFromReplicationGroup,
-    transferLeadership
-  ],
+  Context: contextCommands,
+  'Replication group': groupCommands,
   Events: [events, append, importCommand, exportCommand, streams, erase, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
-  Users: [registerUser, users, deleteUser],
+  Users: userCommands,
   Plugins: [...pluginCommands, shred],
   Metrics: [metrics]
 }

@@ -3,6 +3,7 @@ import type { ConfigurePluginBody, PluginChangeResult, PluginJson } from '../../
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import { HttpStatusError } from './admin-client.js'
+import { queryString } from './members.js'
 import { fixedWidthTable } from './table.js'
 
 const PATH = '/v1/plugins'
@@ -68,7 +69,7 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: TARGET_OPTIONS,
     example: 'activate-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('POST', `${PATH}/status?${queryOf(args)}&active=true`), warn)
+      printWarnings(await client.change('POST', `${PATH}/status${queryOf(args)}&active=true`), warn)
   },
   {
     name: 'pause-plugin',
@@ -78,7 +79,7 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: TARGET_OPTIONS,
     example: 'pause-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('POST', `${PATH}/status?${queryOf(args)}&active=false`), warn)
+      printWarnings(await client.change('POST', `${PATH}/status${queryOf(args)}&active=false`), warn)
   },
   {
     name: 'unregister-plugin',
@@ -87,7 +88,7 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: TARGET_OPTIONS,
     example: 'unregister-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('DELETE', `${PATH}/context?${queryOf(args)}`), warn)
+      printWarnings(await client.change('DELETE', `${PATH}/context${queryOf(args)}`), warn)
   },
   {
     name: 'delete-plugin',
@@ -96,7 +97,7 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: PLUGIN_OPTIONS,
     example: 'delete-plugin -p webhook',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('DELETE', `${PATH}?${queryOf(args)}`), warn)
+      printWarnings(await client.change('DELETE', `${PATH}${queryOf(args)}`), warn)
   },
   {
     name: 'upload-plugin',
@@ -112,15 +113,12 @@ export const pluginCommands: readonly AdminCommand[] = [
   }
 ]
 
-function queryOf(args: ParsedArguments): URLSearchParams {
-  const given = {
+function queryOf(args: ParsedArguments): string {
+  return queryString({
     name: args.required('plugin'),
     version: args.text('version'),
     targetContext: args.text('context')
-  }
-  return new URLSearchParams(
-    Object.entries(given).filter((entry): entry is [string, string] => entry[1] !== undefined)
-  )
+  })
 }
 
 function printWarnings(response: string, warn: (text: string) => void): undefined {

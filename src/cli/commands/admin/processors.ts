@@ -1,9 +1,8 @@
-import type { ProcessorJson } from '../../../api/index.js'
+import type { ContextStatus, ProcessorJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import { processorTable, segmentTable, withProcessorLag } from './processor-list.js'
-import { byName } from './table.js'
+import { autoWidthTable, byName } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
 const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
@@ -50,6 +49,8 @@ export const processors: AdminCommand = {
   }
 }
 
+type LaggingProcessor = ReturnType<typeof withLag>
+
 function matches(filter: string | undefined, value: string | undefined): boolean {
   return filter === undefined || filter === value
 }
@@ -83,4 +84,68 @@ async function change(
     `/v1/components/${steps.map(encodeURIComponent).join('/')}/${action}?${query}`
   )
   return `${client.isJson ? JSON.stringify({ success: true, message }) : message}\n`
+}
+
+/** Adds `lag` to each processor and segment: the number of events after its position, or null if unknown. */
+async function withProcessorLag(
+  processors: readonly ProcessorJson[],
+  client: AdminClient
+): Promise<LaggingProcessor[]> {
+  const contexts = [...new Set(processors.map(({ context }) => context))]
+  const lastTokens = await Promise.all(
+    contexts.map(async context => {
+      const status = await client.get<ContextStatus>(`/v1/public/status?${new URLSearchParams({ context })}`)
+      return status.eventRate === null ? undefined : status.nrOfEvents
+    })
+  )
+  return processors.map(processor => withLag(processor, lastTokens[contexts.indexOf(processor.context)]))
+}
+
+function processorTable(processors: readonly LaggingProcessor[]): string {
+  return autoWidthTable([
+    ['Processor', 'Context', 'Application', 'State', 'Segments', 'Lag', 'Warnings'],
+    ...processors.map(processor => [
+      processor.name,
+      processor.context,
+      processor.components.join(','),
+      stateOf(processor),
+      processor.trackers.length,
+      processor.lag ?? '-',
+      processor.warnings.map(({ message }) => message).join('; ')
+    ])
+  ])
+}
+
+function segmentTable(processors: readonly LaggingProcessor[]): string {
+  return autoWidthTable([
+    ['Processor', 'Context', 'Segment', 'Share', 'Client', 'Position', 'Lag', 'State'],
+    ...processors.flatMap(({ name, context, trackers }) =>
+      trackers.map(segment => [
+        name,
+        context,
+        segment.segmentId,
+        `1/${segment.onePartOf}`,
+        segment.clientId,
+        segment.tokenPosition,
+        segment.lag ?? '-',
+        segment.errorState || (segment.replaying ? 'replaying' : 'running')
+      ])
+    )
+  ])
+}
+
+function withLag(processor: ProcessorJson, lastToken: number | undefined) {
+  const trackers = (processor.trackers ?? []).map(segment => ({
+    ...segment,
+    lag: lastToken === undefined ? null : Math.max(0, lastToken - segment.tokenPosition)
+  }))
+  const lags = trackers.flatMap(({ lag }) => lag ?? [])
+  return { ...processor, trackers, lag: lags.length === 0 ? null : Math.max(...lags) }
+}
+
+function stateOf({ mode, canPause, canPlay, trackers }: LaggingProcessor): string {
+  if (canPause === undefined) return mode.toLowerCase()
+  if (trackers.some(({ errorState }) => errorState !== '')) return 'error'
+  if (!canPause) return 'paused'
+  return canPlay ? 'partially paused' : 'running'
 }

@@ -2,7 +2,7 @@ import type { ContextStatus } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { formatCount } from '../../progress.js'
 import { type AdminClient, explainMissingRoute } from './admin-client.js'
-import { confirmName, isPrompting, YES_OPTION } from './confirm-name.js'
+import { confirmName, isPrompting, YES_OPTION } from './prompts.js'
 
 const CONTEXT = 'default'
 

@@ -1,7 +1,7 @@
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { promptForName, YES_OPTION } from './confirm-name.js'
+import { promptForName, YES_OPTION } from './prompts.js'
 
 const PATH = '/v1/quarantine'
 /** A long timeout, because the first listing reads the newest file of every entry. */

@@ -2,8 +2,8 @@ import type { RecoveryPreview, RecoveryRecord, ReplicaSummary } from '../../../c
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import { promptForName, YES_OPTION } from './confirm-name.js'
 import { queryString } from './members.js'
+import { promptForName, YES_OPTION } from './prompts.js'
 import { autoWidthTable } from './table.js'
 
 /** Timeout for the preview. It is long because the node queries all other nodes. */

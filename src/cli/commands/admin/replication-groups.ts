@@ -1,7 +1,6 @@
 import type { CreateGroupBody, GroupJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { OptionDefinition } from '../../options.js'
-import { confirmName, YES_OPTION } from './confirm-name.js'
 import {
   addMember,
   describeEventDeletion,
@@ -14,6 +13,7 @@ import {
   ROLE_OPTION,
   removeMember
 } from './members.js'
+import { confirmName, YES_OPTION } from './prompts.js'
 import { formatMembers, sortedTable } from './table.js'
 
 const GROUP_OPTION: OptionDefinition = {
@@ -22,89 +22,88 @@ const GROUP_OPTION: OptionDefinition = {
   isRequired: true
 }
 
-export const replicationGroups: AdminCommand = {
-  name: 'replication-groups',
-  summary: 'list the replication groups with their leaders and members',
-  run: (_args, client) =>
-    client.list<GroupJson>('/v1/public/replicationgroups', groups =>
-      sortedTable(
-        { Name: 20, Leader: 20, Members: 60 },
-        groups.map(group => [group.name, group.leader, formatMembers(group)])
-      )
-    )
-}
-
-export const registerReplicationGroup: AdminCommand = {
-  name: 'register-replication-group',
-  summary: 'create a replication group',
-  options: [
-    GROUP_OPTION,
-    ...MEMBER_OPTIONS.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
-  ],
-  example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',
-  run: async (args, client) => {
-    await client.change<CreateGroupBody & Partial<GroupJson>>('POST', '/v1/replicationgroups', {
-      name: args.required('replication-group'),
-      leader: null,
-      roles: parseMembers(args),
-      changePending: false,
-      pendingSince: 0
-    })
-  }
-}
-
-export const deleteReplicationGroup: AdminCommand = {
-  name: 'delete-replication-group',
-  summary: 'delete a replication group, its contexts and all of their events',
-  options: [GROUP_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
-  example: 'delete-replication-group -g sales',
-  run: async (args, client) => {
-    const name = args.required('replication-group')
-    await confirmName(
-      args,
-      name,
-      `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
-    )
-    await client.change(
-      'DELETE',
-      `/v1/replicationgroups/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`
-    )
-  }
-}
-
-export const addNodeToReplicationGroup: AdminCommand = {
-  name: 'add-node-to-replication-group',
-  summary: 'add a node to a replication group, or change its role',
-  options: [GROUP_OPTION, NODE_OPTION, ROLE_OPTION],
-  example: 'add-node-to-replication-group -g sales -n node-3',
-  run: (args, client) => addMember('/v1/replicationgroups', args.required('replication-group'), args, client)
-}
-
-export const deleteNodeFromReplicationGroup: AdminCommand = {
-  name: 'delete-node-from-replication-group',
-  summary: 'remove a node from a replication group',
-  options: [GROUP_OPTION, NODE_OPTION, PRESERVE_STORE_OPTION],
-  example: 'delete-node-from-replication-group -g sales -n node-3',
-  run: (args, client) =>
-    removeMember('/v1/replicationgroups', args.required('replication-group'), args, client)
-}
-
-export const transferLeadership: AdminCommand = {
-  name: 'transfer-leadership',
-  summary: 'transfer the leadership of a replication group to another node',
-  description:
-    'Use this command before you shut down a machine, for example. Prints the new leader, and pins leadership to it: with --node until the next transfer, and otherwise for one hour.',
-  options: [
-    GROUP_OPTION,
-    {
-      flags: '-n, --node <name>',
-      description: 'the primary node that should become leader (default: the best candidate)'
+/** The commands that manage replication groups and their members. */
+export const groupCommands: readonly AdminCommand[] = [
+  {
+    name: 'register-replication-group',
+    summary: 'create a replication group',
+    options: [
+      GROUP_OPTION,
+      ...MEMBER_OPTIONS.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
+    ],
+    example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',
+    run: async (args, client) => {
+      await client.change<CreateGroupBody & Partial<GroupJson>>('POST', '/v1/replicationgroups', {
+        name: args.required('replication-group'),
+        leader: null,
+        roles: parseMembers(args),
+        changePending: false,
+        pendingSince: 0
+      })
     }
-  ],
-  example: 'transfer-leadership -g default -n node-2',
-  run: async (args, client) => {
-    const group = encodeURIComponent(args.required('replication-group'))
-    const path = `/v1/replicationgroups/${group}/transfer-leadership${queryString({ node: args.text('node') })}`
-    return `${await client.change('POST', path)}\n`
+  },
+  {
+    name: 'replication-groups',
+    summary: 'list the replication groups with their leaders and members',
+    run: (_args, client) =>
+      client.list<GroupJson>('/v1/public/replicationgroups', groups =>
+        sortedTable(
+          { Name: 20, Leader: 20, Members: 60 },
+          groups.map(group => [group.name, group.leader, formatMembers(group)])
+        )
+      )
+  },
+  {
+    name: 'delete-replication-group',
+    summary: 'delete a replication group, its contexts and all of their events',
+    options: [GROUP_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
+    example: 'delete-replication-group -g sales',
+    run: async (args, client) => {
+      const name = args.required('replication-group')
+      await confirmName(
+        args,
+        name,
+        `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
+      )
+      await client.change(
+        'DELETE',
+        `/v1/replicationgroups/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`
+      )
+    }
+  },
+  {
+    name: 'add-node-to-replication-group',
+    summary: 'add a node to a replication group, or change its role',
+    options: [GROUP_OPTION, NODE_OPTION, ROLE_OPTION],
+    example: 'add-node-to-replication-group -g sales -n node-3',
+    run: (args, client) =>
+      addMember('/v1/replicationgroups', args.required('replication-group'), args, client)
+  },
+  {
+    name: 'delete-node-from-replication-group',
+    summary: 'remove a node from a replication group',
+    options: [GROUP_OPTION, NODE_OPTION, PRESERVE_STORE_OPTION],
+    example: 'delete-node-from-replication-group -g sales -n node-3',
+    run: (args, client) =>
+      removeMember('/v1/replicationgroups', args.required('replication-group'), args, client)
+  },
+  {
+    name: 'transfer-leadership',
+    summary: 'transfer the leadership of a replication group to another node',
+    description:
+      'Use this command before you shut down a machine, for example. Prints the new leader, and pins leadership to it: with --node until the next transfer, and otherwise for one hour.',
+    options: [
+      GROUP_OPTION,
+      {
+        flags: '-n, --node <name>',
+        description: 'the primary node that should become leader (default: the best candidate)'
+      }
+    ],
+    example: 'transfer-leadership -g default -n node-2',
+    run: async (args, client) => {
+      const group = encodeURIComponent(args.required('replication-group'))
+      const path = `/v1/replicationgroups/${group}/transfer-leadership${queryString({ node: args.text('node') })}`
+      return `${await client.change('POST', path)}\n`
+    }
   }
-}
+]

@@ -1,7 +1,7 @@
 import { formatList } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { explainMissingRoute } from './admin-client.js'
-import { confirmName, YES_OPTION } from './confirm-name.js'
+import { confirmName, YES_OPTION } from './prompts.js'
 
 /** The response of the route in plugins/encryption/shred-route.ts. */
 interface ShredResult {

@@ -3,8 +3,8 @@ import { parseTime } from '../../../kernel/index.js'
 import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
-import { confirmName, YES_OPTION } from './confirm-name.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
+import { confirmName, YES_OPTION } from './prompts.js'
 import { autoWidthTable, byName } from './table.js'
 
 const USAGE =

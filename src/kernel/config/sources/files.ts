@@ -2,10 +2,9 @@ import { readFileSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { ConfigurationError } from '../configuration-error.js'
 import type { PropertyIndex } from '../property-index.js'
+import { parseProperties, parseYaml } from './document.js'
 import { type ConfigurationLocation, profileFilePath } from './locations.js'
-import { parseProperties } from './properties-file.js'
 import { type ConfigurationSource, matchFileEntries } from './source.js'
-import { parseYaml } from './yaml-file.js'
 
 /** Within one directory, later extensions take precedence. */
 const EXTENSIONS = ['.yaml', '.yml', '.properties']

@@ -1,11 +1,11 @@
+import { dirname } from 'node:path'
+import { normalizeEnvVarName } from '../key.js'
 import type { PropertyIndex } from '../property-index.js'
-import { mergeSources, resolveList } from '../resolved-values.js'
+import { mergeSources, resolveList, resolveValues, toList } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
 import { parseApplicationJson, readEnvironment } from './environment.js'
-import { createConfigFileReader } from './files.js'
-import { type DocumentSearchOptions, readDocuments } from './imports.js'
-import { findLocations } from './locations.js'
-import { activeProfiles } from './profiles.js'
+import { createConfigFileReader, type FileSource } from './files.js'
+import { type ConfigurationLocation, findLocations, resolveLocations } from './locations.js'
 import { type ConfigurationSource, matchFileEntries, type RawEntry } from './source.js'
 
 /** The inputs from which the configuration is read. */
@@ -18,6 +18,22 @@ export interface ConfigurationInputs {
   /** Values that replace the built-in defaults. Every other source overrides them. */
   readonly defaults?: readonly RawEntry[]
 }
+
+interface DocumentSearchOptions {
+  readonly locations: readonly ConfigurationLocation[]
+  /** The name of the files to read from a directory, without extension. */
+  readonly baseName: string
+  /** The sources other than files. */
+  readonly nonFileSources: readonly ConfigurationSource[]
+  readonly index: PropertyIndex
+  readonly env: NodeJS.ProcessEnv
+  readonly cwd: string
+}
+
+const IMPORT = 'spring.config.import'
+
+const INCLUDE = 'spring.profiles.include'
+const GROUP = 'spring.profiles.group.<profile>'
 
 /** Reads all configuration sources, in order of increasing precedence. */
 export function readConfigurationSources(
@@ -103,4 +119,81 @@ function jsonEntries(entries: readonly RawEntry[], env: NodeJS.ProcessEnv): RawE
   return variable === undefined
     ? []
     : parseApplicationJson(variable, 'environment variable SPRING_APPLICATION_JSON')
+}
+
+/**
+ * Reads the active documents in order of increasing precedence, each followed by its imports. Each location is imported only once, so
+ * import cycles are harmless. If `profiles` is undefined (not yet known), documents that have a profile condition are skipped.
+ */
+function readDocuments(search: DocumentSearchOptions, profiles: readonly string[] | undefined): FileSource[] {
+  const { baseName, nonFileSources, index, env, cwd } = search
+  const documents: FileSource[] = []
+  const seen = new Set<string>()
+
+  const read = (locations: readonly ConfigurationLocation[]): void => {
+    const reader = createConfigFileReader(locations, baseName, cwd, index)
+    const found = [...reader.base(), ...(profiles ?? []).flatMap(profile => reader.forProfile(profile))]
+    for (const document of found.filter(({ profiles: condition }) => matchesProfiles(condition, profiles))) {
+      seen.add(document.path)
+      documents.push(document)
+      readImports(document, dirname(document.path))
+    }
+  }
+
+  const readImports = ({ matched }: ConfigurationSource, directory: string): void => {
+    const entry = matched.find(({ match }) => match.name === IMPORT)
+    if (entry === undefined) return
+    const written = resolveList([...documents, ...nonFileSources], IMPORT, index, env, entry)
+    for (const location of resolveLocations(written, `${IMPORT} (${entry.where})`, cwd, directory)) {
+      if (seen.has(location.path)) continue
+      seen.add(location.path)
+      read([location])
+    }
+  }
+
+  read(search.locations)
+  for (const source of nonFileSources) readImports(source, cwd)
+  return documents
+}
+
+/**
+ * Returns the active profiles in order of increasing precedence: first `spring.profiles.include`, then `spring.profiles.active`. If both
+ * are empty, returns the default profiles. Each profile is followed by the members of its group.
+ */
+function activeProfiles(
+  sources: readonly ConfigurationSource[],
+  index: PropertyIndex,
+  env: NodeJS.ProcessEnv
+): string[] {
+  const { set } = resolveValues(sources, index, env)
+  const groups = [...set.values()].filter(({ match }) => match.property.name === GROUP)
+  const profiles = new Set<string>()
+  const activate = (profile: string): void => {
+    if (profiles.has(profile)) return
+    profiles.add(profile)
+    const group = groups.find(
+      ({ match }) => normalizeEnvVarName(match.mapKey!) === normalizeEnvVarName(profile)
+    )
+    for (const member of toList(group?.value ?? [])) activate(member)
+  }
+  // Unlike other properties, `spring.profiles.include` accumulates across sources.
+  const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
+  const named = [
+    ...included.flatMap(entry => resolveList(sources, INCLUDE, index, env, entry)),
+    ...toList(set.get('spring.profiles.active')?.value ?? [])
+  ]
+  const defaults = toList(set.get('spring.profiles.default')?.value ?? 'default')
+  for (const profile of named.length > 0 ? named : defaults) activate(profile)
+  return [...profiles]
+}
+
+/** Returns whether a document with this profile condition applies. While `profiles` is unknown, only unconditional documents apply. */
+function matchesProfiles(
+  condition: readonly string[] | undefined,
+  profiles: readonly string[] | undefined
+): boolean {
+  if (condition === undefined || profiles === undefined) return condition === undefined
+  return condition.some(name =>
+    name.startsWith('!') ? !profiles.includes(name.slice(1).trim()) : profiles.includes(name)
+  )
 }

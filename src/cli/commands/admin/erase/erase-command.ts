@@ -3,12 +3,15 @@ import type { AggregatePosition, Client } from '../../../../client/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
 import type { ParsedArguments } from '../../../options.js'
-import { counted, Progress } from '../../../progress.js'
+import { counted, formatCount, Progress } from '../../../progress.js'
 import type { AdminClient } from '../admin-client.js'
-import { promptForName } from '../confirm-name.js'
+import { promptForName } from '../prompts.js'
+import { autoWidthTable } from '../table.js'
 import {
   applyErasure,
+  blankSnapshots,
   cancelErasure,
+  findSnapshots,
   isErasure,
   newestTransformation,
   prepareErasure,
@@ -16,9 +19,7 @@ import {
   startCompaction
 } from './erasure.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
-import { formatPreview } from './preview.js'
 import { checkConditions, Scanner, type Selection } from './selection.js'
-import { blankSnapshots, findSnapshots } from './snapshots.js'
 
 const { ACTIVE, APPLYING } = TransformationState
 const EXIT_CODES = { noMatch: 3, unfinished: 4, tagged: 5, interrupted: 130 }
@@ -44,6 +45,8 @@ interface Plan {
   /** The tokens of `earlier`, if it was interrupted before it was applied. */
   readonly resumed: readonly number[] | undefined
 }
+
+const TYPES_MAX = 10
 
 /** Implements `myelin erase`. */
 export async function eraseCommand(
@@ -285,4 +288,35 @@ function describeMembers(unfinished: readonly MemberProgress[] | undefined): str
     ),
     'The erasure continues in the background. Repeat the command to check it.'
   ]
+}
+
+/** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
+function formatPreview(place: string, selection: Selection, snapshotCount: number): string {
+  const { tokens, sample, countsByType, blankCount, taggedCount } = selection
+  const lines = [
+    `To erase in ${place}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
+  ]
+  if (tokens.length > 0) {
+    const types = [...countsByType].sort(([, one], [, other]) => other - one)
+    const rows = sample.map(({ token, aggregateIdentifier: id, aggregateSequenceNumber, payloadType }) =>
+      id === '' ? [token, '-', '-', payloadType] : [token, id, aggregateSequenceNumber, payloadType]
+    )
+    lines.push(
+      '',
+      autoWidthTable([
+        ['Type', 'Events'],
+        ...types.slice(0, TYPES_MAX).map(([type, count]) => [type, formatCount(count)])
+      ]) + (types.length > TYPES_MAX ? `and ${counted(types.length - TYPES_MAX, 'more type')}\n` : ''),
+      autoWidthTable([['Token', 'Aggregate', 'Sequence', 'Type'], ...rows]) +
+        (tokens.length > rows.length
+          ? `and ${formatCount(tokens.length - rows.length)} more, up to token ${tokens.at(-1)}\n`
+          : '')
+    )
+  }
+  if (blankCount > 0) lines.push(`Already erased: ${counted(blankCount, 'event')}.`)
+  if (taggedCount > 0)
+    lines.push(
+      `Cannot be erased: ${counted(taggedCount, 'event')} with DCB tags, because the protocol cannot transform tagged events. To make such data erasable, store it with the plugin encryption, and destroy its key with "myelin shred". See docs/how-to/encrypt-personal-data.md.`
+    )
+  return lines.join('\n').trimEnd()
 }

@@ -1,6 +1,6 @@
 import type { AdminCommand } from '../../../cli-command.js'
-import { YES_OPTION } from '../confirm-name.js'
 import { GRPC_OPTION } from '../grpc-connection.js'
+import { YES_OPTION } from '../prompts.js'
 
 /** `myelin erase`. `erase-command.ts` has its steps. */
 export const erase: AdminCommand = {

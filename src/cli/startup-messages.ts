@@ -1,15 +1,32 @@
+import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { join } from 'node:path'
 import {
   findUnauthenticatedPorts,
   formatList,
   isSameHost,
   isWildcard,
+  type KernelInfo,
   type Logger,
   localHostOf,
   lookupAddresses,
   nodeIdentity,
   type Settings
 } from '../kernel/index.js'
+import { OTHERS } from './server-process.js'
+
+/** Prints or logs the one-line startup banner. It is not printed when standard output must contain only JSON records. */
+export function writeBanner(
+  info: KernelInfo,
+  settings: Settings,
+  log: Logger,
+  print: (text: string) => void
+): void {
+  const text = `${info.product} ${info.version}, event store and message router (Node ${process.versions.node}, pid ${process.pid})`
+  const mode = settings.string('spring.main.banner-mode')
+  if (mode === 'log') log.info(text)
+  else if (mode === 'console' && settings.string('logging.format') !== 'json') print(`${text}\n`)
+}
 
 /**
  * Warns if anyone on the network has full access to the node. This is not a configuration warning, which would prevent startup in strict
@@ -44,6 +61,16 @@ export async function warnIfAdvertisedHostIsClosed(settings: Settings, log: Logg
       `This node directs ${callers} to ${host} (${advertised.join(', ')}), but their port listens only on ${bindAddress}. Unless a proxy forwards the connections, set axoniq.axonserver.${hostProperty} to a name of that address`
     )
   }
+}
+
+/** Warns if an earlier version or a restore left the data world-accessible. It only warns, because other programs may need the access. */
+export function warnIfDataIsWorldReadable(directory: string, log: Logger): void {
+  const isOpen = (path: string) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & OTHERS) !== 0
+  if (process.platform === 'win32' || !isOpen(directory) || !isOpen(join(directory, 'state'))) return
+  log.warn(
+    { directory },
+    'data is readable by other users on this machine; run chmod -R o-rwx on the state, event and journal directories'
+  )
 }
 
 async function addressesOf(host: string): Promise<string[]> {

@@ -1,0 +1,80 @@
+import { constants } from 'node:os'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import type { Kernel } from '../kernel/index.js'
+
+/** A shutdown request, triggered by a signal. */
+export interface StopRequest {
+  readonly signal: AbortSignal
+  /** Resolves with the name of the signal. */
+  readonly requested: Promise<NodeJS.Signals>
+}
+
+/** Installs signal handlers. The first SIGTERM or SIGINT requests a graceful shutdown, and a second one exits immediately. */
+export function listenForStop(onSecond: (exitCode: number) => void = process.exit): StopRequest {
+  const controller = new AbortController()
+  const requested = new Promise<NodeJS.Signals>(resolve => {
+    const onSignal = (name: NodeJS.Signals) => {
+      if (controller.signal.aborted) onSecond(128 + constants.signals[name])
+      controller.abort()
+      resolve(name)
+    }
+    process.on('SIGTERM', onSignal)
+    process.on('SIGINT', onSignal)
+  })
+  return { signal: controller.signal, requested }
+}
+
+/** `EX_SOFTWARE` from sysexits.h. */
+const UNEXPECTED_EXIT_CODE = 70
+
+/**
+ * Exits the process on an uncaught exception or unhandled rejection, because the process state is then unknown. Exiting is safe: it is
+ * equivalent to a crash, and a crash loses no acknowledged data.
+ */
+export function exitOnUnexpectedErrors(kernel: Kernel): void {
+  let isExiting = false
+  process.on('uncaughtException', (error, origin) => {
+    if (isExiting) return
+    isExiting = true
+    process.stderr.write(`${origin}: ${error instanceof Error ? error.stack : String(error)}\n`)
+    kernel.log.error({ error, origin }, 'exiting because of an unexpected error')
+    void kernel.logging.close().finally(() => process.exit(UNEXPECTED_EXIT_CODE))
+  })
+}
+
+/** The heap may grow by about this much between two full collections, within the two percentages. */
+const GROWTH_BYTES = 160 * 1024 * 1024
+/** The maximum that V8 allows. */
+const GROWTH_PERCENT_MAX = 300
+const GROWTH_PERCENT_MIN = 50
+const TUNING_INTERVAL_MS = 100
+
+/**
+ * Makes full garbage collections less frequent. V8 counts event buffers towards the heap limit although they live off-heap. The heap itself
+ * is small, so by default a few dozen megabytes of short-lived buffers trigger a full collection, several times per second under load.
+ *
+ * V8 applies the growth rate to the heap that survives the next collection. A flood can fill the heap within a second, so the rate follows
+ * the current size of the heap. Otherwise, a full heap would be allowed to quadruple.
+ */
+export function tuneGarbageCollection(): void {
+  let currentPercent = 0
+  const tune = () => {
+    const desired = 10 * Math.round((10 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)
+    const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, desired))
+    if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
+    currentPercent = percent
+  }
+  tune()
+  setInterval(tune, TUNING_INTERVAL_MS).unref()
+}
+
+/** The permission bits for users other than the owner and the group. */
+export const OTHERS = 0o007
+
+/**
+ * Denies other users access to every file that this process creates. Uses the umask, because that also covers files created by native
+ * libraries. Group permissions are left as the operator set them, for backups and shared volumes.
+ */
+export function restrictFilePermissions(): void {
+  process.umask(process.umask(OTHERS) | OTHERS)
+}
