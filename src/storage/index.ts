@@ -88,10 +88,14 @@ export {
   findCorruption,
   MISSING_FILE_REASON
 } from './segments/repair/corruption-scan.js'
-export { repairRecords } from './segments/repair/partial-repair.js'
 export { LocalRecordSource, readIntactEvents } from './segments/repair/record-source.js'
 export { ForeignRecordsError } from './segments/repair/segment-assembler.js'
-export { type RebuildOptions, rebuildSegment, repairOfflineFile } from './segments/repair/segment-repair.js'
+export {
+  type RebuildOptions,
+  rebuildSegment,
+  repairOfflineFile,
+  repairRecords
+} from './segments/repair/segment-repair.js'
 export { VirtualSegments } from './segments/repair/virtual-segments.js'
 export {
   parseSegmentFileName,

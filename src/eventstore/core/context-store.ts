@@ -1,19 +1,23 @@
 import { sleep } from '../../kernel/index.js'
-import { StorageCorruptionError } from '../../storage/index.js'
+import {
+  EventDeletedError,
+  StorageBusyError,
+  StorageCorruptionError,
+  StorageFullError
+} from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { ApiServices, QuotaRule } from './feature.js'
+import { type ApiServices, type QuotaRule, throwIfServerError } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { FENCED_OFF, type InterceptorFence, pluginsChangedError } from './interceptor-fence.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './pacing/time-slicer.js'
 import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
-import { throwIfServerError, toReadError, toWriteError } from './storage-error.js'
 import { StorageQuota } from './storage-quota.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
@@ -272,4 +276,20 @@ async function awaitCatchUpBeforeStreaming(
     })
     catchUp()
   })
+}
+
+/** Converts a failed write into AXONIQ-9100 if storage is full or corrupt, or AXONIQ-1900 if it is busy. Other errors pass through. */
+function toWriteError(error: unknown): unknown {
+  if (error instanceof StorageFullError || error instanceof StorageCorruptionError)
+    return new ServerError('AXONIQ-9100', error.message, { cause: error })
+  if (error instanceof StorageBusyError)
+    return new ServerError('AXONIQ-1900', error.message, { cause: error })
+  return error
+}
+
+/** Converts a failed read into a client error: AXONIQ-9000 if the data is corrupt or deleted. Other errors pass through. */
+function toReadError(error: unknown): unknown {
+  return error instanceof StorageCorruptionError || error instanceof EventDeletedError
+    ? new ServerError('AXONIQ-9000', error.message, { cause: error })
+    : error
 }

@@ -6,6 +6,7 @@ import type {
   SegmentDirectory,
   TransactionRecord
 } from '../../storage/index.js'
+import { ServerError } from '../../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { TransactionScan } from './append/transaction-scan.js'
 import type { Checkpointer } from './checkpointer.js'
@@ -243,4 +244,9 @@ export interface FeatureRecovery<Saved> {
   claim(record: TransactionRecord): RestoredEntry | undefined
   /** Applies the other effects of the claimed entries, and returns the value to save. Called only if those entries will not be replayed. */
   finish(): Promise<Saved>
+}
+
+/** Throws `result` if it is a `ServerError`. Validation and `apply` return their errors instead of throwing them. */
+export function throwIfServerError(result: unknown): void {
+  if (result instanceof ServerError) throw result
 }

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
 import { BLOCK_BYTES, BlockIndex } from '../../../src/storage/segments/format/block-index.js'
+import { crc32Of4Bytes, crc32Of8Bytes } from '../../../src/storage/segments/format/checksums.js'
 import {
   EVENT_CRC_SEED,
   encodeEventFrames,
@@ -16,7 +17,6 @@ import {
   RECORD_HEADER_BYTES,
   RecordHeaderEncoder
 } from '../../../src/storage/segments/format/record-header.js'
-import { crc32Of4Bytes, crc32Of8Bytes } from '../../../src/storage/segments/format/short-crc32.js'
 import { parseSegmentFileName, segmentFileName } from '../../../src/storage/segments/segment.js'
 import { Model } from './transactions.js'
 

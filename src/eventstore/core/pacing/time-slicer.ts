@@ -148,8 +148,8 @@ export class SearchScheduler {
 /** About 10 ms of work, so that only a transaction with thousands of events or several megabytes is interrupted. */
 export const APPEND_SLICE_COST = 200_000
 
-/** A commit continues if its client cancels. */
-const NEVER_CANCELLED: Cancellable = { cancelled: false }
+/** For work that has no caller, or that continues if its client cancels, as a commit does. */
+export const NEVER_CANCELLED: Cancellable = { cancelled: false }
 
 /** Returns a slicer for the work on one transaction, which would otherwise hold the main thread for hundreds of milliseconds. */
 export function appendSlicer(clock: Clock, caller = NEVER_CANCELLED): TimeSlicer {

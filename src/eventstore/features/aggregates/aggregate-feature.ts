@@ -11,11 +11,10 @@ import {
 } from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import { type ApiServices, defineFeature } from '../../core/feature.js'
-import { appendSlicer, type Cancellable, passCost } from '../../core/pacing/time-slicer.js'
+import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
+import { appendSlicer, NEVER_CANCELLED, passCost } from '../../core/pacing/time-slicer.js'
 import { takeMessages } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import {
   type AggregateEventsRequest,
   firstRemainingSequence,
@@ -36,8 +35,6 @@ import {
 import { type ConditionalAppender, DcbAggregateAppend } from './dcb-aggregate-append.js'
 import { invalidSequenceError, SequenceReserver, type TransactionReservations } from './sequence-reserver.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
-
-const NEVER_CANCELLED: Cancellable = { cancelled: false }
 
 /** What the aggregate API uses from the snapshot and DCB features. */
 export interface AggregateDeps {

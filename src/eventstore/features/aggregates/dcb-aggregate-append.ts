@@ -3,11 +3,10 @@ import { admit, readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import type { ApiServices, AppendResult } from '../../core/feature.js'
+import { type ApiServices, type AppendResult, throwIfServerError } from '../../core/feature.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
 import { appendSlicer, passCost, type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import {
   AnyTagCondition,
   type AppendCondition,

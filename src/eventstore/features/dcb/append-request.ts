@@ -14,8 +14,8 @@ import {
   tooManyEventsError
 } from '../../core/append/append-limits.js'
 import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-event.js'
+import { throwIfServerError } from '../../core/feature.js'
 import { APPEND_SLICE_COST, passCost } from '../../core/pacing/time-slicer.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import { type AppendCondition, readClientQuery } from '../../core/tags/criteria.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 

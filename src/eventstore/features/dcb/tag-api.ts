@@ -8,9 +8,8 @@ import {
   validateMessage
 } from '../../../wire/index.js'
 import { checkDeliverableWithTags } from '../../core/append/append-limits.js'
-import type { ApiServices } from '../../core/feature.js'
+import { type ApiServices, throwIfServerError } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'

@@ -201,7 +201,7 @@ export class TagSearch {
         const page =
           source instanceof Memtable
             ? await searchMemtable(source, criteria, rest, slicer)
-            : await index.searchTables(criteria, rest, slicer)
+            : await index.tableSearcher.search(criteria, rest, slicer)
         found.push(...page.found)
         next = page.next
         source = index.sourceOf(next)

@@ -1,9 +1,8 @@
 import { messageSchema, validateMessage } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import { type ApiServices, defineFeature } from '../../core/feature.js'
+import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import {
   encodeSequence,
   hashSnapshotKey,

@@ -6,9 +6,8 @@ import {
 } from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent, encodeWithEmptyTags } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
-import { type ApiServices, defineFeature } from '../../core/feature.js'
+import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import { recoverSchedules } from './schedule-recovery.js'
 import {
   encodeScheduleBody,

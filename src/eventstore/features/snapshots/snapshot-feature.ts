@@ -6,10 +6,9 @@ import {
   validateClassicEvent
 } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import { type ApiServices, defineFeature } from '../../core/feature.js'
+import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import {
   invalidSnapshotError,
   SEQUENCE_CHECK_VERSION,

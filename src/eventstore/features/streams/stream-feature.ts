@@ -5,9 +5,8 @@ import type {
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
 import { encodeEntry } from '../../core/entry.js'
-import { type ApiServices, defineFeature } from '../../core/feature.js'
+import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import { DeliveryManager } from './delivery-manager.js'
 import { EventPartitioner } from './event-partitioner.js'
 import type { StreamDelivery } from './stream-delivery.js'

@@ -1,7 +1,6 @@
 import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
-import type { ApiServices } from '../../core/feature.js'
-import { throwIfServerError } from '../../core/storage-error.js'
+import { type ApiServices, throwIfServerError } from '../../core/feature.js'
 import type { ChangeBounds, RequestPrecondition } from './transformation.js'
 
 /** The feature version that introduced transformations. */

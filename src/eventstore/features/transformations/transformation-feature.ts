@@ -1,8 +1,12 @@
 import { sleep, type Throttle, token } from '../../../kernel/index.js'
-import { type ApiServices, defineFeature, type StateServices } from '../../core/feature.js'
+import {
+  type ApiServices,
+  defineFeature,
+  type StateServices,
+  throwIfServerError
+} from '../../core/feature.js'
 import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { throwIfServerError } from '../../core/storage-error.js'
 import { checkSpaceToApply } from './disk-space.js'
 import { type CheckedChange, prepareChange } from './event-change.js'
 import { removeTemporaryFile } from './segment-rewrite.js'

@@ -1,14 +1,17 @@
+import { join } from 'node:path'
 import { defaultNumber, reasonOf } from '../../../kernel/index.js'
 import {
   type CorruptSegment,
   ForeignRecordsError,
   LocalRecordSource,
+  REPLACEMENT_FILE,
   type RecordSource,
   type RepairCoordinator,
   type SegmentSummary,
   type TokenRange
 } from '../../../storage/index.js'
 import type { Checkpointer } from '../../core/checkpointer.js'
+import type { ContextState } from '../../core/context-state.js'
 import type { ContextDefinition, ContextRef, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
 import type { RecoverableEvents, RepairSources } from '../../core/repair-sources.js'
 import type { SpareSegments } from '../detached/detached-reader.js'
@@ -16,7 +19,7 @@ import type { QuarantineOptions } from '../detached/detached-replicas.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-directories.js'
 import { OfflineReplicaFiles, type OfflineReplicaFilesOptions } from './offline-replica-files.js'
 import type { OnlineReplicaFiles } from './online-replica-files.js'
-import { updateOutdatedStub } from './outdated-stubs.js'
+import { findPlaceholderTokens } from './placeholders.js'
 import { RepairDirectories, type RepairDirectory } from './repair-directories.js'
 import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
 import { Repairer } from './repairer.js'
@@ -374,4 +377,44 @@ export class IntegrityManager {
     )
     this.onChange()
   }
+}
+
+/**
+ * Updates a stub after the members that hold the full segment have replaced lost events with placeholders. A stub identifies its segment by
+ * checksum, so reads through an outdated stub would fail on every member. The stub is updated only if the old file is gone and the new file
+ * has placeholders. A file that differs for any other reason may hold erased content or a different history. Returns whether the stub was
+ * updated.
+ */
+async function updateOutdatedStub(
+  state: ContextState,
+  segment: number,
+  { summaries }: RepairSources
+): Promise<boolean> {
+  const { segments, manifest, options } = state
+  const findStub = () => segments.retention.offloaded.find(stub => stub.segment === segment)
+  const stub = findStub()
+  // A transformation in progress updates the stubs itself.
+  if (stub === undefined || state.isRewritingSegments) return false
+  const remote = await summaries(segment, stub.nextToken)
+  if (remote.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false
+  const [newest] = remote
+  if (newest === undefined || (newest.version ?? 0) < (stub.version ?? 0)) return false
+  if (!(await hasPlaceholders(state, newest))) return false
+  let isAdopted = false
+  await segments.retention.runExclusive(async () => {
+    if (findStub()?.recordsCrc !== stub.recordsCrc) return
+    await state.eventsLost(segment)
+    const path = join(options.directory, REPLACEMENT_FILE)
+    await manifest.replaceSegment(segments, newest, () => segments.versions.updateStub(newest, path))
+    isAdopted = true
+  })
+  return isAdopted
+}
+
+async function hasPlaceholders({ segments }: ContextState, summary: SegmentSummary): Promise<boolean> {
+  let isFound = false
+  await segments.versions.scanRemote(summary, record => {
+    isFound ||= findPlaceholderTokens(record).length > 0
+  })
+  return isFound
 }

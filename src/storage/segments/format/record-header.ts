@@ -1,6 +1,6 @@
 import type { TransactionRecord } from '../types.js'
+import { crc32Of4Bytes, crc32Of8Bytes } from './checksums.js'
 import { readU32 } from './event-frames.js'
-import { crc32Of4Bytes, crc32Of8Bytes } from './short-crc32.js'
 
 /**
  * Size of the header that precedes a record's frames: `u8 kind, u8 format, u48 storedAtMs, u32 record length, u32 count, u64 firstToken,

@@ -13,10 +13,9 @@ import { isSameSegment, summarizeSegment } from '../segment-summary.js'
 import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from '../types.js'
 import type { SegmentWriter } from '../write/segment-writer.js'
 import { type BeforeReadHook, findCorruption, readUnverified } from './corruption-scan.js'
-import { repairRecords } from './partial-repair.js'
 import { LocalRecordSource, RecordFile } from './record-source.js'
 import type { ExpectedSegment } from './segment-assembler.js'
-import { patchFile, rebuildSegment } from './segment-repair.js'
+import { patchFile, rebuildSegment, repairRecords } from './segment-repair.js'
 
 interface Dependencies extends Pick<SegmentReadDeps, 'segments' | 'blocks'> {
   readonly retention: SegmentRetention

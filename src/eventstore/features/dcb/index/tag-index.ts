@@ -12,7 +12,7 @@ import type { ContextOptions } from '../../../core/event-store-options.js'
 import { appendSlicer, passCost, TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
-import type { IndexTable, Page, SearchRange } from './posting-list.js'
+import type { IndexTable } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
 import { SSTableFiles } from './sstable-files.js'
 import { TableSearcher } from './table-searcher.js'
@@ -63,6 +63,7 @@ export class TagIndex {
   staleNamesBefore = 0
   /** Set while the rest of a large transaction is being indexed. It never rejects. */
   indexing: Promise<void> | undefined
+  readonly tableSearcher: TableSearcher
   #tables: SSTable[] = []
   /** Full memtables waiting to be flushed, oldest first. */
   #immutable: Memtable[] = []
@@ -72,7 +73,6 @@ export class TagIndex {
   #durableToken: number
   #isOpen = false
   readonly #files: SSTableFiles
-  readonly #searcher: TableSearcher
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
   readonly #catchUpSlicer: TimeSlicer
@@ -84,7 +84,7 @@ export class TagIndex {
   ) {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
-    this.#searcher = new TableSearcher(options.readScheduler, () => this.#tables)
+    this.tableSearcher = new TableSearcher(options.readScheduler, () => this.#tables)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]
@@ -122,11 +122,6 @@ export class TagIndex {
     if (token >= this.#active.firstToken) return token < this.#active.nextToken ? this.#active : undefined
     const reaches = (source: IndexTable) => token < source.nextToken
     return this.#tables.find(reaches) ?? this.#immutable.find(reaches)
-  }
-
-  /** See `TableSearcher.search`. */
-  searchTables(criteria: Criteria, range: SearchRange, slicer: TimeSlicer): Promise<Page> {
-    return this.#searcher.search(criteria, range, slicer)
   }
 
   /**
