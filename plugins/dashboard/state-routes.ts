@@ -8,7 +8,7 @@ import {
   type HttpRoutes,
   type RouteRequest
 } from '../../src/wire/index.js'
-import type { State } from './state.js'
+import type { SentState } from './state.js'
 import type { StatsCollector } from './stats-collector.js'
 import { buildUserState, type StateSources } from './user-state.js'
 
@@ -21,7 +21,8 @@ const StateQuery = Type.Object({
   details: Type.Optional(Type.Boolean({ description: 'Include all clients and handlers', examples: [false] }))
 })
 const COMMON = { method: 'GET', operation: 'AUTHENTICATED', query: StateQuery } as const
-const EXAMPLE = { node: 'node-1', verdict: { severity: 'works', findings: [] } }
+const HEALTH = { severity: 'works', findings: [] }
+const EXAMPLE = { node: 'node-1', health: HEALTH, verdict: HEALTH }
 
 type StateRequest = RouteRequest<unknown, typeof StateQuery>
 
@@ -35,7 +36,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
       responses: {
         200: {
           description: 'Health report, nodes, contexts, applications and event processors',
-          schema: Type.Unsafe<State>({ type: 'object' }),
+          schema: Type.Unsafe<SentState>({ type: 'object' }),
           example: EXAMPLE
         }
       },
@@ -93,8 +94,9 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     }
   }
 
-  async #state({ rights, query }: StateRequest): Promise<State> {
+  async #state({ rights, query }: StateRequest): Promise<SentState> {
     const stats = await this.collector.latest()
-    return buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
+    const state = buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
+    return { ...state, verdict: state.health }
   }
 }

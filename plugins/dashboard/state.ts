@@ -41,7 +41,7 @@ export interface State {
   /** Whether the user may list the users and the registered applications. */
   readonly mayListAccounts: boolean
   /** The health report of the cluster, limited to the contexts that the user may see. */
-  readonly verdict: HealthReport
+  readonly health: HealthReport
   readonly nodes: readonly NodeState[]
   readonly contexts: readonly ContextState[]
   readonly groups: readonly Group[]
@@ -282,4 +282,10 @@ export interface StoredEvent {
   /** Size of the full payload. `payloadBase64` may be truncated. */
   readonly payloadBytes: number
   readonly payloadBase64: string
+}
+
+/** The state as a node sends it. Release 0.4 knows `health` only as `verdict`, and a load balancer may pair its page or node with ours. */
+export type SentState = Omit<State, 'health'> & {
+  readonly health?: HealthReport
+  readonly verdict: HealthReport
 }

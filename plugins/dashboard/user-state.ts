@@ -53,7 +53,7 @@ export function buildUserState(
     mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
     mayListPlugins: rights.may(undefined, 'LIST_PLUGINS'),
     mayListAccounts: rights.may(undefined, 'LIST_USERS') && rights.may(undefined, 'LIST_APPS'),
-    verdict: administration.health(context => rights.sees(context)),
+    health: administration.health(context => rights.sees(context)),
     nodes: administration
       .nodes()
       .map(node => ({ ...node, process: stats.byNode.get(node.name)?.process }))

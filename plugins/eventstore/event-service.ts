@@ -69,7 +69,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       path: `${SERVICE}/AppendEvent`,
       operation: 'APPEND_EVENT',
       kind: 'clientStream',
-      place: 'leader',
+      route: 'leader',
       refuseSize: (events, bytes) => checkTransactionSize(events, bytes, options.limits),
       open: call => new TransactionCall(call, new AggregateTransaction(store(call), call, options))
     },
@@ -106,8 +106,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       operation: 'LIST_EVENTS',
       kind: 'bidiStream',
       isEndless: true,
-      place: 'store',
-      placeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
+      route: 'store',
+      routeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call))
     }),
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {

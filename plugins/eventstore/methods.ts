@@ -90,7 +90,7 @@ export function leaderMethod(
   handler: Handler<Promise<Buffer>>,
   readBytesMax?: number
 ): GrpcMethod {
-  return unaryMethod(path, handler, { place: 'leader', operation, readBytesMax })
+  return unaryMethod(path, handler, { route: 'leader', operation, readBytesMax })
 }
 
 /** Defines a unary method that any node with a replica of the context can serve. */
@@ -100,7 +100,7 @@ export function replicaMethod(
   handler: Handler<Promise<Buffer>>,
   readBytesMax?: number
 ): GrpcMethod {
-  return unaryMethod(path, handler, { place: 'store', operation, readBytesMax })
+  return unaryMethod(path, handler, { route: 'store', operation, readBytesMax })
 }
 
 /** Like `leaderMethod`, but the response is an empty stream, as the protocol requires for some calls. */
@@ -110,7 +110,7 @@ export function emptyResponseMethod(
   handler: Handler<Promise<void>>
 ): GrpcMethod {
   return listStreamMethod(path, (request, call) => handler(request, call).then(() => []), {
-    place: 'leader',
+    route: 'leader',
     operation
   })
 }
@@ -126,7 +126,7 @@ export function flowControlledMethod(
     path,
     operation,
     kind: 'serverStream',
-    place: 'store',
+    route: 'store',
     open: call => new FlowControlledStream(call, options, request => respond(request, call))
   }
 }

@@ -31,7 +31,7 @@ export interface ServerCallOptions {
   readonly callers: CallerRegistry
 }
 
-export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
+export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'route' | 'operation'>
 
 /** One call from headers to trailers. It ends exactly once: either the server sends a status or the call is aborted. */
 export abstract class ServerCallBase implements ServerCall, CallListener {

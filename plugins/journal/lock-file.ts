@@ -1,7 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import { open, rm } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
-import { currentProcessIdentity, isRunning, type ProcessIdentity, parseIdentity } from './process-identity.js'
+import {
+  currentProcessIdentity,
+  isRunning,
+  type ProcessIdentity,
+  parseIdentity,
+  toStoredIdentity
+} from './process-identity.js'
 
 export interface LockFileOptions {
   readonly intervalMs: number
@@ -22,7 +28,7 @@ const ATTEMPTS_MAX = 5
 
 interface LockState {
   readonly text: string
-  /** Modification time. Earlier releases renewed the lock by touching the file instead of rewriting it. */
+  /** Modification time. It tells apart two files with the same text, such as empty ones. */
   readonly changedMs: number
 }
 
@@ -98,7 +104,7 @@ export class LockFile {
   async #throwIfAlive(found: LockState, self: ProcessIdentity): Promise<boolean> {
     if (this.#isOwn(found.text)) return false
     const holder = parseIdentity(found.text)
-    if (holder !== undefined && (holder.place === '' || holder.place === self.place)) {
+    if (holder !== undefined && (holder.pidScope === '' || holder.pidScope === self.pidScope)) {
       if (await isRunning(holder)) throw new LockInUseError(`Process ${holder.pid}`)
       return false
     }
@@ -142,7 +148,11 @@ export class LockFile {
 
   /** The content always has the same length, so that it can be overwritten in place. */
   #text(): string {
-    return JSON.stringify({ renewals: `${this.#renewals}`.padStart(12, '0'), id: this.#id, ...this.#self })
+    return JSON.stringify({
+      renewals: `${this.#renewals}`.padStart(12, '0'),
+      id: this.#id,
+      ...toStoredIdentity(this.#self!)
+    })
   }
 }
 
@@ -150,8 +160,8 @@ function isSame(now: LockState, before: LockState): boolean {
   return now.text === before.text && now.changedMs === before.changedMs
 }
 
-function hostOf({ place }: ProcessIdentity): string {
-  return place.split(' ')[0] || 'another machine'
+function hostOf({ pidScope }: ProcessIdentity): string {
+  return pidScope.split(' ')[0] || 'another machine'
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {

@@ -11,14 +11,14 @@ export interface ProcessIdentity {
   /** Start time as reported by the kernel, or empty if unavailable. */
   readonly started: string
   /** Host name, boot id and pid namespace, where available. A process can check another's pid only if both have the same value here. */
-  readonly place: string
+  readonly pidScope: string
 }
 
 export async function currentProcessIdentity(): Promise<ProcessIdentity> {
   const started = (await readProcessStat(process.pid))?.started ?? ''
   const boot = (await unlessMissing(readFile('/proc/sys/kernel/random/boot_id', 'utf8'))) ?? ''
   const container = (await unlessMissing(readlink('/proc/self/ns/pid'))) ?? ''
-  return { pid: process.pid, started, place: [hostname(), boot.trim(), container].join(' ') }
+  return { pid: process.pid, started, pidScope: [hostname(), boot.trim(), container].join(' ') }
 }
 
 /** Returns whether the process is still running. Valid only for a process with the same host, boot and pid namespace as this one. */
@@ -27,6 +27,11 @@ export async function isRunning({ pid, started }: ProcessIdentity): Promise<bool
   const stat = await readProcessStat(pid)
   if (stat === undefined) return process.platform !== 'linux' && isProcessRunning(pid)
   return stat.state !== 'Z' && stat.started === started
+}
+
+/** Returns the members under which a lock file stores the identity. */
+export function toStoredIdentity({ pid, started, pidScope }: ProcessIdentity) {
+  return { pid, started, place: pidScope }
 }
 
 /** Parses the content of a lock file. Returns undefined if it is invalid, for example after an interrupted write. */
@@ -38,9 +43,9 @@ export function parseIdentity(content: string): ProcessIdentity | undefined {
     return undefined
   }
   if (typeof value !== 'object' || value === null) return undefined
-  const { pid, started = '', place = '' } = value as Record<string, unknown>
-  if (typeof pid !== 'number' || typeof started !== 'string' || typeof place !== 'string') return undefined
-  return { pid, started, place }
+  const { pid, started = '', place: pidScope = '' } = value as Record<string, unknown>
+  if (typeof pid !== 'number' || typeof started !== 'string' || typeof pidScope !== 'string') return undefined
+  return { pid, started, pidScope }
 }
 
 /** Returns the state and start time of a process (fields 3 and 22 of `stat` in proc(5)). */

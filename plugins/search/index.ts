@@ -63,8 +63,8 @@ function searchService(
         isEndless: true,
         // A search completes after its last row unless it is live, and the protocol completes any search at its time limit.
         mayComplete: true,
-        place: 'store',
-        placeOf: first => (decodeSearchRequest(first).forceReadFromLeader ? 'leader' : 'store'),
+        route: 'store',
+        routeOf: first => (decodeSearchRequest(first).forceReadFromLeader ? 'leader' : 'store'),
         contextOf: first => decodeSearchRequest(first).contextName,
         open: call => new SearchCall(call, eventStore.get(call.context), searches, interception)
       }

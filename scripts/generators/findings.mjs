@@ -27,7 +27,7 @@ shows the findings of the whole cluster in \`myelin status\`, on the standard er
 caller sees the findings about a context only if it has a role in that context. Nodes also log when a context loses its leader, once a minute
 while it cannot store events, and when it can again.
 
-The metric \`myelin.status.finding\` has the kind as a label, and programs can read the findings from \`GET /v1/public/verdict\`:
+The metric \`myelin.status.finding\` has the kind as a label, and programs can read the findings from \`GET /v1/public/health-report\`:
 
 \`\`\`json
 {"severity":"degraded","findings":[{"kind":"nodeSilent","severity":"degraded","contexts":["default"],"nodes":["node-3"],

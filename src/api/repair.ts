@@ -45,11 +45,12 @@ export const RepairBody = Type.Object(
     context: ContextName,
     from: Type.Optional(Type.String({ maxLength: 4096 })),
     acceptLoss: Type.Optional(Type.Boolean()),
-    forgetFolders: Type.Optional(Type.Boolean())
+    forgetDirectories: Type.Optional(Type.Boolean()),
+    forgetFolders: Type.Optional(Type.Boolean({ description: 'Former name of `forgetDirectories`' }))
   },
   {
     description:
-      '`from` is the path of a backup or a directory of event files on this node. A relative path is resolved against the backup location. If some of its events cannot be stored yet, the node keeps using the directory until a request sets `forgetFolders`.',
+      '`from` is the path of a backup or a directory of event files on this node. A relative path is resolved against the backup location. If some of its events cannot be stored yet, the node keeps using the directory until a request sets `forgetDirectories`.',
     examples: [{ context: 'default', from: '/backups/monday' }]
   }
 )

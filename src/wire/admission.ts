@@ -17,8 +17,8 @@ export function ownerOf(context: string | undefined, rights: CallRights, client:
  * Returns the client account for a call on `connection`. Its endless streams of stored events share a second account, because their
  * consumers may pause indefinitely, for example to wait for a read or an append on the same connection.
  */
-export function clientOf(connection: string, method: { isEndless?: boolean; place?: string }): string {
-  return method.isEndless && method.place !== undefined ? `${connection} (event streams)` : connection
+export function clientOf(connection: string, method: { isEndless?: boolean; route?: string }): string {
+  return method.isEndless && method.route !== undefined ? `${connection} (event streams)` : connection
 }
 
 export function unauthenticatedOwner(client: string): Owner {

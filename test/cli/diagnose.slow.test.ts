@@ -96,7 +96,7 @@ logging.level.root=DEBUG
     )
     void client.events.subscribe('mail', fail, { filter: 'payloadData contains "canary"' }).catch(() => {})
     await until("a finding quotes the client's error", async () =>
-      /canary-payload/.test(await request('GET', '/v1/public/verdict'))
+      /canary-payload/.test(await request('GET', '/v1/public/health-report'))
     )
 
     const systemToken = readFileSync(join(directory, 'security', '.token'), 'utf8').trim()

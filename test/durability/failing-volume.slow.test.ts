@@ -46,7 +46,7 @@ t.test(
     t.ok(load.stored > 0, `${load.stored} events were acknowledged before the first fsync`)
 
     const get = async (path: string) => (await fetch(`${server.url}${path}`)).text()
-    const { findings } = JSON.parse(await get('/v1/public/verdict')) as HealthReport
+    const { findings } = JSON.parse(await get('/v1/public/health-report')) as HealthReport
     t.match(findings, [{ kind: 'storageFailed', contexts: ['tenant'], meaning: `Cannot sync ${file}: EIO` }])
     t.match(await get('/actuator/health'), /"tenant.storageFailure":"Cannot sync/)
     const metrics = await get('/actuator/prometheus')

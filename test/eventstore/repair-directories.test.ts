@@ -11,7 +11,7 @@ t.test(
     const add = (contextId: number, n: number) =>
       repairDirectories.add(contextId, { path: `/${n}`, directories: [] }, [[n, n + 1]])
     for (let n = 0; n < 8; n++) await add(1, n)
-    await t.rejects(add(1, 8), /limit of 8 repair directories.*--forget-folders/)
+    await t.rejects(add(1, 8), /limit of 8 repair directories.*--forget-directories/)
     await add(2, 0)
     await repairDirectories.forget(1, [0, 7])
     await add(1, 8)

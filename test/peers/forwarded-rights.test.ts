@@ -16,14 +16,14 @@ const ROLES = ['PUBLISH_EVENTS@default', 'PUBLISH_EVENTS@orders', 'READ_EVENTS@s
 
 /** Returns a leader-routed method that responds with the contexts in which its caller may append. */
 function methodOf(kind: GrpcMethod['kind']): GrpcMethod {
-  const common = { path: PATH, place: 'leader', operation: 'APPEND_EVENT' } as const
+  const common = { path: PATH, route: 'leader', operation: 'APPEND_EVENT' } as const
   const allowed = ({ rights }: ServerCall) =>
     Buffer.from(CONTEXTS.filter(context => rights.may(context)).join())
   if (kind === 'unary') return { ...common, kind, handle: (_request, call) => call.reply(allowed(call)) }
   return {
     ...common,
     kind,
-    placeOf: () => 'leader',
+    routeOf: () => 'leader',
     open: call => ({
       onMessage: () => {},
       onCancel: () => {},

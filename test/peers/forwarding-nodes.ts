@@ -128,7 +128,7 @@ export class StoreNode {
       {
         path: APPEND,
         kind: 'clientStream',
-        place: 'leader',
+        route: 'leader',
         refuseSize: count => (count > 5 ? new ServerError('AXONIQ-2002', 'too many events') : undefined),
         open: call => {
           const events: string[] = []
@@ -142,15 +142,15 @@ export class StoreNode {
       {
         path: READ,
         kind: 'unary',
-        place: 'store',
+        route: 'store',
         handle: (_request, call) => call.reply(Buffer.from(`read from ${this.name}`))
       },
-      { path: LIST, kind: 'serverStream', place: 'store', open: call => this.#track(call) },
+      { path: LIST, kind: 'serverStream', route: 'store', open: call => this.#track(call) },
       {
         path: TRACK,
         kind: 'bidiStream',
-        place: 'store',
-        placeOf: first => (first.toString().includes('leader') ? 'leader' : 'store'),
+        route: 'store',
+        routeOf: first => (first.toString().includes('leader') ? 'leader' : 'store'),
         open: call => this.#track(call)
       }
     ]

@@ -1,5 +1,11 @@
 import t from 'tap'
-import type { GrpcMethod, StreamMethod, UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
+import type {
+  GrpcMethod,
+  StreamCall,
+  StreamMethod,
+  UnaryCall,
+  UnaryMethod
+} from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Caller } from './caller.js'
 import { LIST, StoreNodes, TrackedStream, WAIT_MS } from './forwarding-nodes.js'
@@ -8,7 +14,7 @@ const path = '/test.Store/Method'
 
 /** Wraps a method for forwarding on the leader, so that the local service receives the wrapper instead of the client's call. */
 function onLeader<Method extends GrpcMethod>(method: Method): Method {
-  return new StoreNodes().a.forwarding.apply({ methods: [{ ...method, place: 'leader' }] })
+  return new StoreNodes().a.forwarding.apply({ methods: [{ ...method, route: 'leader' }] })
     .methods[0] as Method
 }
 
@@ -43,7 +49,7 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
     const method = onLeader<StreamMethod>({
       path,
       kind,
-      placeOf: () => 'leader',
+      routeOf: () => 'leader',
       open: call => (service = new TrackedStream(call))
     })
     const caller = new Caller(path, call => method.open(call))
@@ -55,6 +61,16 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
     caller.drain()
     t.same(service!.received, ['1', '(drain)'])
   })
+
+t.test('a route that a plugin declares under its former names is honoured', async t => {
+  const placeOf = () => 'leader' as const
+  const open = (call: StreamCall) => new TrackedStream(call)
+  const { methods } = new StoreNodes().a.forwarding.apply({
+    methods: [{ path, kind: 'serverStream', place: 'store', placeOf, open }]
+  })
+  const { route, routeOf, open: wrapped } = methods[0] as StreamMethod
+  t.strictSame([route, routeOf, wrapped === open], ['store', placeOf, false])
+})
 
 t.test('a stream fails once no node has served it within the timeout', async t => {
   const nodes = new StoreNodes()
@@ -75,7 +91,7 @@ t.test('a stream fails if its service throws after the stream has waited for a l
     throw new ServerError('AXONIQ-2000', 'rejected')
   }
   const { methods } = nodes.a.forwarding.apply({
-    methods: [{ path, kind: 'serverStream', place: 'leader', open }]
+    methods: [{ path, kind: 'serverStream', route: 'leader', open }]
   })
   const caller = new Caller(path, call => (methods[0] as StreamMethod).open(call))
   caller.send('?')
@@ -89,7 +105,7 @@ t.test('a forwarded call that ends without a response fails and releases its ret
   const method: StreamMethod = {
     path,
     kind: 'clientStream',
-    place: 'leader',
+    route: 'leader',
     open: call => new TrackedStream(call)
   }
   nodes.links.methodsOf('a').serve([method])

@@ -52,9 +52,11 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
         }
       },
       errors: ['AXONIQ-1302', 'AXONIQ-1900', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100'],
-      async handle({ body: { context, from, acceptLoss, forgetFolders } }) {
+      async handle({
+        body: { context, from, acceptLoss, forgetFolders, forgetDirectories = forgetFolders }
+      }) {
         const directory = from === undefined ? undefined : resolve(backupLocation, from)
-        if (forgetFolders) await repair.forgetDirectories(context)
+        if (forgetDirectories) await repair.forgetDirectories(context)
         const lost = acceptLoss ? await repair.acceptLoss(context, directory) : []
         const repaired = acceptLoss ? [] : await repair.repair(context, directory)
         return {

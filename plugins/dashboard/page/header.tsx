@@ -20,7 +20,7 @@ addEventListener('keydown', ({ key }) => {
 })
 
 export function Header({ state, isStale }: { state: State; isStale: boolean }) {
-  const { severity } = state.verdict
+  const { severity } = state.health
   return (
     <header>
       <a class="brand" href="#overview">

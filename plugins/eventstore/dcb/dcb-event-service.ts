@@ -82,11 +82,11 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       path: `${SERVICE}/Append`,
       operation: 'APPEND_EVENT',
       kind: 'clientStream',
-      place: 'leader',
+      route: 'leader',
       refuseSize: (messages, bytes) => checkMessageLimits(messages, bytes, options.limits),
       repeatable(call) {
         const head = eventStore.knownHead(call.context)
-        return { mark: () => encodeRetryMarker(head), isVerdict: isConflict }
+        return { mark: () => encodeRetryMarker(head), provesFailure: isConflict }
       },
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
@@ -99,7 +99,7 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       path: `${SERVICE}/Stream`,
       operation: 'LIST_EVENTS',
       kind: 'serverStream',
-      place: 'store',
+      route: 'store',
       isEndless: true,
       open: call => stream(store(call), call, reading)
     }),

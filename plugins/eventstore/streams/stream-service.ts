@@ -69,7 +69,7 @@ export function streamService(
         path: `${SERVICE}/OpenStream`,
         operation: 'LIST_EVENTS',
         kind: 'bidiStream',
-        place: 'leader',
+        route: 'leader',
         isEndless: true,
         // After DeleteStream, only OK stops Axon Framework from reopening the stream, which would create it again.
         mayComplete: true,
@@ -90,7 +90,7 @@ export function streamService(
         `${SERVICE}/ListStreams`,
         async (_, call) => encodeStatuses(await streamsOf(call).list()),
         {
-          place: 'leader',
+          route: 'leader',
           operation: 'LIST_PERSISTENT_STREAMS'
         }
       )

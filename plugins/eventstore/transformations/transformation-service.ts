@@ -100,7 +100,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         return encodeMessage(TransformationId, { id })
       }),
       {
-        place: 'leader',
+        route: 'leader',
         operation: 'PREPARE_TRANSFORMATION',
         kind: 'bidiStream',
         path: `${SERVICE}/TransformEvents`,

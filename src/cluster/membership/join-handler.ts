@@ -42,7 +42,7 @@ export class JoinHandler {
       const code = error instanceof ServerError ? error.code : ''
       this.#refusals.refused(`${name} ${address} ${code}`, {
         node: name,
-        place: address,
+        peer: address,
         reason: reasonOf(error)
       })
       throw error

@@ -1,6 +1,6 @@
 import type { Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from './cluster-metadata.js'
-import type { ContextRecord } from './records.js'
+import { type ContextRecord, initialMembersOf } from './records.js'
 
 /** What the connected nodes report about a context's progress towards its first election. */
 export interface FirstElectionState {
@@ -23,7 +23,7 @@ export function findContextUnableToElectFirstLeader(
   factsOf: (context: ContextRecord) => FirstElectionState
 ): { readonly context: string; readonly needed: readonly string[] } | undefined {
   for (const context of after.contexts) {
-    const voters = (context.founders ?? []).filter(({ role }) => role === 'PRIMARY')
+    const voters = initialMembersOf(context).filter(({ role }) => role === 'PRIMARY')
     const desiredIn = (metadata: ClusterMetadata, { id }: Member) =>
       metadata.membersOf(context).find(member => member.id === id)
     const departing = voters.flatMap(voter =>

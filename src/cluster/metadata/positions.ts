@@ -1,5 +1,5 @@
 import type { GroupPosition, Member, Membership } from '../../consensus/index.js'
-import { BOOTSTRAP_MEMBER_ID, type ContextRecord, storesEvents } from './records.js'
+import { BOOTSTRAP_MEMBER_ID, type ContextRecord, initialMembersOf, storesEvents } from './records.js'
 
 const EMPTY_CONF = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
@@ -13,11 +13,11 @@ export function joiningMembership(id: number): Membership {
  * that join later wait for the leader to add them. Returns undefined if the context was created on a standalone node that had no node
  * record.
  */
-export function initialMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
-  if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : joiningMembership(id)
-  if (!founders.some(member => member.id === id)) return joiningMembership(id)
-  const idsOf = (isDesired: (member: Member) => boolean) =>
-    founders.filter(isDesired).map(member => member.id)
+export function initialMembership(context: ContextRecord, { id }: Member): Membership | undefined {
+  const members = initialMembersOf(context)
+  if (members.length === 0) return id === BOOTSTRAP_MEMBER_ID ? undefined : joiningMembership(id)
+  if (!members.some(member => member.id === id)) return joiningMembership(id)
+  const idsOf = (isDesired: (member: Member) => boolean) => members.filter(isDesired).map(member => member.id)
   return {
     self: id,
     conf: {
@@ -25,7 +25,7 @@ export function initialMembership({ founders }: ContextRecord, { id }: Member): 
       voters: idsOf(({ role }) => role === 'PRIMARY'),
       learners: idsOf(({ role }) => role !== 'PRIMARY' && storesEvents(role))
     },
-    members: founders
+    members
   }
 }
 

@@ -70,7 +70,7 @@ export interface ContextRecord {
   readonly metaData: Readonly<Record<string, string>>
   /** Whether this is a dynamic consistency boundary (DCB) context, whose events have tags instead of aggregates. */
   readonly dcb?: boolean
-  /** The initial members of the Raft group. If absent, the only initial member was `BOOTSTRAP_MEMBER_ID`. */
+  /** The stored name of what `initialMembersOf` returns. */
   readonly founders?: readonly Member[]
   /** Set if the context was initialised from a preserved store. Holds the id of the deleted context that the store belonged to. */
   readonly firstStore?: number
@@ -210,4 +210,9 @@ export function toNodeInfo(node: NodeDescription & Pick<NodeRecord, 'role'>, con
     tags,
     ...(role && { role })
   }
+}
+
+/** Returns the initial members of a context's Raft group. Empty if the only initial member was `BOOTSTRAP_MEMBER_ID`. */
+export function initialMembersOf(context: ContextRecord): readonly Member[] {
+  return context.founders ?? []
 }

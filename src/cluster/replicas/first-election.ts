@@ -1,6 +1,6 @@
 import type { Member } from '../../consensus/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
-import type { ContextRecord } from '../metadata/records.js'
+import { type ContextRecord, initialMembersOf } from '../metadata/records.js'
 
 export interface FirstElectionOptions extends ClusterDeps {
   readonly isStopped: () => boolean
@@ -16,9 +16,9 @@ const ATTEMPTS_MAX = 20
  * initial member is the candidate. A candidate that starts late cannot disrupt an existing leader, because elections use pre-vote.
  */
 export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
-  const { group, founders = [] } = record
+  const { group } = record
   const { consensus, clock, connected, isStopped } = options
-  const candidates = founders.filter(
+  const candidates = initialMembersOf(record).filter(
     ({ id, node, role }) => role === 'PRIMARY' && (id === self.id || connected().includes(node))
   )
   if (candidates[group % candidates.length]?.id !== self.id) return

@@ -9,7 +9,7 @@ import type { ContextRecovery, NodeDescription } from '../metadata/records.js'
 /** A longer timeout, for calls in which the remote node may have to wait for a leader. */
 const WAITS_FOR_LEADER = { timeoutMs: 15_000 }
 
-/** The node-to-node RPCs for cluster management, implemented in `peer-service.ts`. */
+/** The node-to-node RPCs for cluster management, implemented in `peer-service.ts`. The paths are fixed, whatever the code calls them. */
 export const ClusterRpc = {
   join: defineRpc<JoinRequest, JoinResponse>('/myelin.Cluster/Join', WAITS_FOR_LEADER),
   rejoin: defineRpc<RejoinRequest, RejoinResponse>('/myelin.Cluster/Rejoin', WAITS_FOR_LEADER),

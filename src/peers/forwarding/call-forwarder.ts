@@ -30,7 +30,7 @@ export class CallForwarder implements MetricsSource {
 
   /** Returns a copy of the service in which every method that declares a route is wrapped for forwarding. */
   apply({ methods }: GrpcService): GrpcService {
-    return { methods: methods.map(method => this.#routed(method)) }
+    return { methods: methods.map(method => this.#routed(withCurrentNames(method))) }
   }
 
   /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
@@ -51,9 +51,16 @@ export class CallForwarder implements MetricsSource {
 
   #routed(method: GrpcMethod): GrpcMethod {
     const context = this.#context
-    if (method.place === undefined) return method
-    if (method.kind === 'unary') return retryableUnary(method, method.place, context)
-    if (method.kind === 'clientStream') return retryableClientStream(method, method.place, context)
-    return routedStream(method, method.place, context)
+    if (method.route === undefined) return method
+    if (method.kind === 'unary') return retryableUnary(method, method.route, context)
+    if (method.kind === 'clientStream') return retryableClientStream(method, method.route, context)
+    return routedStream(method, method.route, context)
   }
+}
+
+/** A plugin may still declare its route under the names that release 0.4 used. */
+function withCurrentNames(method: GrpcMethod): GrpcMethod {
+  if (method.place === undefined) return method
+  const routeOf = method.kind === 'unary' ? undefined : method.placeOf
+  return { ...method, route: method.place, ...(routeOf && { routeOf }) }
 }

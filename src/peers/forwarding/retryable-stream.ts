@@ -104,7 +104,9 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
 
   /** If an earlier attempt had an unknown outcome, reports that error. A later "no leader" would wrongly imply that nothing was stored. */
   protected override finish(error: unknown): void {
-    super.finish(this.#unknown === undefined || this.#repeatable?.isVerdict(error) ? error : this.#unknown)
+    super.finish(
+      this.#unknown === undefined || this.#repeatable?.provesFailure(error) ? error : this.#unknown
+    )
   }
 
   protected serve(): void {

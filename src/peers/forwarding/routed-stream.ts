@@ -23,7 +23,7 @@ export function routedStream(
     ...method,
     open(call) {
       const search = new TargetResolver(call.context, route, forwarding)
-      if (method.placeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
+      if (method.routeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
       return new RoutedStream(method, call, search)
     }
   }
@@ -53,7 +53,7 @@ class RoutedStream implements StreamListener {
     }
     this.#early.push(message)
     if (this.#isSearching) return
-    this.search.route = this.method.placeOf?.(message) ?? this.search.route
+    this.search.route = this.method.routeOf?.(message) ?? this.search.route
     this.#route()
   }
 

@@ -15,12 +15,12 @@ export const ContextGate = token<ContextGate>('wire/ContextGate@2')
 
 /** Returns the error with which `gate` rejects a call to the method in `context`, or undefined if the call is allowed. */
 export function contextRefusal(
-  { anyContext, place }: Pick<GrpcMethod, 'anyContext' | 'place'>,
+  { anyContext, route }: Pick<GrpcMethod, 'anyContext' | 'route'>,
   context: string,
   gate: ContextGate | undefined
 ): ServerError | undefined {
   if (anyContext) return undefined
-  return gate?.refusal(context, place === undefined ? 'messages' : 'events')
+  return gate?.refusal(context, route === undefined ? 'messages' : 'events')
 }
 
 /** Creates the AXONIQ-1302 error for a context that does not exist. */

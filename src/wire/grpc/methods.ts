@@ -11,7 +11,7 @@ import type {
   UnaryMethod
 } from './service-api.js'
 
-type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'place' | 'operation'>
+type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'route' | 'place' | 'operation'>
 
 interface UnaryOptions extends MethodOptions {
   /** Set if the handler may load much more than it receives. Calls then wait until this many bytes can be borrowed. */

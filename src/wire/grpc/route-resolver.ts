@@ -16,4 +16,4 @@ export interface RouteResolver {
   changed(context: string, timeoutMs: number): Promise<void>
 }
 
-export const RouteResolver = token<RouteResolver>('wire/ContextPlaces@1')
+export const RouteResolver = token<RouteResolver>('wire/RouteResolver@1')

@@ -90,6 +90,8 @@ interface MethodBase {
   /** If set, the call's context is not checked. The contexts are named in the request, and the service must check `rights` for each. */
   readonly anyContext?: boolean
   /** Which node of the cluster serves the method. Defaults to the node that received the call. */
+  readonly route?: CallRoute
+  /** @deprecated The former name of `route`. */
   readonly place?: CallRoute
   /** The operation that the caller must be authorized for. The server refuses to start if a client-facing method has none. */
   readonly operation?: Operation
@@ -106,7 +108,9 @@ export interface StreamMethod extends MethodBase {
   readonly kind: 'clientStream' | 'serverStream' | 'bidiStream'
   /** Extracts the context from the first message. A non-empty result overrides the headers, and is also used for authorization. */
   contextOf?(first: Buffer): string
-  /** Returns the route for a call based on its first message. Takes precedence over `place`. */
+  /** Returns the route for a call based on its first message. Takes precedence over `route`. */
+  routeOf?(first: Buffer): CallRoute
+  /** @deprecated The former name of `routeOf`. */
   placeOf?(first: Buffer): CallRoute
   /** Returns an error if a client stream has grown too large. A forwarding node also calls this while it buffers the stream. */
   refuseSize?(messages: number, bytes: number): ServerError | undefined
@@ -138,7 +142,7 @@ export interface IdempotentRetry {
   /** Returns a message that is appended to the call to tell the service that this is a retry. */
   mark(): Buffer
   /** Returns whether an error from the retry proves that the first attempt failed too. Any other error leaves the outcome unknown. */
-  isVerdict(error: unknown): boolean
+  provesFailure(error: unknown): boolean
 }
 
 export type GrpcMethod = UnaryMethod | StreamMethod

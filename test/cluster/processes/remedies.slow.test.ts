@@ -53,7 +53,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
   const findingsOn = async (name: string) => {
     // Each request runs all health checks, so poll slowly.
     await sleep(200)
-    return (await api(name).get<HealthReport>('/v1/public/verdict', 60_000)).findings
+    return (await api(name).get<HealthReport>('/v1/public/health-report', 60_000)).findings
   }
   const untilGone = (node: string, kind: FindingKind) =>
     until(`${node} reports no ${kind}`, async () => (await findingsOn(node)).every(one => one.kind !== kind))
@@ -234,7 +234,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
     }
     t.match(await run(t, (await corrupt())[0]!), /Repaired tokens 0/)
     await untilGone('b', 'eventsUnreadable')
-    await api('c').change('POST', '/v1/repair', { context: 'solo', forgetFolders: true })
+    await api('c').change('POST', '/v1/repair', { context: 'solo', forgetDirectories: true })
     t.match(await run(t, (await corrupt())[1]!, 'solo'), /Type solo to confirm.*placeholder events/s)
     await api('a').change('DELETE', '/v1/context/solo')
   })

@@ -129,7 +129,7 @@ t.test(
     t.match(listed.output, /idle/)
     t.match(unknown, { code: 3, output: /^UNKNOWN - .* did not respond within 4 s/ })
     await until('the health report changes', async () =>
-      /broken/.test((await call(`${a.url}/v1/public/verdict`)).text)
+      /broken/.test((await call(`${a.url}/v1/public/health-report`)).text)
     )
     await shows('status', /^2 CRITICAL - .*default.*\n.*since/)
   }

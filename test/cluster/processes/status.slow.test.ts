@@ -44,7 +44,8 @@ t.test('every node of a real cluster reports the true status', async t => {
   ])
   const urls = [a.url, `${b.url}/ops`, c.url] as const
   const get = async <Json>(url: string) => (await (await fetch(url)).json()) as Json
-  const findingsOf = async (url: string) => (await get<HealthReport>(`${url}/v1/public/verdict`)).findings
+  const findingsOf = async (url: string) =>
+    (await get<HealthReport>(`${url}/v1/public/health-report`)).findings
   const componentsOf = async (url: string) =>
     (await get<{ components: Record<string, { status: string }> }>(`${url}/actuator/health`)).components
   const untilKinds = (url: string, kinds: string) =>

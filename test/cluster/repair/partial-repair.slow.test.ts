@@ -103,7 +103,7 @@ t.test(
     await scrub(tiered, 'a')
     await repair().repair(CONTEXT, '/monday')
     await fs.remove(backup)
-    await t.rejects(repair().acceptLoss(CONTEXT), /found tokens 10-14 in \/monday on a.*--forget-folders/)
+    await t.rejects(repair().acceptLoss(CONTEXT), /found tokens 10-14 in \/monday on a.*--forget-directories/)
     await repair().forgetDirectories(CONTEXT)
     t.same(await repair().acceptLoss(CONTEXT), [[10, 20]])
   }

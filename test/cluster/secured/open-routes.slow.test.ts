@@ -64,7 +64,7 @@ t.test('no route or rpc reveals a tenant to a caller without a token', { timeout
   const stopLoad = startTenantLoad(server.address, CONTEXT, TENANT_TOKEN)
   t.teardown(stopLoad)
   await until('there are findings about the tenant', async () => {
-    const { findings } = await administer<HealthReport>('GET', '/v1/public/verdict')
+    const { findings } = await administer<HealthReport>('GET', '/v1/public/health-report')
     return ['quotaReached', 'processorFailing', 'backupOverdue'].every(kind =>
       findings.some(one => one.kind === kind)
     )

@@ -140,4 +140,4 @@ ADMIN PUT /v1/cluster/two/role {"role":"PRIMARY","futureOnly":true} => 202
 
 /** Routes that Axon Server does not have, or that belong to its `/v2` API. Their own tests check their roles. */
 export const OWN_ROUTES =
-  /^\w+ \/(v2|dashboard|internal\/dashboard|v1\/(backups|scrub|repair|recoveries|quarantine|persistent-streams|public\/verdict))\b|^(OPTIONS \/|POST \/logout|GET \/v1\/processors)$|\/(dcb|transfer-leadership)$/
+  /^\w+ \/(v2|dashboard|internal\/dashboard|v1\/(backups|scrub|repair|recoveries|quarantine|persistent-streams|public\/(health-report|verdict)))\b|^(OPTIONS \/|POST \/logout|GET \/v1\/processors)$|\/(dcb|transfer-leadership)$/

@@ -57,7 +57,7 @@ t.test('raft health names the leaders, and how far followers are behind', async 
   t.match(await check(), { status: 'DOWN' })
 })
 
-t.test('cluster health has the connections, and the findings of the verdict', async t => {
+t.test('cluster health has the connections, and the findings of the health report', async t => {
   const administration = await threeNodes()
   const { check } = clusterHealth(administration)
   const connections = { name: 'c1', 'node-2.connection': 'connected', 'node-3.connection': 'connected' }

@@ -172,7 +172,7 @@ t.test('rejects a nonexistent context before the handler runs', async t => {
 
 t.test('a node can serve the events of a context while rejecting its messages', async t => {
   const messages = unaryMethod('/test.Service/Messages', message => message)
-  const events = unaryMethod('/test.Service/Events', message => message, { place: 'store' })
+  const events = unaryMethod('/test.Service/Events', message => message, { route: 'store' })
   const refusal = (context: string, use: TrafficKind) =>
     use === 'events' ? undefined : new ServerError('AXONIQ-1400', `${context}: messages go to node b`)
   const server = await serve(t, [messages, events], { gate: { refusal } })

@@ -19,7 +19,8 @@ import { LockFile } from '../../../plugins/journal/lock-file.js'
 import {
   currentProcessIdentity,
   isRunning,
-  parseIdentity
+  parseIdentity,
+  toStoredIdentity
 } from '../../../plugins/journal/process-identity.js'
 import { type Clock, type Logger, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { escapeRegExp } from '../../support/regexp.js'
@@ -40,8 +41,10 @@ function lockOf(directory: string, intervalMs = 10, clock: Clock = systemClock):
   return { lock: new DirectoryLock(directory, { clock, log, intervalMs, onLost }), lost, warnings }
 }
 
+const ownIdentity = () => currentProcessIdentity().then(toStoredIdentity)
+
 async function foreignLock(): Promise<string> {
-  return JSON.stringify({ ...(await currentProcessIdentity()), place: 'elsewhere boot container' })
+  return JSON.stringify({ ...(await ownIdentity()), place: 'elsewhere boot container' })
 }
 
 /** Returns the start time of a process (see proc(5)), or an empty string if there is no /proc. */
@@ -106,7 +109,7 @@ t.test(
     writeFileSync(
       join(directory, 'lock'),
       JSON.stringify({
-        ...(await currentProcessIdentity()),
+        ...(await ownIdentity()),
         pid: other.pid,
         started: await startOf(other.pid)
       })
@@ -120,7 +123,7 @@ t.test(
 t.test('the lock of a dead process is taken over immediately', async t => {
   const other = await otherProcess()
   await other.end()
-  const own = await currentProcessIdentity()
+  const own = await ownIdentity()
   // A dead process, our own pid with a different start time, an invalid pid, and the format of earlier releases.
   const stale = [
     { ...own, pid: other.pid },
@@ -145,7 +148,7 @@ t.test(
     const other = await otherProcess()
     t.teardown(other.end)
     const directory = t.testdir({
-      lock: JSON.stringify({ ...(await currentProcessIdentity()), pid: other.pid, started: '1' })
+      lock: JSON.stringify({ ...(await ownIdentity()), pid: other.pid, started: '1' })
     })
     const { lock } = lockOf(directory, 60_000)
     await lock.acquire()
@@ -154,7 +157,7 @@ t.test(
 )
 
 t.test('when several processes race for a stale lock, only one acquires it', async t => {
-  const stale = JSON.stringify({ ...(await currentProcessIdentity()), started: '1' })
+  const stale = JSON.stringify({ ...(await ownIdentity()), started: '1' })
   for (let round = 0; round < 30; round++) {
     const directory = t.testdir({ lock: stale })
     const all = Array.from({ length: 8 }, () => lockOf(directory, 60_000).lock)
@@ -297,7 +300,7 @@ t.test('JSON that does not describe a process names no holder', async t => {
 
 t.test('without /proc, a holder counts as running if it exists, even under another user', async t => {
   // No process has this pid, so it has no entry in /proc.
-  const holder = { pid: 2 ** 30, started: '', place: '' }
+  const holder = { pid: 2 ** 30, started: '', pidScope: '' }
   let code: string | undefined
   const kill = () => {
     if (code !== undefined) throw Object.assign(new Error(code), { code })

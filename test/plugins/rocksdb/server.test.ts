@@ -17,7 +17,7 @@ t.test(
 
 t.test('a LevelDB store is a finding, unless the operator has asked for it', async t => {
   const engine = 'classic-level'
-  const findingsOf = async ({ url }: ServerProcess) => (await fetch(`${url}/v1/public/verdict`)).text()
+  const findingsOf = async ({ url }: ServerProcess) => (await fetch(`${url}/v1/public/health-report`)).text()
 
   const requested = await ServerProcess.start({ engine, properties: { 'myelin.storage.engine': engine } })
   t.teardown(() => requested.remove())

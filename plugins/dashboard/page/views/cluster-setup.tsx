@@ -9,9 +9,7 @@ import { FindingCard } from './findings.js'
 export function ClusterSetup({ state }: { state: State }) {
   const { node, notJoined, mayAdminister } = state
   // The panel below explains why an automatic join has not succeeded.
-  const findings = state.verdict.findings.filter(
-    ({ kind }) => kind !== 'notJoined' || notJoined === undefined
-  )
+  const findings = state.health.findings.filter(({ kind }) => kind !== 'notJoined' || notJoined === undefined)
   const server = location.origin + location.pathname.replace(/\/$/, '')
   const initialise = ({ context, dcb }: FormValues) =>
     sendMutation('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)

@@ -76,7 +76,7 @@ interface QuotaTileProps {
 }
 
 function QuotaTile({ name, usedBytes, quotaBytes, state }: QuotaTileProps) {
-  const finding = state.verdict.findings.find(
+  const finding = state.health.findings.find(
     ({ kind, contexts }) => kind.startsWith('quota') && contexts.includes(name)
   )
   const percent = formatPercent(usedBytes, quotaBytes)

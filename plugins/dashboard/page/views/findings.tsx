@@ -16,7 +16,7 @@ interface FindingProps {
 
 /** Summarises in one sentence whether applications can use the cluster. */
 export function HealthSummary({ state }: { state: State }) {
-  const { findings } = state.verdict
+  const { findings } = state.health
   // Prefer a finding about a broken context other than `_admin`, because applications can work without `_admin`.
   const worst =
     findings.find(
@@ -38,7 +38,7 @@ export function HealthSummary({ state }: { state: State }) {
 export function Findings({ kinds, state }: { kinds: readonly FindingKind[]; state: State }) {
   return (
     <>
-      {state.verdict.findings
+      {state.health.findings
         .filter(({ kind }) => kinds.some(wanted => wanted === kind))
         .map(finding => (
           <FindingCard key={finding.title} finding={finding} state={state} />
@@ -93,7 +93,7 @@ export function FindingCard({ finding, state }: FindingProps) {
 
 /** Renders a button for each remedy that is a cluster change. Other remedies must be applied by an operator on the node itself. */
 function Remedies({ finding: { kind, nodes, contexts }, state }: FindingProps) {
-  if (kind === 'nodeSilent' && state.verdict.severity !== 'broken')
+  if (kind === 'nodeSilent' && state.health.severity !== 'broken')
     return <RemoveNode label={`Remove ${nodes[0]}`} name={nodes[0]!} />
   if (kind !== 'backupMissing') return null
   return state.groups

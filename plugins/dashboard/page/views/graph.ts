@@ -101,10 +101,10 @@ function applicationBox(application: Application): GraphNode {
   return { name, href, note: `${note}, errors`, severity: 'degraded' }
 }
 
-function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): GraphNode {
+function nodeBox({ name, connected }: NodeState, { contexts, health }: State): GraphNode {
   const href = link('settings', { nodes: name })
   if (!connected) return { name, href, note: 'Not connected', severity: 'broken' }
-  const finding = verdict.findings.find(({ nodes }) => nodes.includes(name))
+  const finding = health.findings.find(({ nodes }) => nodes.includes(name))
   if (finding !== undefined) return { name, href, note: 'Needs attention', severity: finding.severity }
   const led = contexts.filter(({ leader }) => leader === name).length
   return {
@@ -117,14 +117,14 @@ function nodeBox({ name, connected }: NodeState, { contexts, verdict }: State): 
 
 function contextBox(
   { name, store, roles }: ContextState,
-  { verdict }: State,
+  { health }: State,
   down: ReadonlySet<string>
 ): GraphNode {
   // A down node may break one context and merely degrade others. The health report then omits the degraded ones, so detect them here.
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'
     : 'works'
-  const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
+  const severity = health.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
   const size = store === undefined ? 'No stats' : formatCount(store.lastToken - store.firstToken + 1, 'event')
   const content = name === '_admin' ? 'Configuration' : size
   const broken = name === '_admin' ? 'Changes blocked' : 'Appends blocked'

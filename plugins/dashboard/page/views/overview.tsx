@@ -19,7 +19,7 @@ export function Overview({ state }: { state: State }) {
     .map(({ name }) => name)
   return (
     <>
-      <div class={`health-summary ${state.verdict.severity}`}>
+      <div class={`health-summary ${state.health.severity}`}>
         <h1 aria-live="polite">
           <HealthSummary state={state} />
         </h1>
@@ -33,7 +33,7 @@ export function Overview({ state }: { state: State }) {
           {silent.length > 0 && `, not counting those on ${formatNames(silent)}`}.
         </p>
       </div>
-      {state.verdict.findings.map(finding => (
+      {state.health.findings.map(finding => (
         <FindingCard key={finding.title} finding={finding} state={state} />
       ))}
       <AdminNodeHint state={state} />

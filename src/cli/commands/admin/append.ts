@@ -49,8 +49,8 @@ export const append: AdminCommand = {
       const { ids, marker } = await client.events.append([{ ...event, aggregate }])
       const token = marker === undefined ? undefined : marker - 1
       if (server.isJson) return `${JSON.stringify({ id: ids[0], token, aggregate })}\n`
-      const place = aggregate === undefined ? '' : `${aggregate.type} ${aggregate.id} in `
-      return `Appended ${event.type} ${ids[0]} to ${place}context ${context}${token === undefined ? '' : ` at token ${token}`}.\n`
+      const where = aggregate === undefined ? '' : `${aggregate.type} ${aggregate.id} in `
+      return `Appended ${event.type} ${ids[0]} to ${where}context ${context}${token === undefined ? '' : ` at token ${token}`}.\n`
     } finally {
       await client.close()
     }

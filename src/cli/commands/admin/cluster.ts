@@ -79,9 +79,12 @@ export function formatFinding(
   return line.replace(/ -S '?https:/g, server => options + server)
 }
 
+/** The former path of `/v1/public/health-report`, and the only one that a node of release 0.4 serves. */
+export const HEALTH_REPORT_PATH = '/v1/public/verdict'
+
 async function findings(client: AdminClient): Promise<HealthReport['findings']> {
   try {
-    return (await client.get<Partial<HealthReport>>('/v1/public/verdict')).findings ?? []
+    return (await client.get<Partial<HealthReport>>(HEALTH_REPORT_PATH)).findings ?? []
   } catch (error) {
     // Other servers that implement the protocol do not have this endpoint.
     if (error instanceof HttpStatusError && error.status === 404) return []
@@ -91,7 +94,7 @@ async function findings(client: AdminClient): Promise<HealthReport['findings']> 
 
 async function fetchStatus(client: AdminClient): Promise<Status> {
   const [health, me] = await Promise.all([
-    client.get<HealthReport>('/v1/public/verdict'),
+    client.get<HealthReport>(HEALTH_REPORT_PATH),
     client.get<LocalNodeJson>('/v1/public/me')
   ])
   const [first, ...others] = health.findings

@@ -64,9 +64,10 @@ export const repair: AdminCommand = {
       description: 'replace unrecoverable events with empty placeholder events; this cannot be undone'
     },
     {
-      flags: '--forget-folders',
+      flags: '--forget-directories',
       description: 'stop using the directories that earlier commands specified with --from'
     },
+    { flags: '--forget-folders', description: 'former name of --forget-directories' },
     YES_OPTION
   ],
   example: 'repair -c default',
@@ -79,7 +80,8 @@ export const repair: AdminCommand = {
       context,
       from: args.text('from'),
       acceptLoss,
-      forgetFolders: args.has('forget-folders')
+      // A node of release 0.4 knows only this name.
+      forgetFolders: args.has('forget-directories') || args.has('forget-folders')
     })
     const status = JSON.parse(response) as RepairResult
     const corrupt = status.corrupt.filter(one => one.context === context)

@@ -44,7 +44,7 @@ export interface AppendConflict {
 }
 
 /** The conflict that violates a condition, or undefined if the condition holds. */
-type Verdict = AppendConflict | undefined | Promise<AppendConflict | undefined>
+type ConditionResult = AppendConflict | undefined | Promise<AppendConflict | undefined>
 
 /** What `apply` needs for an append, or for a tag change. */
 interface Prepared {
@@ -263,7 +263,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   /** Checks an entry's condition against what has happened since the leader checked it. */
-  #checkCondition(entry: Buffer): Verdict {
+  #checkCondition(entry: Buffer): ConditionResult {
     const { checked, condition: bytes } = decodeCheckedCondition(entry)
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     if (bytes === undefined || isUnchanged) return undefined
@@ -275,7 +275,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     )
   }
 
-  #checkSince(condition: EventQuery, checked: ConditionCheckProgress): Verdict {
+  #checkSince(condition: EventQuery, checked: ConditionCheckProgress): ConditionResult {
     // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
     const comparableFrom = Math.max(this.transformedBefore, this.deps.retention.expiredBefore)
     if (Math.max(condition.from, checked.head) < comparableFrom)

@@ -62,7 +62,7 @@ export class RepairDirectories {
     if (known === undefined && this.list(contextId).length >= DIRECTORIES_MAX)
       throw new ServerError(
         'AXONIQ-2100',
-        `Cannot record ${directory.path} for later repairs: this node has reached its limit of ${DIRECTORIES_MAX} repair directories. Repeat the command with --forget-folders to clear the list`
+        `Cannot record ${directory.path} for later repairs: this node has reached its limit of ${DIRECTORIES_MAX} repair directories. Repeat the command with --forget-directories to clear the list`
       )
     const added = { ...directory, contextId, ranges: mergeRanges([...(known?.ranges ?? []), ...ranges]) }
     await this.#save([...this.#entries.filter(entry => entry !== known), added])

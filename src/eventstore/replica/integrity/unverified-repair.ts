@@ -115,7 +115,7 @@ export async function requireNoKnownSource(replica: RepairableFiles, sources: Re
     if (foundElsewhere.length > 0)
       throw new ServerError(
         'AXONIQ-7000',
-        `Cannot declare the events lost: an earlier repair found tokens ${formatRanges(foundElsewhere)} in ${folders.join(', ')} on ${node}. Make that directory available and send this command to ${node}, or specify a copy of the directory with --from. If the directory no longer exists, send the command to ${node} with --forget-folders`
+        `Cannot declare the events lost: an earlier repair found tokens ${formatRanges(foundElsewhere)} in ${folders.join(', ')} on ${node}. Make that directory available and send this command to ${node}, or specify a copy of the directory with --from. If the directory no longer exists, send the command to ${node} with --forget-directories`
       )
   }
 }

@@ -5,6 +5,7 @@ import type { EnvironmentJson, Infer } from '../../../../api/index.js'
 import { inspectConfiguration, readProduct, type Settings } from '../../../../kernel/index.js'
 import type { ParsedArguments } from '../../../options.js'
 import { type AdminClient, HttpStatusError } from '../admin-client.js'
+import { HEALTH_REPORT_PATH } from '../cluster.js'
 import { readLogRecords } from './log-records.js'
 import { redact, redactProperties } from './redaction.js'
 
@@ -13,7 +14,7 @@ const PART_TIMEOUT_MS = 10_000
 const PATHS = {
   version: '/v1/public/version',
   node: '/v1/public/me',
-  findings: '/v1/public/verdict',
+  findings: HEALTH_REPORT_PATH,
   cluster: '/internal/dashboard/state',
   contexts: '/v1/public/context',
   replicas: '/internal/raft/status',

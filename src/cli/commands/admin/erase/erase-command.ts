@@ -106,10 +106,10 @@ class EraseRun {
     }
     const hasWork = tokens.length + plan.snapshots.length > 0 || plan.resumed !== undefined
     const isMatching = tokens.length + counts.snapshots + taggedCount + blankCount > 0
-    const place = `context ${context} at ${server.server}`
+    const where = `context ${context} at ${server.server}`
     const preview = isMatching
-      ? formatPreview(place, plan.selection, counts.snapshots)
-      : `No events match in ${place}.`
+      ? formatPreview(where, plan.selection, counts.snapshots)
+      : `No events match in ${where}.`
     const isRefused = taggedCount > 0 && !args.has('skip-tagged')
     const selectionCode = isRefused ? EXIT_CODES.tagged : isMatching ? 0 : EXIT_CODES.noMatch
     if (isRefused || args.has('dry-run') || (!hasWork && plan.earlier === undefined)) {
@@ -291,10 +291,10 @@ function describeMembers(unfinished: readonly MemberProgress[] | undefined): str
 }
 
 /** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
-function formatPreview(place: string, selection: Selection, snapshotCount: number): string {
+function formatPreview(where: string, selection: Selection, snapshotCount: number): string {
   const { tokens, sample, countsByType, blankCount, taggedCount } = selection
   const lines = [
-    `To erase in ${place}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
+    `To erase in ${where}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
   ]
   if (tokens.length > 0) {
     const types = [...countsByType].sort(([, one], [, other]) => other - one)
