@@ -1,6 +1,6 @@
 import t from 'tap'
 import { EntryKind, Message, MessageType } from '../../../src/consensus/core/index.js'
-import { Applier } from '../../../src/consensus/driver/apply/applier.js'
+import { Applier } from '../../../src/consensus/driver/group/applier.js'
 
 /** Applies one batch to a state at index 5, and returns what happened to its entries. */
 function applyAtFive(

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PendingProposals } from '../../../src/consensus/driver/requests/pending-proposals.js'
+import { PendingProposals } from '../../../src/consensus/driver/group/pending-proposals.js'
 import { NotStoredError, OutcomeUnknownError } from '../../../src/consensus/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { liveBytes } from '../../support/live-memory.js'

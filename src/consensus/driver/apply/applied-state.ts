@@ -2,6 +2,8 @@ import { type Logger, reasonOf } from '../../../kernel/index.js'
 import { decodeConfChange, type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
 import type { GroupPosition, Membership, StateMachine } from '../../ports.js'
 import { GroupFailedError } from '../errors.js'
+import type { PendingProposals } from '../group/pending-proposals.js'
+import type { ReadBarriers } from '../group/read-barriers.js'
 import type { Replica } from '../group/replica.js'
 import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
@@ -9,8 +11,6 @@ import type { GroupPeers } from '../members/group-peers.js'
 import { membershipAfter } from '../members/membership.js'
 import type { Inbox } from '../messages/inbox.js'
 import type { ConsensusMetrics } from '../metrics.js'
-import type { PendingProposals } from '../requests/pending-proposals.js'
-import type { ReadBarriers } from '../requests/read-barriers.js'
 
 export interface AppliedStateDeps {
   readonly replica: Pick<

@@ -11,10 +11,10 @@ import {
   type TraceSink
 } from '../../core/index.js'
 import type { Fork, GroupPosition, LogHead, Membership } from '../../ports.js'
-import { StateDigest } from '../apply/state-digest.js'
 import { describeFork, GroupFailedError } from '../errors.js'
 import type { EventHub } from '../event-hub.js'
 import type { LogHistory } from '../history/log-history.js'
+import { StateDigest } from '../history/state-digest.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
 import { isSoleVoter, memberById } from '../members/membership.js'
 import type { ConsensusMetrics } from '../metrics.js'

@@ -6,9 +6,9 @@ import type { StoredLog } from '../log/stored-log.js'
 import type { CommitGate } from '../members/commit-gate.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { PendingProposals } from '../requests/pending-proposals.js'
-import type { ReadBarriers } from '../requests/read-barriers.js'
 import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
+import type { PendingProposals } from './pending-proposals.js'
+import type { ReadBarriers } from './read-barriers.js'
 import type { Replica } from './replica.js'
 
 /** The leader's view of another member. */

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../kernel/index.js'
 import type { LeaderPin } from '../../ports.js'
+import type { MetadataProposer } from '../group/maintenance.js'
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { isConfChangePending } from '../members/membership.js'
-import type { MetadataProposer } from '../members/metadata-proposer.js'
 import type { Timing } from '../timing.js'
 
 export interface LeaderPinnerDeps {

@@ -1,10 +1,10 @@
 import { type Clock, withTimeout } from '../../../kernel/index.js'
 import { GroupFailedError, OutcomeUnknownError, shuttingDownError } from '../errors.js'
+import type { PendingProposals } from '../group/pending-proposals.js'
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
 import type { LogWriter } from '../log/log-writer.js'
 import type { CommitGate } from '../members/commit-gate.js'
-import type { PendingProposals } from '../requests/pending-proposals.js'
 import type { Timing } from '../timing.js'
 
 export interface ClosingGroup {

@@ -9,8 +9,8 @@ import {
   type Term
 } from '../../core/index.js'
 import type { LogHead, Member } from '../../ports.js'
-import type { DigestAtIndex } from '../apply/state-digest.js'
 import type { LogHistory } from '../history/log-history.js'
+import type { DigestAtIndex } from '../history/state-digest.js'
 import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
 
 /*

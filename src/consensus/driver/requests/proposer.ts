@@ -1,5 +1,6 @@
 import { StorageFullError } from '../../../storage/index.js'
 import { NONE } from '../../core/index.js'
+import type { PendingProposals } from '../group/pending-proposals.js'
 import type { Replica } from '../group/replica.js'
 import type { BatchWaiters } from '../log/batch-waiters.js'
 import type { LogWriter } from '../log/log-writer.js'
@@ -7,7 +8,6 @@ import type { CommitGate } from '../members/commit-gate.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import type { Limits } from '../options.js'
 import type { Timing } from '../timing.js'
-import type { PendingProposals } from './pending-proposals.js'
 
 export interface ProposerDeps {
   readonly replica: Pick<Replica, 'core' | 'isLeader' | 'hasLeader' | 'failure' | 'wake'>

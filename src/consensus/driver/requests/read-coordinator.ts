@@ -1,10 +1,10 @@
 import type { ReadState } from '../../core/index.js'
 import type { Membership } from '../../ports.js'
+import type { ReadBarriers } from '../group/read-barriers.js'
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
 import type { TickSettings, Timing } from '../timing.js'
-import type { ReadBarriers } from './read-barriers.js'
 
 export interface ReadCoordinatorDeps {
   readonly replica: Pick<Replica, 'core' | 'membership' | 'applied' | 'isLeader' | 'hasLeader' | 'wake'>

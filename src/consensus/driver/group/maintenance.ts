@@ -1,10 +1,15 @@
 import type { Logger } from '../../../kernel/index.js'
 import type { Index } from '../../core/index.js'
 import type { LeaderPin, StateMachine } from '../../ports.js'
-import type { Replica } from '../group/replica.js'
-import type { DiskIdentities } from './disk-identities.js'
-import type { GroupPeers } from './group-peers.js'
-import { createTableUpdate, isConfChangePending, type MembershipTable, storesLog } from './membership.js'
+import type { DiskIdentities } from '../members/disk-identities.js'
+import type { GroupPeers } from '../members/group-peers.js'
+import {
+  createTableUpdate,
+  isConfChangePending,
+  type MembershipTable,
+  storesLog
+} from '../members/membership.js'
+import type { Replica } from './replica.js'
 
 export interface MetadataProposerDeps {
   readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'withCore'>

@@ -1,7 +1,7 @@
 import { type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
 import type { StateMachine } from '../../ports.js'
+import type { AppliedState } from '../apply/applied-state.js'
 import type { ApplyTask, GroupScheduler } from '../scheduling/group-scheduler.js'
-import type { AppliedState } from './applied-state.js'
 
 export interface ApplierDeps {
   readonly state: Pick<
