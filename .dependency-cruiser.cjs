@@ -180,17 +180,6 @@ module.exports = {
       from: { path: '^src/consensus/core/' },
       to: { pathNot: '^src/consensus/core/' }
     },
-    {
-      name: 'driver-components-declare-their-dependencies',
-      comment:
-        'a driver component declares what it needs, and depends on neither the whole group nor all shared resources',
-      severity: 'error',
-      from: {
-        path: '^src/consensus/driver/',
-        pathNot: '/driver/(consensus|group/group|group/components)\\.ts$'
-      },
-      to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/components)\\.ts$' }
-    },
     ...layered('cluster', clusterLayers),
     {
       name: 'fastify-in-one-file',

@@ -10,7 +10,6 @@ import {
   shuttingDownError,
   stoppedGroupReadError
 } from './errors.js'
-import type { GroupComponents } from './group/components.js'
 import { Group } from './group/group.js'
 import { collectStatus, type GroupStatus } from './group/status.js'
 import { loadInitialState } from './lifecycle/initial-state.js'
@@ -24,6 +23,7 @@ import { InboundRouter } from './messages/inbound-router.js'
 import { ObservedGroups } from './messages/observed-groups.js'
 import type { ConsensusMetrics } from './metrics.js'
 import type { ConsensusEvents, ConsensusOptions } from './options.js'
+import { FailoverScheduler } from './scheduling/failover-scheduler.js'
 import type { GroupScheduler } from './scheduling/group-scheduler.js'
 import { Supervisor } from './scheduling/supervisor.js'
 import { Ticker } from './scheduling/ticker.js'
@@ -54,7 +54,7 @@ export class Consensus {
   readonly #groups = new Map<number, Group>()
   readonly #shared: SharedResources
   readonly #ticker: Ticker
-  readonly #supervisor: Supervisor
+  readonly #failover: FailoverScheduler
   /** Whether `close` has started transferring leadership. From then on, a group rejects proposals if this node is its sole voter. */
   #isClosing = false
   #isClosed = false
@@ -66,27 +66,21 @@ export class Consensus {
     this.metrics = shared.metrics
     this.cache = shared.cache
     this.transfers = shared.transfers
-    this.#supervisor = new Supervisor(this.#groups, shared)
-    this.#ticker = new Ticker({
-      clock: options.clock,
-      runtime: options.runtime,
-      ticks: shared.ticks,
-      timing: shared.timing,
-      metrics: this.metrics,
-      tick: nowMs => this.#supervisor.tick(nowMs)
-    })
+    this.#failover = new FailoverScheduler(shared)
+    const supervisor = new Supervisor(this.#groups, shared)
+    this.#ticker = new Ticker({ ...shared, runtime: options.runtime, tick: nowMs => supervisor.tick(nowMs) })
     this.recoveredLog = new RecoveredLog(options.log, () =>
-      [...this.#groups.values()].map(({ components }) => components.replica.membership)
+      [...this.#groups.values()].map(({ replica }) => replica.membership)
     )
-    this.observed = new ObservedGroups(options.node, ({ group, leader, term }) =>
-      shared.events.leaderChanged(group, leader, term)
-    )
-    options.transport?.receive(new InboundRouter(this.#groups, this.observed, shared))
+    this.observed = new ObservedGroups(options.node, ({ group, leader, term }) => {
+      for (const listener of shared.listeners) listener.leaderChanged?.(group, leader, term)
+    })
+    options.transport?.receive(new InboundRouter(this.#groups, this.observed, this.#failover, shared))
   }
 
   /** Registers a listener for the events of all groups. */
   subscribe(listener: ConsensusEvents): void {
-    this.#shared.events.add(listener)
+    this.#shared.listeners.push(listener)
   }
 
   /** Number of log bytes that a restart would have to replay. */
@@ -130,15 +124,15 @@ export class Consensus {
       this.#shared,
       machine.transfer?.recentDigestsMax
     )
-    const started = new Group({ id: group, machine, initialState }, this.#shared)
+    const started = new Group(group, machine, initialState, this.#shared)
     this.#groups.set(group, started)
     this.observed.forget(group)
-    this.#shared.events.created(group, started.components.replica.core)
+    for (const listener of this.#shared.listeners) listener.created?.(group, started.replica.core)
     this.#ticker.start()
     // The cached entries now count toward the size of the group's log, so their reservation is no longer needed.
     this.cache.release(group)
     try {
-      await startGroup(started, this.options.log, machine)
+      await startGroup(started, this.options.log)
     } catch (error) {
       this.#groups.delete(group)
       throw error
@@ -150,7 +144,7 @@ export class Consensus {
    * been stored (`errors.ts`).
    */
   propose(group: number, data: Buffer): Promise<unknown> {
-    const target = this.#groups.get(group)?.components
+    const target = this.#groups.get(group)
     const refusal = this.#checkProposal(group, data.length)
     if (target === undefined || refusal !== undefined) {
       this.metrics.refusedProposals++
@@ -159,8 +153,8 @@ export class Consensus {
     this.metrics.proposals++
     return new Promise((resolve, reject) => {
       const proposedMs = this.#shared.now()
-      target.pending.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })
-      this.loop.wake(target.stepper)
+      target.proposals.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })
+      this.loop.wake(target)
     })
   }
 
@@ -169,18 +163,18 @@ export class Consensus {
    * §6.4). Rejects with `RetryableReadError` or `NotLeaderError` if the commit index cannot be confirmed.
    */
   readBarrier(group: number): Promise<void> {
-    const target = this.#groups.get(group)?.components
+    const target = this.#groups.get(group)
     if (target === undefined) return Promise.reject(new RetryableReadError(group, NOT_RUNNING))
     if (this.#isClosed) return Promise.reject(new RetryableReadError(group, 'this node is shutting down'))
     const { failure, isSoleVoter } = target.replica
     if (failure !== undefined) return Promise.reject(stoppedGroupReadError(group, failure, isSoleVoter))
     if (target.replica.canSkipReadBarrier) return Promise.resolve()
-    return target.reader.wait()
+    return target.reads.wait()
   }
 
   /** Returns whether this node is a backup that has had no leader for at least `wait-for-leader-timeout`. */
   isLeaderlessBackup(group: number): boolean {
-    return this.#groups.get(group)?.components.reader.isLeaderlessBackup ?? false
+    return this.#groups.get(group)?.reads.isLeaderlessBackup ?? false
   }
 
   /** Stops a group after its pending writes have completed, so that it can be started again. */
@@ -215,10 +209,10 @@ export class Consensus {
 
   /** Compacts the group's log up to a checkpoint that has become durable. */
   checkpointed(group: number, position: GroupPosition): void {
-    const target = this.#groups.get(group)?.components
+    const target = this.#groups.get(group)
     if (target === undefined)
       this.options.log.dropPrefix(group, { index: position.index, term: position.term })
-    else target.stateSender.checkpointed(position)
+    else target.snapshots.checkpointed(position)
   }
 
   /** See `LogStorage.beginErasure`. */
@@ -228,7 +222,7 @@ export class Consensus {
 
   /** Returns the applied position. The caller stores it with each checkpoint, and passes it to `start` after a restart. */
   applied(group: number): GroupPosition {
-    return this.#groups.get(group)?.components.replica.position ?? { index: 0, term: 0 }
+    return this.#groups.get(group)?.replica.position ?? { index: 0, term: 0 }
   }
 
   /**
@@ -244,15 +238,15 @@ export class Consensus {
     return this.#running(group).leadership.transfer(node)
   }
 
-  /** See `LeaderPinner.pin`. */
+  /** See `PreferredLeader.pinHere`. */
   async pinLeader(group: number, forMs?: number): Promise<void> {
-    await this.#running(group).pinner.pin(forMs)
+    await this.#running(group).preferredLeader.pinHere(forMs)
   }
 
   /** Returns the node to which the group's leadership is pinned, if any. */
   pinnedLeaderOf(group: number): PinnedLeader | undefined {
-    const target = this.#groups.get(group)?.components
-    const pin = target?.pinner.current
+    const target = this.#groups.get(group)
+    const pin = target?.preferredLeader.pin
     if (pin === undefined) return undefined
     const { member, ...expiry } = pin
     const node = target?.peers.nodeOf(member)
@@ -283,13 +277,13 @@ export class Consensus {
   }
 
   status(group: number): GroupStatus | undefined {
-    const target = this.#groups.get(group)?.components
-    return target === undefined ? undefined : collectStatus(group, target)
+    const target = this.#groups.get(group)
+    return target === undefined ? undefined : collectStatus(target)
   }
 
   /** Returns the node name of the group's leader, if known. Unlike `status`, it is cheap enough to call for every client request. */
   leaderOf(group: number): string | undefined {
-    const target = this.#groups.get(group)?.components
+    const target = this.#groups.get(group)
     // If the group has stopped on this node, this node is not its leader and no longer learns of leader changes.
     if (target?.replica.failure !== undefined) return undefined
     // The membership table may still have this node's previous name.
@@ -299,11 +293,11 @@ export class Consensus {
 
   /** Returns whether this node's replica of the group is making no progress, so that reads from it would block. */
   isStuck(group: number): boolean {
-    return this.#groups.get(group)?.isStuck ?? false
+    return this.#groups.get(group)?.replica.isStuck ?? false
   }
 
   membershipOf(group: number): Membership | undefined {
-    return this.#groups.get(group)?.components.replica.membership
+    return this.#groups.get(group)?.replica.membership
   }
 
   groups(): number[] {
@@ -312,7 +306,7 @@ export class Consensus {
 
   /** Returns the group's Raft core. Intended for the simulator and tests. */
   raftOf(group: number): RaftCore | undefined {
-    return this.#groups.get(group)?.components.replica.core
+    return this.#groups.get(group)?.replica.core
   }
 
   /** Transfers leadership of all groups, drains pending work, and closes the transport and the log. */
@@ -324,14 +318,14 @@ export class Consensus {
     this.#isClosed = true
     await drainAndCloseGroups(groups, this.#shared)
     this.#ticker.stop()
-    this.#shared.failover.stop()
+    this.#failover.stop()
     await this.transfers.close()
     await this.options.transport?.close()
     await this.options.log.close()
   }
 
-  #running(group: number): GroupComponents {
-    const target = this.#groups.get(group)?.components
+  #running(group: number): Group {
+    const target = this.#groups.get(group)
     if (target === undefined || this.#isClosed) throw this.#notRunning(group)
     if (target.replica.failure !== undefined) throw target.replica.failure
     return target
@@ -347,14 +341,14 @@ export class Consensus {
 
   /** Returns the error with which to reject a proposal of this size, or undefined to accept it. */
   #checkProposal(group: number, bytes: number): Error | undefined {
-    const target = this.#groups.get(group)?.components
+    const target = this.#groups.get(group)
     if (target === undefined || (this.#isClosing && target.replica.isSoleVoter))
       return this.#notRunning(group)
     // While this node is starting or shutting down, another node may accept the proposal.
     if (this.#isClosed) return shuttingDownError(group)
     if (target.replica.failure === undefined && !target.replica.isRunning)
       return new NotStoredError(group, 'this node is still starting')
-    return target.proposer.refusal() ?? this.#checkQueueLimit(bytes)
+    return target.proposals.refusal() ?? this.#checkQueueLimit(bytes)
   }
 
   #checkQueueLimit(bytes: number): StorageBusyError | undefined {

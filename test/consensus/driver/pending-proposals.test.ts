@@ -1,13 +1,14 @@
 import t from 'tap'
-import { PendingProposals } from '../../../src/consensus/driver/group/pending-proposals.js'
+import { TIMING_DEFAULTS } from '../../../src/consensus/driver/timing.js'
 import { NotStoredError, OutcomeUnknownError } from '../../../src/consensus/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { liveBytes } from '../../support/live-memory.js'
+import { newGroup } from './new-group.js'
 
 /** Creates three proposals of one byte each. The first two are in the log, at indexes 5 and 6 of term 1. */
-function threeProposals() {
-  const budget = { bytes: 0 }
-  const pending = new PendingProposals(1, budget)
+async function threeProposals() {
+  const { group, budget } = await newGroup()
+  const pending = group.proposals
   const outcomes: unknown[] = [undefined, undefined, undefined]
   for (const i of outcomes.keys()) {
     const resolve = (result: unknown) => (outcomes[i] = result)
@@ -19,17 +20,17 @@ function threeProposals() {
 }
 
 t.test('only proposals that never reached the log are reported as not stored', async t => {
-  const expired = threeProposals()
-  expired.pending.expire(0, () => 'timed out')
+  const expired = await threeProposals()
+  expired.pending.expire(TIMING_DEFAULTS.proposalTimeoutMs)
   t.strictSame(expired.outcomes, [OutcomeUnknownError, OutcomeUnknownError, NotStoredError])
-  const full = threeProposals()
+  const full = await threeProposals()
   full.pending.diskFull(new StorageFullError('disk full'))
   t.strictSame(full.outcomes, [OutcomeUnknownError, OutcomeUnknownError, StorageFullError])
   t.same([expired.budget.bytes, full.budget.bytes], [0, 0])
 })
 
 t.test('an installed state leaves the outcome unknown only for the proposals that it covers', async t => {
-  const { pending, budget, outcomes } = threeProposals()
+  const { pending, budget, outcomes } = await threeProposals()
   pending.rejectThrough(5)
   t.strictSame(outcomes, [OutcomeUnknownError, undefined, undefined])
   t.equal(budget.bytes, 2)
@@ -38,7 +39,7 @@ t.test('an installed state leaves the outcome unknown only for the proposals tha
 t.test(
   'a proposal whose index was reused stays pending, and succeeds if its own entry is applied',
   async t => {
-    const { pending, budget, outcomes } = threeProposals()
+    const { pending, budget, outcomes } = await threeProposals()
     pending.accepted(1, 6, 2)
     t.equal(pending.count, 3)
     pending.applied(5, 1, 'first')
@@ -49,7 +50,7 @@ t.test(
 )
 
 t.test('an applied proposal is released while later ones are still pending', async t => {
-  const pending = new PendingProposals(1, { bytes: 0 })
+  const pending = (await newGroup()).group.proposals
   const ignore = () => {}
   const before = await liveBytes()
   for (let index = 1; index <= 64; index++) {

@@ -1,18 +1,14 @@
-import { type Entry, EntryKind, type Index, type Message } from '../../core/index.js'
-import type { StateMachine } from '../../ports.js'
-import type { AppliedState } from '../apply/applied-state.js'
-import type { ApplyTask, GroupScheduler } from '../scheduling/group-scheduler.js'
+import type { Entry, Message } from '../../core/index.js'
+import type { ApplyTask } from '../scheduling/group-scheduler.js'
+import type { SharedResources } from '../shared.js'
+import type { Replica } from './replica.js'
 
-export interface ApplierDeps {
-  readonly state: Pick<
-    AppliedState,
-    'index' | 'configure' | 'applyConfigurationToCore' | 'entryApplied' | 'batchApplied' | 'applyFailed'
-  >
-  readonly machine: Pick<StateMachine, 'prepare' | 'apply' | 'endBatch' | 'needsDurableCommit'>
-  /** Persists the commit index. Returns undefined if `index` is already durably committed, or else a promise to await before retrying. */
-  readonly persistCommit: (index: Index) => Promise<void> | undefined
-  readonly loop: Pick<GroupScheduler, 'wakeApply'>
-  readonly now: () => number
+/** The applier's view of a group. */
+export interface ApplyTarget {
+  /** Applies the entry, or returns a promise if it must wait first. It is then called again with the entry. Throwing stops the group. */
+  applyEntry(entry: Entry): Promise<void> | undefined
+  /** Called once the state machine has ended the batch. */
+  batchApplied(responses: readonly Message[]): void
 }
 
 /** Number of iterations of the apply loop between deadline checks. */
@@ -20,17 +16,20 @@ const CHECK_EVERY = 16
 /** An entry of this size may take milliseconds, so the deadline is also checked after it. */
 const LARGE_ENTRY_BYTES = 16 * 1024
 
-/** Applies committed entries in order, exactly once. It runs synchronously unless it has to wait for the state machine or an fsync. */
+/** Works through a group's committed entries in time slices. It is synchronous unless it must wait for the state machine or an fsync. */
 export class Applier implements ApplyTask {
   #queue: Message[] = []
   #position = 0
-  #isPrepared = false
   #isWaiting = false
   #isStopped = false
-  #isHeld = false
-  #onHeld: () => void = () => {}
+  #isPaused = false
+  #onPaused: () => void = () => {}
 
-  constructor(private readonly deps: ApplierDeps) {}
+  constructor(
+    private readonly target: ApplyTarget,
+    private readonly replica: Replica,
+    private readonly shared: SharedResources
+  ) {}
 
   get isIdle(): boolean {
     return this.#queue.length === 0
@@ -38,7 +37,7 @@ export class Applier implements ApplyTask {
 
   add(batch: Message): void {
     this.#queue.push(batch)
-    this.deps.loop.wakeApply(this)
+    this.shared.loop.wakeApply(this)
   }
 
   stop(): void {
@@ -46,91 +45,55 @@ export class Applier implements ApplyTask {
     this.#queue = []
   }
 
-  /** Pauses applying. Once the promise resolves, nothing is prepared or applied until `release` is called. */
-  hold(): Promise<void> {
-    this.#isHeld = true
+  /** Pauses applying. Once the promise resolves, nothing is prepared or applied until `resume` is called. */
+  pause(): Promise<void> {
+    this.#isPaused = true
     if (!this.#isWaiting) return Promise.resolve()
     return new Promise(resolve => {
-      this.#onHeld = resolve
+      this.#onPaused = resolve
     })
   }
 
-  release(): void {
-    this.#isHeld = false
-    this.deps.loop.wakeApply(this)
+  resume(): void {
+    this.#isPaused = false
+    this.shared.loop.wakeApply(this)
   }
 
   /** Applies entries until the deadline `untilMs`. Returns true if it ran out of time with work remaining. */
   apply(untilMs: number): boolean {
     if (this.#isStopped) return false
     let steps = 0
-    while (!this.#isWaiting && !this.#isHeld && this.#queue.length > 0) {
-      if (++steps % CHECK_EVERY === 0 && this.deps.now() >= untilMs) return true
+    while (!this.#isWaiting && !this.#isPaused && this.#queue.length > 0) {
+      if (++steps % CHECK_EVERY === 0 && this.shared.now() >= untilMs) return true
       const batch = this.#queue[0]!
       const entry = batch.entries[this.#position]
-      if (entry === undefined) this.#endBatch(batch)
-      else this.#applyNext(entry)
+      try {
+        if (entry === undefined) this.#endBatch(batch)
+        else this.#applyNext(entry)
+      } catch (error) {
+        this.replica.failToApply(entry, error)
+      }
       if (entry !== undefined && entry.data.length >= LARGE_ENTRY_BYTES) steps = CHECK_EVERY - 1
     }
     return false
   }
 
   #applyNext(entry: Entry): void {
-    const applied = this.deps.state.index
-    try {
-      if (entry.index <= applied) this.#skip(entry)
-      else if (entry.index === applied + 1) this.#apply(entry)
-      else throw new Error(`entry ${entry.index} does not follow ${applied}`)
-    } catch (error) {
-      this.deps.state.applyFailed(entry, error)
-    }
-  }
-
-  #skip(entry: Entry): void {
-    if (entry.kind !== EntryKind.normal) this.deps.state.applyConfigurationToCore(entry)
-    this.#isPrepared = false
-    this.#position++
-  }
-
-  #apply(entry: Entry): void {
-    let result: unknown
-    if (entry.kind !== EntryKind.normal) this.deps.state.configure(entry)
-    else if (entry.data.length > 0) {
-      const persisting = this.deps.machine.needsDurableCommit && this.deps.persistCommit(entry.index)
-      if (persisting) {
-        this.#wait(persisting, entry, () => {})
-        return
-      }
-      if (!this.#isPrepared) {
-        const preparing = this.deps.machine.prepare(entry.data)
-        if (preparing !== undefined) {
-          this.#wait(preparing, entry, () => {
-            this.#isPrepared = true
-          })
-          return
-        }
-      }
-      this.#isPrepared = false
-      result = this.deps.machine.apply(entry)
-    }
-    this.#position++
-    this.deps.state.entryApplied(entry, result)
+    const waiting = this.target.applyEntry(entry)
+    if (waiting === undefined) this.#position++
+    else this.#wait(waiting, entry, () => {})
   }
 
   #endBatch(batch: Message): void {
-    try {
-      const ending = this.deps.machine.endBatch()
-      if (ending === undefined) this.#finish(batch)
-      else this.#wait(ending, undefined, () => this.#finish(batch))
-    } catch (error) {
-      this.deps.state.applyFailed(undefined, error)
-    }
+    const ending = this.replica.machine.endBatch()
+    if (ending === undefined) this.#finish(batch)
+    else this.#wait(ending, undefined, () => this.#finish(batch))
   }
 
   #finish(batch: Message): void {
     this.#queue.shift()
     this.#position = 0
-    this.deps.state.batchApplied(batch.responses)
+    this.target.batchApplied(batch.responses)
   }
 
   #wait(promise: Promise<void>, entry: Entry | undefined, then: () => void): void {
@@ -139,14 +102,14 @@ export class Applier implements ApplyTask {
       () => {
         this.#isWaiting = false
         if (!this.#isStopped) then()
-        // Resolve `hold` even if the group has stopped in the meantime.
-        this.#onHeld()
-        if (!this.#isStopped) this.deps.loop.wakeApply(this)
+        // Resolve `pause` even if the group has stopped in the meantime.
+        this.#onPaused()
+        if (!this.#isStopped) this.shared.loop.wakeApply(this)
       },
       (error: unknown) => {
         this.#isWaiting = false
-        if (!this.#isStopped) this.deps.state.applyFailed(entry, error)
-        this.#onHeld()
+        if (!this.#isStopped) this.replica.failToApply(entry, error)
+        this.#onPaused()
       }
     )
   }

@@ -1,10 +1,14 @@
 import { Fifo } from '../../../kernel/index.js'
 import { StorageFullError } from '../../../storage/index.js'
-import type { Index, Term } from '../../core/index.js'
+import { type Index, NONE, type Term } from '../../core/index.js'
 import { NotStoredError, OutcomeUnknownError } from '../errors.js'
+import type { CommitGate } from '../members/commit-gate.js'
+import type { GroupPeers } from '../members/group-peers.js'
+import type { SharedResources } from '../shared.js'
+import type { Replica } from './replica.js'
 
 /** A pending proposal. `index` and `term` are 0 until the core has accepted it. */
-export interface Proposal {
+interface Proposal {
   readonly data: Buffer
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
@@ -13,30 +17,79 @@ export interface Proposal {
   term: Term
 }
 
-/** The total size of the pending proposals, shared by all groups. */
-export interface ProposalBudget {
-  bytes: number
-}
-
-/** The pending proposals of one group: those waiting for the core to accept them, and those in the log, ordered by index. */
+/**
+ * The pending proposals of one group: those waiting for the core to accept them, and those in the log, ordered by index. Decides whether
+ * the waiting ones are passed to the core, held back or rejected.
+ */
 export class PendingProposals {
-  waiting: Proposal[] = []
+  #waiting: Proposal[] = []
   readonly #inLog = new Fifo<Proposal>()
   /** Proposals whose entries this node overwrote after it became leader again. The entries may survive in another member's log. */
   #overwritten: Proposal[] = []
 
   constructor(
-    private readonly group: number,
-    private readonly budget: ProposalBudget
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly gate: CommitGate,
+    private readonly shared: SharedResources
   ) {}
 
   get count(): number {
-    return this.waiting.length + this.#inLog.length + this.#overwritten.length
+    return this.#waiting.length + this.#inLog.length + this.#overwritten.length
+  }
+
+  /** Number of proposals that the core has not accepted yet. */
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  /** Returns the error with which to reject new proposals, or undefined if they are accepted. */
+  refusal(): Error | undefined {
+    const { replica, peers } = this
+    if (replica.failure !== undefined) return replica.failure
+    // If there is no leader, the proposal waits, because this node may be elected.
+    if (!replica.isLeader && replica.hasLeader) return peers.notLeader()
+    const { refusal } = this.shared.writer
+    return refusal === undefined ? undefined : new StorageFullError(refusal.message)
   }
 
   add(proposal: Proposal): void {
-    this.budget.bytes += proposal.data.length
-    this.waiting.push(proposal)
+    this.shared.budget.bytes += proposal.data.length
+    this.#waiting.push(proposal)
+  }
+
+  /** Passes as many waiting proposals to the core as the size limits allow. */
+  offer(): void {
+    const { replica, peers } = this
+    const waiting = this.#waiting
+    if (waiting.length === 0) return
+    const { raft } = replica.core
+    if (!replica.isLeader) {
+      // Without a leader, keep waiting. A later rejection can name the new leader, which is more useful to the client.
+      if (replica.hasLeader) this.rejectWaiting(() => peers.notLeader())
+      return
+    }
+    const { refusal } = this.shared.writer
+    if (refusal !== undefined) {
+      this.rejectWaiting(() => new StorageFullError(refusal.message))
+      return
+    }
+    // Hold proposals during a leadership transfer, so that this node can still accept them if the transfer fails.
+    if (raft.leadTransferee !== NONE) return
+    const count = this.#countThatFits()
+    if (count === 0) return
+    const taken = count === waiting.length ? waiting : waiting.slice(0, count)
+    const first = raft.log.lastIndex + 1
+    if (replica.core.propose(taken.map(proposal => proposal.data)) === undefined)
+      this.accepted(count, first, raft.term)
+  }
+
+  /** Schedules another step for when the next batch opens, if some proposals did not fit. Called at the end of each step. */
+  awaitNextBatch(waitingBefore: number): void {
+    const { writer } = this.shared
+    const remaining = this.waiting
+    if (remaining > 0 && writer.fillingBytes > 0)
+      writer.awaitNextBatch(this.replica, remaining < waitingBefore)
   }
 
   /** Records that the core has accepted the first `count` waiting proposals, at consecutive indexes starting at `first`. */
@@ -44,8 +97,8 @@ export class PendingProposals {
     while (this.#inLog.length > 0 && this.#inLog.last!.index >= first) {
       this.#overwritten.push(this.#inLog.pop()!)
     }
-    const proposals = count === this.waiting.length ? this.waiting : this.waiting.slice(0, count)
-    this.waiting = count === this.waiting.length ? [] : this.waiting.slice(count)
+    const proposals = count === this.#waiting.length ? this.#waiting : this.#waiting.slice(0, count)
+    this.#waiting = count === this.#waiting.length ? [] : this.#waiting.slice(count)
     for (let i = 0; i < count; i++) {
       const proposal = proposals[i]!
       proposal.index = first + i
@@ -62,7 +115,9 @@ export class PendingProposals {
     const settle = (proposal: Proposal) => {
       if (proposal.index === index && proposal.term === term) proposal.resolve(result)
       else
-        proposal.reject(new NotStoredError(this.group, 'the leader changed, and the entry was overwritten'))
+        proposal.reject(
+          new NotStoredError(this.replica.group, 'the leader changed, and the entry was overwritten')
+        )
     }
     while (this.#inLog.length > 0 && this.#inLog.first!.index <= index) settle(this.#shiftInLog())
     if (this.#overwritten.length > 0)
@@ -73,34 +128,41 @@ export class PendingProposals {
   rejectThrough(index: Index): void {
     this.#rejectWhile(
       proposal => proposal.index <= index,
-      () => new OutcomeUnknownError(this.group, 'a state transfer replaced the log in the meantime')
+      () => new OutcomeUnknownError(this.replica.group, 'a state transfer replaced the log in the meantime')
     )
   }
 
-  /** Rejects the proposals made at or before `beforeMs`. `reason` explains why they were not committed. */
-  expire(beforeMs: number, reason: () => string): void {
-    this.#rejectWhile(
-      proposal => proposal.proposedMs <= beforeMs,
-      () => new OutcomeUnknownError(this.group, reason())
-    )
-    this.expireWaiting(
-      beforeMs,
-      () => new NotStoredError(this.group, 'the leader did not accept the entry in time')
-    )
+  /** Rejects proposals that have waited too long for a result or a leader. They never time out if this node can commit alone. */
+  expire(nowMs: number): void {
+    if (this.count === 0) return
+    const { replica, peers, gate } = this
+    const { proposalTimeoutMs, waitForLeaderMs } = this.shared.timing
+    if (!gate.commitsLocally) {
+      const beforeMs = nowMs - proposalTimeoutMs
+      this.#rejectWhile(
+        proposal => proposal.proposedMs <= beforeMs,
+        () => new OutcomeUnknownError(replica.group, gate.whyNotCommitted())
+      )
+      this.#expireWaiting(
+        beforeMs,
+        () => new NotStoredError(replica.group, 'the leader did not accept the entry in time')
+      )
+    }
+    if (!replica.isLeader) this.#expireWaiting(nowMs - waitForLeaderMs, () => peers.notLeader())
   }
 
   /** Rejects the proposals made at or before `beforeMs` that the core has not accepted yet. */
-  expireWaiting(beforeMs: number, error: () => unknown): void {
-    if (!this.waiting.some(proposal => proposal.proposedMs <= beforeMs)) return
-    const expired = this.waiting.filter(proposal => proposal.proposedMs <= beforeMs)
-    this.waiting = this.waiting.filter(proposal => proposal.proposedMs > beforeMs)
+  #expireWaiting(beforeMs: number, error: () => unknown): void {
+    if (!this.#waiting.some(proposal => proposal.proposedMs <= beforeMs)) return
+    const expired = this.#waiting.filter(proposal => proposal.proposedMs <= beforeMs)
+    this.#waiting = this.#waiting.filter(proposal => proposal.proposedMs > beforeMs)
     this.#rejectAll(expired, error)
   }
 
   /** Rejects all proposals that the core has not accepted yet. They were definitely not stored. */
   rejectWaiting(error: () => unknown): void {
-    const refused = this.waiting
-    this.waiting = []
+    const refused = this.#waiting
+    this.#waiting = []
     this.#rejectAll(refused, error)
   }
 
@@ -111,12 +173,12 @@ export class PendingProposals {
   /** Rejects all proposals because the disk is full. The outcome of those already in the log is unknown, because peers may store them. */
   diskFull(error: Error): void {
     this.rejectWaiting(() => new StorageFullError(error.message))
-    this.rejectInLog(() => new OutcomeUnknownError(this.group, error.message, error))
+    this.rejectInLog(() => new OutcomeUnknownError(this.replica.group, error.message, error))
   }
 
   /** Rejects the proposals in the log when the group stops on this node. Other members may still commit them. */
   rejectAsUnknown(failure: Error): void {
-    this.rejectInLog(() => new OutcomeUnknownError(this.group, failure.message, failure))
+    this.rejectInLog(() => new OutcomeUnknownError(this.replica.group, failure.message, failure))
   }
 
   rejectAll(error: unknown): void {
@@ -124,10 +186,29 @@ export class PendingProposals {
     this.rejectWaiting(() => error)
   }
 
+  /** Returns how many proposals fit within the batch and uncommitted size limits. If nothing is pending, the first proposal always fits. */
+  #countThatFits(): number {
+    const { writer, limits } = this.shared
+    const { uncommittedBytes, options } = this.replica.core.raft
+    const isEmpty = uncommittedBytes === 0 && writer.fillingBytes === 0
+    const capacityBytes = Math.min(
+      limits.batchBytesMax - writer.fillingBytes,
+      options.uncommittedBytesMax - uncommittedBytes
+    )
+    let bytes = 0
+    let count = 0
+    for (const { data } of this.#waiting) {
+      bytes += data.length
+      if (bytes > capacityBytes && !(isEmpty && count === 0)) break
+      count++
+    }
+    return count
+  }
+
   #takeOverwritten(matches: (proposal: Proposal) => boolean): Proposal[] {
     const taken = this.#overwritten.filter(matches)
     this.#overwritten = this.#overwritten.filter(proposal => !matches(proposal))
-    for (const { data } of taken) this.budget.bytes -= data.length
+    for (const { data } of taken) this.shared.budget.bytes -= data.length
     return taken
   }
 
@@ -138,14 +219,14 @@ export class PendingProposals {
 
   #rejectAll(proposals: readonly Proposal[], error: () => unknown): void {
     for (const { data, reject } of proposals) {
-      this.budget.bytes -= data.length
+      this.shared.budget.bytes -= data.length
       reject(error())
     }
   }
 
   #shiftInLog(): Proposal {
     const proposal = this.#inLog.shift()!
-    this.budget.bytes -= proposal.data.length
+    this.shared.budget.bytes -= proposal.data.length
     return proposal
   }
 }

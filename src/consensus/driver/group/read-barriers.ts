@@ -1,5 +1,10 @@
-import type { Index, RaftCore, ReadState, Term } from '../../core/index.js'
+import type { Index, ReadState, Term } from '../../core/index.js'
+import type { Membership } from '../../ports.js'
 import { RetryableReadError } from '../errors.js'
+import type { GroupPeers } from '../members/group-peers.js'
+import { memberById } from '../members/membership.js'
+import type { SharedResources } from '../shared.js'
+import type { Replica } from './replica.js'
 
 interface Waiter {
   readonly resolve: () => void
@@ -33,9 +38,9 @@ export class ReadBarriers {
   #lastContext: number | undefined
 
   constructor(
-    private readonly group: number,
-    private readonly readsMax: number,
-    private readonly random: () => number
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
   ) {}
 
   get count(): number {
@@ -44,38 +49,49 @@ export class ReadBarriers {
     return count
   }
 
-  get isRequestDue(): boolean {
-    return this.#inFlight === undefined && this.#waiting.length > 0
+  /** Whether this member is a backup that has had no leader for at least `waitForLeaderMs`. */
+  get isLeaderlessBackup(): boolean {
+    const { replica } = this
+    if (replica.hasLeader || !isBackup(replica.membership)) return false
+    return replica.core.raft.electionElapsed * this.shared.ticks.tickMs >= this.shared.timing.waitForLeaderMs
   }
 
-  wait(nowMs: number): Promise<void> {
-    if (this.count >= this.readsMax) {
-      return Promise.reject(new RetryableReadError(this.group, `${this.readsMax} reads are already pending`))
+  /** Resolves once this node has applied everything that was committed before the call. */
+  wait(): Promise<void> {
+    const { limits, now } = this.shared
+    this.replica.wake()
+    if (this.count >= limits.readsMax) {
+      return Promise.reject(
+        new RetryableReadError(this.replica.group, `${limits.readsMax} reads are already pending`)
+      )
     }
-    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: nowMs }))
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject, sinceMs: now() }))
   }
 
-  sendRequest(core: RaftCore, nowMs: number): void {
-    if (!this.isRequestDue) return
+  /** Sends a ReadIndex request for the waiting reads, unless one is in flight or there is no leader. */
+  sendRequest(): void {
+    if (this.#inFlight !== undefined || this.#waiting.length === 0 || !this.replica.hasLeader) return
+    const { core } = this.replica
+    const sentMs = this.shared.now()
     const waiters = this.#waiting
     this.#waiting = []
     // Start at a random id. Otherwise, after a restart, a late response to an old request could match a new request.
-    const context = (this.#lastContext ?? Math.floor(this.random() * FIRST_CONTEXT_MAX)) + 1
+    const context = (this.#lastContext ?? Math.floor(this.shared.random() * FIRST_CONTEXT_MAX)) + 1
     this.#lastContext = context
     const error = core.readIndex(context)
     if (error !== undefined) {
       this.#reject(waiters, 'too many reads are awaiting confirmation')
       return
     }
-    this.#inFlight = { context, term: core.hardState.term, sentMs: nowMs, waiters }
+    this.#inFlight = { context, term: core.hardState.term, sentMs, waiters }
   }
 
   /** Handles a ReadIndex response. The reads that it confirms resolve once `index` is applied, which may be immediately. */
-  confirm({ context, index }: ReadState, applied: Index): void {
+  confirm({ context, index }: ReadState): void {
     const inFlight = this.#inFlight
     if (inFlight?.context !== context) return
     this.#inFlight = undefined
-    if (index <= applied) for (const { resolve } of inFlight.waiters) resolve()
+    if (index <= this.replica.applied.index) for (const { resolve } of inFlight.waiters) resolve()
     else this.#confirmed.push({ index, waiters: inFlight.waiters })
   }
 
@@ -93,24 +109,34 @@ export class ReadBarriers {
     if (inFlight !== undefined && !(isSame && inFlight.term === term)) this.#requeue(inFlight)
   }
 
-  /** Requeues the request in flight if it was sent at or before `beforeMs`, assuming that a message was lost. Returns true if so. */
-  retryRequest(beforeMs: number): boolean {
-    const inFlight = this.#inFlight
-    if (inFlight === undefined || inFlight.sentMs > beforeMs) return false
-    this.#requeue(inFlight)
-    return true
+  /** Rejects reads that have timed out waiting for confirmation or for a leader. */
+  expire(nowMs: number): void {
+    if (this.count === 0) return
+    const { replica, peers } = this
+    const { minElectionMs, readTimeoutMs, waitForLeaderMs } = this.shared.timing
+    this.#expireAll(nowMs - readTimeoutMs)
+    // If a follower's request is still in flight after an election timeout, assume that a message was lost.
+    if (!replica.isLeader && this.#inFlight !== undefined && this.#inFlight.sentMs <= nowMs - minElectionMs) {
+      this.#requeue(this.#inFlight)
+      replica.wake()
+    }
+    if (replica.hasLeader) return
+    const notLeader = () => peers.notLeader()
+    if (!isBackup(replica.membership)) this.#expireWaiting(nowMs - waitForLeaderMs, notLeader)
+    // Wait until `isLeaderlessBackup` is true. When the barrier fails, callers check that flag to decide whether to serve stale data.
+    else if (this.isLeaderlessBackup) this.#expireWaiting(nowMs, notLeader)
   }
 
   /** Rejects the reads that started at or before `beforeMs`. Later reads keep waiting for the same response. */
-  expire(beforeMs: number): void {
+  #expireAll(beforeMs: number): void {
     const inFlight = this.#inFlight
     if (inFlight !== undefined) {
       const waiters = this.#rejectLate(inFlight.waiters, beforeMs, 'the leader did not respond in time')
       this.#inFlight = waiters.length === 0 ? undefined : { ...inFlight, waiters }
     }
-    this.expireWaiting(
+    this.#expireWaiting(
       beforeMs,
-      () => new RetryableReadError(this.group, 'the request could not be sent to a leader in time')
+      () => new RetryableReadError(this.replica.group, 'the request could not be sent to a leader in time')
     )
     this.#confirmed = this.#confirmed
       .map(({ index, waiters }) => ({
@@ -121,8 +147,10 @@ export class ReadBarriers {
   }
 
   /** Rejects the reads that started at or before `beforeMs` and have no request in flight. */
-  expireWaiting(beforeMs: number, error: () => unknown): void {
-    for (const { reject } of this.#takeWaiting(beforeMs)) reject(error())
+  #expireWaiting(beforeMs: number, error: () => unknown): void {
+    const taken = this.#waiting.filter(({ sinceMs }) => sinceMs <= beforeMs)
+    if (taken.length > 0) this.#waiting = this.#waiting.filter(({ sinceMs }) => sinceMs > beforeMs)
+    for (const { reject } of taken) reject(error())
   }
 
   rejectAll(error: unknown): void {
@@ -132,12 +160,6 @@ export class ReadBarriers {
     this.#inFlight = undefined
     this.#confirmed = []
     for (const { reject } of waiters) reject(error)
-  }
-
-  #takeWaiting(beforeMs: number): readonly Waiter[] {
-    const taken = this.#waiting.filter(({ sinceMs }) => sinceMs <= beforeMs)
-    if (taken.length > 0) this.#waiting = this.#waiting.filter(({ sinceMs }) => sinceMs > beforeMs)
-    return taken
   }
 
   /** Moves a request's reads back to the queue for the next request. A late response to the old request is ignored. */
@@ -155,6 +177,12 @@ export class ReadBarriers {
   }
 
   #reject(waiters: readonly Waiter[], reason: string): void {
-    for (const { reject } of waiters) reject(new RetryableReadError(this.group, reason))
+    for (const { reject } of waiters) reject(new RetryableReadError(this.replica.group, reason))
   }
+}
+
+/** Returns whether this member is a backup, meaning that it stores the log but never leads. */
+function isBackup(membership: Membership): boolean {
+  const role = memberById(membership, membership.self)?.role
+  return role !== undefined && role !== 'PRIMARY'
 }

@@ -1,15 +1,8 @@
 import { type Index, type MemberId, Role, type Term } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
 import type { Fork, Membership } from '../../ports.js'
-import type { ForkGuard } from '../history/fork-guard.js'
-import type { StoredLog } from '../log/stored-log.js'
-import type { CommitGate } from '../members/commit-gate.js'
-import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
-import type { PendingProposals } from './pending-proposals.js'
-import type { ReadBarriers } from './read-barriers.js'
-import type { Replica } from './replica.js'
+import type { Group } from './group.js'
 
 /** The leader's view of another member. */
 export interface PeerStatus {
@@ -55,21 +48,6 @@ export interface GroupStatus {
   readonly peers: readonly PeerStatus[]
 }
 
-/** The components from which a group's status is collected. */
-export interface StatusSources {
-  readonly replica: Pick<
-    Replica,
-    'core' | 'membership' | 'applied' | 'isLeader' | 'isRemoved' | 'failure' | 'fork' | 'stateDigest'
-  >
-  readonly forkGuard: Pick<ForkGuard, 'blockedElection'>
-  readonly peers: Pick<GroupPeers, 'leaderNode' | 'isActive' | 'reportOf'>
-  readonly view: Pick<StoredLog, 'writtenBytes'>
-  readonly pending: Pick<PendingProposals, 'count'>
-  readonly reads: Pick<ReadBarriers, 'count'>
-  readonly gate: Pick<CommitGate, 'required'>
-  readonly stateSender: Pick<SnapshotSender, 'failuresOf'>
-}
-
 const ROLE_NAMES = {
   [Role.follower]: 'follower',
   [Role.candidate]: 'candidate',
@@ -83,11 +61,11 @@ const STATE_NAMES = {
   [ProgressState.snapshot]: 'snapshot'
 } as const
 
-export function collectStatus(id: number, group: StatusSources): GroupStatus {
+export function collectStatus(group: Group): GroupStatus {
   const { replica, peers } = group
   const { raft } = replica.core
   return {
-    group: id,
+    group: group.id,
     self: replica.membership.self,
     role: roleOf(group),
     term: raft.term,
@@ -97,8 +75,8 @@ export function collectStatus(id: number, group: StatusSources): GroupStatus {
     first: raft.log.firstIndex,
     last: raft.log.lastIndex,
     lastTerm: raft.log.term(raft.log.lastIndex) ?? replica.applied.term,
-    writtenBytes: group.view.writtenBytes,
-    pendingProposals: group.pending.count,
+    writtenBytes: replica.view.writtenBytes,
+    pendingProposals: group.proposals.count,
     pendingReads: group.reads.count,
     gateRequired: group.gate.required,
     membership: replica.membership,
@@ -109,12 +87,12 @@ export function collectStatus(id: number, group: StatusSources): GroupStatus {
   }
 }
 
-function roleOf({ replica }: StatusSources): GroupStatus['role'] {
+function roleOf({ replica }: Group): GroupStatus['role'] {
   if (replica.isRemoved) return 'removed'
   return replica.failure === undefined ? ROLE_NAMES[replica.core.raft.role] : 'fatal'
 }
 
-function peersOf({ replica, peers, stateSender }: StatusSources): PeerStatus[] {
+function peersOf({ replica, peers, snapshots }: Group): PeerStatus[] {
   const { tracker } = replica.core.raft
   return tracker.ids
     .filter(id => id !== replica.membership.self)
@@ -130,7 +108,7 @@ function peersOf({ replica, peers, stateSender }: StatusSources): PeerStatus[] {
         isLearner,
         applied: peers.reportOf(id)?.applied,
         lastContactMs: peers.reportOf(id)?.lastContactMs,
-        transferFailures: stateSender.failuresOf(id)
+        transferFailures: snapshots.failuresOf(id)
       }
     })
 }

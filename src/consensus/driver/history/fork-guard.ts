@@ -1,4 +1,3 @@
-import type { Logger } from '../../../kernel/index.js'
 import { type Index, type MemberId, type Message, MessageType, type Term } from '../../core/index.js'
 import type { Fork, GroupPosition, LogHead } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
@@ -11,25 +10,8 @@ import {
   readSampledDigest
 } from '../messages/extensions.js'
 import type { RaftSender } from '../messages/raft-sender.js'
+import type { SharedResources } from '../shared.js'
 import { findTerm, nextDigest } from './log-history.js'
-
-export interface ForkGuardDeps {
-  readonly replica: Pick<
-    Replica,
-    | 'group'
-    | 'core'
-    | 'history'
-    | 'applied'
-    | 'membership'
-    | 'isLeader'
-    | 'hasLeader'
-    | 'termAt'
-    | 'failOnFork'
-  >
-  readonly peers: Pick<GroupPeers, 'nodeOf'>
-  readonly sender: Pick<RaftSender, 'send'>
-  readonly logger: Logger
-}
 
 /**
  * Intercepts messages from a forked history before they reach the core. Raft assumes that members never lose durable state. Restoring a
@@ -41,7 +23,12 @@ export class ForkGuard {
   /** The forked members that have already been reported in this leader's server log. */
   readonly #logged = new Set<MemberId>()
 
-  constructor(private readonly deps: ForkGuardDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly sender: RaftSender,
+    private readonly shared: SharedResources
+  ) {}
 
   /** Set if a fork prevents this member and a peer from voting for each other. Cleared when the group has a leader again. */
   get blockedElection(): Fork | undefined {
@@ -49,12 +36,12 @@ export class ForkGuard {
   }
 
   leaderChanged(): void {
-    if (this.deps.replica.hasLeader) this.#blockedElection = undefined
+    if (this.replica.hasLeader) this.#blockedElection = undefined
   }
 
   /** Returns true if a peer's message must be withheld from the core. Stops the replica if its history conflicts with the leader's. */
   intercept(message: Message): boolean {
-    const isCurrent = message.term >= this.deps.replica.core.raft.term
+    const isCurrent = message.term >= this.replica.core.raft.term
     switch (message.type) {
       case MessageType.append:
         return isCurrent && this.#interceptAppend(message)
@@ -78,7 +65,7 @@ export class ForkGuard {
   /** Returns whether a state offered by the leader conflicts with this replica's history. `position` describes the offered state. */
   contradictsState(position: GroupPosition): boolean {
     const { index, term, digest, terms = [], recentDigests = [] } = position
-    const { committed } = this.deps.replica.core.raft.log
+    const { committed } = this.replica.core.raft.log
     const firstRecent = index - recentDigests.length
     return (
       this.#contradicts(index, term, digest) ||
@@ -97,7 +84,7 @@ export class ForkGuard {
    * the stopped replica's state must reflect its whole history. The leader keeps resending its messages, so the call is repeated.
    */
   stop(leader: MemberId, head: LogHead): void {
-    const { replica } = this.deps
+    const { replica } = this
     if (replica.applied.index >= replica.core.raft.log.committed)
       replica.failOnFork(this.#fork('diverged', leader, head))
   }
@@ -113,11 +100,11 @@ export class ForkGuard {
 
   /** Compares the append's entries with those that this log already has at the same indexes. In steady state there is no overlap. */
   #contradictsEntries(append: Message): boolean {
-    const { core, history } = this.deps.replica
+    const { core, history } = this.replica
     const { lastIndex } = core.raft.log
     if (append.index >= lastIndex) return false
     // A leader that does not know its digest sends none. In that case only the entries are compared, not the log that precedes them.
-    const isAttached = this.deps.replica.termAt(append.index) === append.logTerm
+    const isAttached = this.replica.termAt(append.index) === append.logTerm
     let digest = readLogDigest(append) ?? (isAttached ? history.digestAt(append.index) : undefined)
     for (const entry of append.entries) {
       if (entry.index > lastIndex) break
@@ -129,7 +116,7 @@ export class ForkGuard {
 
   /** A member responds to an outdated append with its own commit index. The leader checks that its log has the same entry there. */
   #interceptAcknowledgement(response: Message): boolean {
-    const { replica, sender, peers, logger } = this.deps
+    const { replica, sender, peers } = this
     const { from, term, index, logTerm, reject } = response
     const { raft } = replica.core
     if (reject || term !== raft.term || !replica.isLeader) return false
@@ -138,7 +125,7 @@ export class ForkGuard {
       return false
     sender.send(encodeForkNotice({ to: from, from: replica.membership.self, term }, lastIndex))
     if (!this.#logged.has(from))
-      logger.error(
+      this.shared.logger.error(
         { group: replica.group, member: peers.nodeOf(from), memberIndex: index, lastIndex },
         'a member has committed entries that this leader is missing, because a node was restored from an older copy. See docs/how-to/resolve-a-forked-history.md'
       )
@@ -151,7 +138,7 @@ export class ForkGuard {
    * would never resend such an entry.
    */
   #interceptRollback(message: Message, index: Index, term: Term | undefined): boolean {
-    const { replica } = this.deps
+    const { replica } = this
     const { committed, lastIndex } = replica.core.raft.log
     if (index <= committed) return false
     if (index <= lastIndex && !this.#differs(index, term, readLogDigest(message))) return false
@@ -168,8 +155,7 @@ export class ForkGuard {
     if (term === 0) return false
     if (!this.#contradicts(index, term, readLogDigest(message)) && !this.#contradictsSample(message))
       return false
-    if (!this.deps.replica.hasLeader)
-      this.#blockedElection = this.#fork('blockedElection', from, { index, term })
+    if (!this.replica.hasLeader) this.#blockedElection = this.#fork('blockedElection', from, { index, term })
     return true
   }
 
@@ -178,7 +164,7 @@ export class ForkGuard {
     const sample = readSampledDigest(vote)
     if (sample === undefined) return false
     // If the sender has not committed the sampled entry, this log may legitimately have an entry from another term at that index.
-    const isComparable = sample.index <= voteCommit || this.deps.replica.termAt(sample.index) === term
+    const isComparable = sample.index <= voteCommit || this.replica.termAt(sample.index) === term
     return isComparable && this.#contradicts(sample.index, term, sample.digest)
   }
 
@@ -188,7 +174,7 @@ export class ForkGuard {
    * logs must be identical up to that index (§5.3).
    */
   #contradicts(index: Index, term: Term | undefined, digest: number | undefined): boolean {
-    const { replica } = this.deps
+    const { replica } = this
     const mustMatch =
       index <= replica.core.raft.log.committed || (term !== undefined && replica.termAt(index) === term)
     return mustMatch && this.#differs(index, term, digest)
@@ -196,13 +182,13 @@ export class ForkGuard {
 
   /** A term or digest that is unknown on either side is treated as a match. */
   #differs(index: Index, term: Term | undefined, digest: number | undefined): boolean {
-    const { replica } = this.deps
+    const { replica } = this
     if (term !== undefined && (replica.termAt(index) ?? term) !== term) return true
     return digest !== undefined && (replica.history.digestAt(index) ?? digest) !== digest
   }
 
   #fork(kind: Fork['kind'], peer: MemberId, peerHead: LogHead): Fork {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     const { lastIndex: index, lastTerm: term } = replica.core.raft.log
     return {
       kind,

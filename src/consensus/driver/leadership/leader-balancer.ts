@@ -1,46 +1,23 @@
 import { NONE } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
-import type { Replica } from '../group/replica.js'
-import type { GroupPeers } from '../members/group-peers.js'
+import type { Group } from '../group/group.js'
 import { memberById } from '../members/membership.js'
-import type { MembershipChange } from '../members/membership-change.js'
-import type { ConsensusMetrics } from '../metrics.js'
-import type { Limits } from '../options.js'
-import type { Timing } from '../timing.js'
-import type { LeaderPinner } from './leader-pinner.js'
-import type { Leadership } from './leadership.js'
-import type { PreferredLeader } from './preferred-leader.js'
+import type { SharedResources } from '../shared.js'
 
 /** On each check, a node transfers this fraction of the groups that it leads beyond its fair share, and at least one. */
 const EXCESS_FRACTION = 1 / 4
 /** The target of a transfer must lead at least this many fewer groups. With a difference of one, the two nodes would just swap counts. */
 const DIFFERENCE_MIN = 2
 
-export interface BalanceableGroup {
-  readonly replica: Pick<Replica, 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'failure'>
-  readonly peers: Pick<GroupPeers, 'reportOf' | 'canTakeOver' | 'isStable'>
-  readonly preferredLeader: Pick<PreferredLeader, 'isSettled'>
-  readonly pinner: Pick<LeaderPinner, 'current'>
-  readonly leadership: Pick<Leadership, 'startTransfer'>
-  readonly membershipChange: Pick<MembershipChange, 'isRunning'>
-  readonly isLightweight: boolean
-}
-
-export interface LeaderBalancerDeps {
-  readonly node: string
-  readonly metrics: ConsensusMetrics
-  readonly limits: Limits
-  readonly timing: Timing
-}
-
 interface Transfer {
-  readonly group: BalanceableGroup
+  readonly group: Group
   readonly node: string
 }
 
 /** Returns whether this node leads the group, and the group counts toward the node's share. */
-export function isCountedLeader({ replica, isLightweight }: BalanceableGroup): boolean {
-  return replica.isLeader && replica.failure === undefined && !replica.isSoleVoter && !isLightweight
+export function isCountedLeader({ replica }: Group): boolean {
+  const { isLeader, failure, machine } = replica
+  return isLeader && failure === undefined && !replica.isSoleVoter && !machine.isLightweight
 }
 
 /**
@@ -52,13 +29,13 @@ export class LeaderBalancer {
   /** The number of consecutive checks in which this node has let other nodes go first. */
   #waitedChecks = 0
 
-  constructor(private readonly deps: LeaderBalancerDeps) {}
+  constructor(private readonly shared: SharedResources) {}
 
-  check(groups: Iterable<{ readonly components: BalanceableGroup }>, nowMs: number): void {
-    const { node: self, timing, limits } = this.deps
+  check(groups: Iterable<Group>, nowMs: number): void {
+    const { node: self, timing, limits } = this.shared
     if (timing.balanceMs === 0 || nowMs < this.#nextMs) return
     this.#nextMs = nowMs + timing.balanceMs
-    const own = Array.from(groups, ({ components }) => components).filter(isCountedLeader)
+    const own = [...groups].filter(isCountedLeader)
     const ledBy = collectCounts(own)
     const offers = own
       .filter(group => isMovable(group, nowMs))
@@ -79,7 +56,7 @@ export class LeaderBalancer {
     for (let moved = 0; moved < count && remaining.length > 0; moved++) {
       const best = remaining.reduce((a, b) => (ledBy.get(b.node)! < ledBy.get(a.node)! ? b : a))
       if (ownCount - moved - ledBy.get(best.node)! < DIFFERENCE_MIN) return
-      this.deps.metrics.balancingTransfers++
+      this.shared.metrics.balancingTransfers++
       best.group.leadership.startTransfer(best.node)
       ledBy.set(best.node, ledBy.get(best.node)! + 1)
       remaining = remaining.filter(({ group }) => group !== best.group)
@@ -88,14 +65,11 @@ export class LeaderBalancer {
 }
 
 /** A group stays where it is during work that a new leader would have to start again: a membership change or a state transfer. */
-function isMovable(
-  { replica, preferredLeader, pinner, membershipChange }: BalanceableGroup,
-  nowMs: number
-): boolean {
+function isMovable({ replica, preferredLeader, membershipChange }: Group, nowMs: number): boolean {
   const { id, leadTransferee, tracker } = replica.core.raft
   const isSendingState = [...tracker.progress.values()].some(({ state }) => state === ProgressState.snapshot)
   const isBusy = leadTransferee !== NONE || membershipChange.isRunning || isSendingState
-  return !isBusy && preferredLeader.isSettled(nowMs) && pinner.current?.member !== id
+  return !isBusy && preferredLeader.isSettled(nowMs) && preferredLeader.pin?.member !== id
 }
 
 /**
@@ -103,7 +77,7 @@ function isMovable(
  * flapping node leads the fewest groups whenever it returns. A target with a lower priority than this node is excluded, because it would
  * transfer leadership straight back.
  */
-function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[] {
+function findTransfers(group: Group, applyLagMax: number): Transfer[] {
   const { core, membership } = group.replica
   const { tracker, log } = core.raft
   const own = memberById(membership, membership.self)?.priority ?? 0
@@ -119,7 +93,7 @@ function findTransfers(group: BalanceableGroup, applyLagMax: number): Transfer[]
 }
 
 /** Returns how many groups each node leads, according to its latest report. Covers the voters that could take over one of these groups. */
-function collectCounts(groups: readonly BalanceableGroup[]): Map<string, number> {
+function collectCounts(groups: readonly Group[]): Map<string, number> {
   const ledBy = new Map<string, number>()
   const reportedMs = new Map<string, number>()
   for (const { replica, peers } of groups) {

@@ -1,41 +1,28 @@
-import { type Logger, reasonOf } from '../../../kernel/index.js'
+import { reasonOf } from '../../../kernel/index.js'
 import { type MemberId, Message, MessageType, NONE } from '../../core/index.js'
 import { MembershipError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById } from '../members/membership.js'
-import type { ConsensusMetrics } from '../metrics.js'
-import type { Limits } from '../options.js'
-import type { Timing } from '../timing.js'
-
-export interface LeadershipDeps {
-  readonly replica: Pick<
-    Replica,
-    'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore' | 'waitUntil'
-  >
-  readonly peers: Pick<
-    GroupPeers,
-    'nodeOf' | 'leaderNode' | 'notLeader' | 'isActive' | 'canTakeOver' | 'reportOf'
-  >
-  readonly logger: Logger
-  readonly metrics: ConsensusMetrics
-  readonly limits: Limits
-  readonly timing: Timing
-  readonly now: () => number
-}
+import type { SharedResources } from '../shared.js'
 
 /** Transfers leadership of one group from this node to another member (dissertation §3.10). */
 export class Leadership {
   #isTransferring = false
 
-  constructor(private readonly deps: LeadershipDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
+  ) {}
 
   /**
    * Transfers leadership to `node`, or to the best candidate. Resolves with the new leader's node name. Rejects with `NotLeaderError` on a
    * follower, and with `MembershipError` if there is no suitable target or the transfer times out.
    */
   async transfer(node?: string): Promise<string> {
-    const { replica, peers, metrics, timing } = this.deps
+    const { replica, peers } = this
+    const { metrics, timing } = this.shared
     if (!replica.isLeader) throw peers.notLeader()
     const target = node === undefined ? this.#bestTarget() : this.#namedTarget(node)
     metrics.transfersStarted++
@@ -58,12 +45,12 @@ export class Leadership {
 
   /** Starts a transfer without waiting for it, and logs any failure. Does nothing while a previous call is in progress. */
   startTransfer(node?: string): void {
-    const { replica, logger } = this.deps
+    const { logger } = this.shared
     if (this.#isTransferring) return
     this.#isTransferring = true
     this.transfer(node)
       .catch((error: unknown) =>
-        logger.info({ group: replica.group, reason: reasonOf(error) }, 'leadership transfer failed')
+        logger.info({ group: this.replica.group, reason: reasonOf(error) }, 'leadership transfer failed')
       )
       .finally(() => {
         this.#isTransferring = false
@@ -72,14 +59,15 @@ export class Leadership {
 
   /** Starts a transfer only if the other members form a quorum. Otherwise the group would be left without a leader to serve reads. */
   transferIfQuorumRemains(): void {
-    const { replica } = this.deps
+    const { replica } = this
     if (replica.failure === undefined && replica.isLeader && this.#hasQuorumWithoutSelf())
       this.startTransfer()
   }
 
   /** Tries each eligible voter until one takes over. Starts no new attempt after `closeTimeoutMs`. */
   async transferToAnyVoter(): Promise<void> {
-    const { replica, peers, logger, timing, now } = this.deps
+    const { replica, peers } = this
+    const { logger, timing, now } = this.shared
     const untilMs = now() + timing.closeTimeoutMs
     const tried = new Set<MemberId>()
     while (replica.failure === undefined && replica.isLeader && now() < untilMs) {
@@ -97,7 +85,7 @@ export class Leadership {
 
   /** Returns the best voter to take over, ranked by priority and then by log length, or undefined if there is none. */
   findTarget(excluded: ReadonlySet<MemberId> = new Set()): MemberId | undefined {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     const { tracker } = replica.core.raft
     const rank = (id: MemberId) => memberById(replica.membership, id)?.priority ?? 0
     const candidates = [...tracker.config.voters].filter(
@@ -111,7 +99,7 @@ export class Leadership {
 
   /** Returns whether the other members can elect a leader and commit entries without this node. */
   #hasQuorumWithoutSelf(): boolean {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     const { self } = replica.membership
     const { voters, outgoing } = replica.core.raft.tracker.config
     return [voters, outgoing].every(half => {
@@ -127,7 +115,7 @@ export class Leadership {
   }
 
   #namedTarget(node: string): MemberId {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     const member = replica.membership.members.find(candidate => candidate.node === node)
     const group = 'this replication group'
     if (member === undefined) throw new MembershipError('AXONIQ-2307', `${node} is not a member of ${group}`)
@@ -148,15 +136,15 @@ export class Leadership {
    * configuration change, or it would refuse to campaign.
    */
   async #awaitReadiness(target: MemberId): Promise<void> {
-    const { replica, peers, limits, timing } = this.deps
+    const { replica, peers } = this
     const { raft } = replica.core
     const hasResponded = () => raft.tracker.progress.get(target)?.recentActive === true
     const isNear = () =>
       (peers.reportOf(target)?.applied ?? 0) >=
-      Math.max(raft.log.committed - limits.applyLagMax, raft.confIndex)
+      Math.max(raft.log.committed - this.shared.limits.applyLagMax, raft.confIndex)
     if (!hasResponded() || !isNear()) replica.withCore(core => core.raft.step(new Message(MessageType.beat)))
     const isReady = () => !replica.isLeader || (hasResponded() && isNear())
-    if (!(await replica.waitUntil(timing.transferTimeoutMs, isReady))) {
+    if (!(await replica.waitUntil(this.shared.timing.transferTimeoutMs, isReady))) {
       throw isNear()
         ? new MembershipError('AXONIQ-1500', `member ${target} is not responding`)
         : new MembershipError(

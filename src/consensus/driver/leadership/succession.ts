@@ -1,18 +1,10 @@
 import { type MemberId, type Message, MessageType, Role, type Term } from '../../core/index.js'
-import type { Membership, StateMachine } from '../../ports.js'
+import type { Membership } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
-import type { DiskWatchdog } from '../log/disk-watchdog.js'
-
-export interface SuccessionDeps {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'hasLeader' | 'failure' | 'withCore'>
-  readonly machine: Pick<StateMachine, 'cannotWrite'>
-  readonly watchdog: Pick<DiskWatchdog, 'isStalled'>
-  /** Starts a pre-vote. */
-  readonly campaign: () => void
-}
+import type { SharedResources } from '../shared.js'
 
 /** The timing of a succession, in rounds of the `FailoverScheduler`. */
-export interface SuccessionTiming {
+interface SuccessionTiming {
   /** How long each successor has to itself before the next one campaigns. */
   readonly turnRounds: number
   /** How long the succession lasts at most. After that, the election timeout applies again. */
@@ -38,11 +30,14 @@ interface Vacancy extends SuccessionTiming {
 export class Succession {
   #vacancy: Vacancy | undefined
 
-  constructor(private readonly deps: SuccessionDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly shared: SharedResources
+  ) {}
 
   /** Whether the group is still waiting for its new leader. This includes the election. */
   get isRunning(): boolean {
-    const { failure, hasLeader } = this.deps.replica
+    const { failure, hasLeader } = this.replica
     return this.#vacancy !== undefined && failure === undefined && !hasLeader
   }
 
@@ -54,13 +49,13 @@ export class Succession {
 
   /** Forgets the leader, so that this member grants pre-votes. Returns whether this member is one of the successors. */
   begin(timing: SuccessionTiming): boolean {
-    const { replica, machine, watchdog } = this.deps
+    const { replica } = this
     const { id, leader, term } = replica.core.raft
     replica.withCore(core => core.forgetLeader())
     const successors = orderSuccessors(replica.membership, { group: replica.group, term, leader })
     if (!successors.includes(id)) return false
     // A member that cannot write would have to give up leadership again, so it lets the others go first.
-    const isUnfit = watchdog.isStalled || machine.cannotWrite === true
+    const isUnfit = this.shared.watchdog.isStalled || replica.machine.cannotWrite === true
     const rank = successors.indexOf(id) + (isUnfit ? successors.length : 0)
     const dueRound = rank * timing.turnRounds
     this.#vacancy = { ...timing, term, successors, rank, round: -1, dueRound, campaigns: 0 }
@@ -80,7 +75,7 @@ export class Succession {
     const vacancy = this.#current()
     if (vacancy === undefined) return
     vacancy.dueRound = vacancy.round + 2 ** vacancy.campaigns++
-    this.deps.campaign()
+    if (!this.replica.isPaused) this.replica.withCore(core => core.campaign())
   }
 
   /**
@@ -90,7 +85,7 @@ export class Succession {
   intercept({ type, from, term, index, logTerm }: Message): boolean {
     const vacancy = type === MessageType.preVote ? this.#current() : undefined
     if (vacancy === undefined || term !== vacancy.term + 1) return false
-    const { id, role, log } = this.deps.replica.core.raft
+    const { id, role, log } = this.replica.core.raft
     if (!log.isUpToDate(index, logTerm)) return false
     const { successors, round, rank, turnRounds } = vacancy
     const isTie = role === Role.preCandidate && index === log.lastIndex && logTerm === log.lastTerm
@@ -101,7 +96,7 @@ export class Succession {
 
   /** Returns the vacancy until there is a new term. A succession therefore never interrupts an election, and causes at most one. */
   #current(): Vacancy | undefined {
-    const isVacant = this.isRunning && this.deps.replica.core.raft.term === this.#vacancy?.term
+    const isVacant = this.isRunning && this.replica.core.raft.term === this.#vacancy?.term
     return isVacant ? this.#vacancy : undefined
   }
 }

@@ -1,32 +1,6 @@
 import type { LogStorage } from '../../../storage/index.js'
 import { Role } from '../../core/index.js'
-import type { StateMachine } from '../../ports.js'
-import type { Replica } from '../group/replica.js'
-import type { Appender } from '../log/appender.js'
-import type { CommitGate } from '../members/commit-gate.js'
-
-export interface StartingGroup {
-  readonly id: number
-  readonly components: {
-    readonly replica: Pick<
-      Replica,
-      | 'core'
-      | 'applied'
-      | 'isSoleVoter'
-      | 'membership'
-      | 'failure'
-      | 'fork'
-      | 'isRunning'
-      | 'withCore'
-      | 'wake'
-      | 'watch'
-    >
-    readonly gate: Pick<CommitGate, 'commitsLocally'>
-    readonly appender: Pick<Appender, 'writeBootstrapEntries'>
-  }
-  readonly isBusy: boolean
-  readonly isStuck: boolean
-}
+import type { Group } from '../group/group.js'
 
 /**
  * Starts a group, and resolves once all entries known to be committed are applied.
@@ -37,12 +11,8 @@ export interface StartingGroup {
  * A full disk does not delay startup if other voters can serve clients. A state machine with `needsDurableCommit` is an exception: it
  * always replays the log first.
  */
-export function startGroup(
-  group: StartingGroup,
-  log: Pick<LogStorage, 'lastIndex'>,
-  { needsDurableCommit }: Pick<StateMachine, 'needsDurableCommit'>
-): Promise<void> {
-  const { replica, gate, appender } = group.components
+export function startGroup(group: Group, log: LogStorage): Promise<void> {
+  const { replica, gate } = group
   const { raft } = replica.core
   const { committed, lastIndex } = raft.log
   // Entries that arrive from now on must not delay startup, because under load there are always more.
@@ -58,8 +28,8 @@ export function startGroup(
       // Resolve despite the fork. The node must start so that it can report the fork and serve its other groups.
       if (replica.fork !== undefined) return finish(resolve)
       if (replica.failure !== undefined) return finish(() => reject(replica.failure))
-      const wouldRollBack = needsDurableCommit && replica.applied.index < committed
-      if (!isAlone() && group.isStuck && !wouldRollBack) return finish(resolve)
+      const wouldRollBack = replica.machine.needsDurableCommit && replica.applied.index < committed
+      if (!isAlone() && replica.isStuck && !wouldRollBack) return finish(resolve)
       // Check the core's applied index too. The core does not campaign until it has applied all committed configuration changes.
       if (replica.applied.index < committed || raft.log.applied < committed) return
       if (replica.isSoleVoter && raft.role !== Role.leader && !hasCampaigned) {
@@ -78,7 +48,7 @@ export function startGroup(
       settle()
     }
     const unwatch = replica.watch(check)
-    if (!replica.isSoleVoter) appender.writeBootstrapEntries()
+    if (!replica.isSoleVoter) group.writeBootstrapEntries()
     replica.wake()
     check()
   })

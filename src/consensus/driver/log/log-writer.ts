@@ -18,6 +18,10 @@ export interface LogWriterClient {
   fail(reason: string, cause: unknown): void
 }
 
+interface Waiter {
+  wake(): void
+}
+
 interface GroupWrite {
   readonly group: LogWriterClient
   entries: Entry[]
@@ -51,6 +55,9 @@ export class LogWriter {
   #written: Promise<void> = Promise.resolve()
   /** Whether writes are suspended until `retry` is called. */
   #isHeld = false
+  /** The groups with proposals left over because the batch is full: those that got nothing into it, and the others. */
+  readonly #unserved = new Set<Waiter>()
+  readonly #served = new Set<Waiter>()
 
   constructor(private readonly options: LogWriterOptions) {}
 
@@ -95,6 +102,21 @@ export class LogWriter {
       write.responses.push(response)
     }
     return true
+  }
+
+  /** Makes a group wait for the next batch. One that got nothing into this batch goes first, so that a busy group cannot starve others. */
+  awaitNextBatch(group: Waiter, isServed: boolean): void {
+    if (isServed) this.#served.add(group)
+    else this.#unserved.add(group)
+  }
+
+  /** Wakes the waiting groups, if a new, empty batch is available. */
+  wakeWaiting(): void {
+    if (this.#filling.bytes > 0 || (this.#unserved.size === 0 && this.#served.size === 0)) return
+    for (const groups of [this.#unserved, this.#served]) {
+      for (const group of groups) group.wake()
+      groups.clear()
+    }
   }
 
   /** Resolves when the batch in flight has completed. That batch may still contain entries from a group passed to `forget`. */

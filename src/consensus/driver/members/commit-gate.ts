@@ -1,18 +1,8 @@
-import type { Logger } from '../../../kernel/index.js'
 import type { GateRule, MemberId } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
-import type { Timing } from '../timing.js'
+import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
 import { memberName } from './membership.js'
-
-export interface CommitGateDeps {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'isSoleVoter' | 'withCore'>
-  readonly peers: Pick<GroupPeers, 'isActive' | 'reportOf'>
-  readonly minActiveBackups: number
-  readonly logger: Logger
-  readonly timing: Timing
-  readonly now: () => number
-}
 
 /** A temporary reduction in the number of active backups required for a commit. */
 export interface GateRelaxation {
@@ -26,30 +16,34 @@ export interface GateRelaxation {
 export class CommitGate {
   #relaxed: GateRelaxation | undefined
 
-  constructor(private readonly deps: CommitGateDeps) {
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
+  ) {
     this.#updateCore()
   }
 
   /** The gate rule for the current membership. */
   get rule(): GateRule {
-    return { members: this.deps.replica.membership.gate ?? [], required: this.required }
+    return { members: this.replica.membership.gate ?? [], required: this.required }
   }
 
   /** Number of active backups that must store an entry before it is committed. It is lower while the gate is relaxed. */
   get required(): number {
-    const { gate = [] } = this.deps.replica.membership
-    const required = Math.min(this.deps.minActiveBackups, gate.length)
+    const { gate = [] } = this.replica.membership
+    const required = Math.min(this.shared.minActiveBackups, gate.length)
     const relaxed = this.#relaxed
     return relaxed === undefined ? required : Math.min(required, relaxed.required)
   }
 
   /** Whether this node commits by itself: it is the sole voter, and no active backup is required. */
   get commitsLocally(): boolean {
-    return this.deps.replica.isSoleVoter && this.required === 0
+    return this.replica.isSoleVoter && this.required === 0
   }
 
   relax(relaxation: GateRelaxation): void {
-    this.deps.replica.withCore(() => {
+    this.replica.withCore(() => {
       this.#relaxed = relaxation
       this.#updateCore()
     })
@@ -60,7 +54,8 @@ export class CommitGate {
    * could never be committed. Returns whether the gate was relaxed.
    */
   relaxForUnresponsive(departing: ReadonlySet<MemberId>): boolean {
-    const { replica, peers, logger, timing, now } = this.deps
+    const { replica, peers } = this
+    const { logger, timing, now } = this.shared
     const { gate = [] } = replica.membership
     const dead = gate.filter(id => departing.has(id) && !peers.isActive(id))
     if (dead.length === 0) return false
@@ -75,13 +70,13 @@ export class CommitGate {
   }
 
   checkRelaxed(nowMs: number): void {
-    if (this.#relaxed === undefined || (this.deps.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
+    if (this.#relaxed === undefined || (this.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
     this.#relaxed = undefined
     this.#updateCore()
   }
 
   membershipChanged(): void {
-    const { isLeader, membership } = this.deps.replica
+    const { isLeader, membership } = this.replica
     const { gate = [] } = membership
     // A relaxation also ends when this node loses leadership.
     const isOver = this.#relaxed?.dead?.every(id => !gate.includes(id)) ?? false
@@ -91,7 +86,7 @@ export class CommitGate {
 
   /** Explains why a proposal was not committed. The text names the members that block the commit, so the operator knows what to fix. */
   whyNotCommitted(): string {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     const { isLeader, membership } = replica
     const late = 'the entry was not committed in time'
     if (!isLeader) return late
@@ -109,6 +104,6 @@ export class CommitGate {
   }
 
   #updateCore(): void {
-    this.deps.replica.core.setGate(this.rule)
+    this.replica.core.setGate(this.rule)
   }
 }

@@ -1,15 +1,10 @@
-import { type LogStorage, REJOIN_ADVICE } from '../../../storage/index.js'
+import { REJOIN_ADVICE } from '../../../storage/index.js'
 import { decodeConfChange, type Entry, type Index, type MemberId } from '../../core/index.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
+import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
 import { decodeMemberTable, isConfChange, memberById, storesLog } from './membership.js'
-
-export interface DiskIdentitiesDeps {
-  readonly replica: Pick<Replica, 'membership' | 'applied' | 'fail'>
-  readonly peers: Pick<GroupPeers, 'isActive' | 'reportOf'>
-  readonly log: Pick<LogStorage, 'identity'>
-}
 
 interface AppendedDisks {
   readonly index: Index
@@ -26,16 +21,20 @@ export class DiskIdentities {
   /** The identities in entries that are not applied yet, in log order. */
   #appended: AppendedDisks[] = []
 
-  constructor(private readonly deps: DiskIdentitiesDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
+  ) {}
 
   /** This node's disk identity, or 0 if its log has none. */
   get own(): number {
-    return this.deps.log.identity ?? 0
+    return this.shared.log.identity ?? 0
   }
 
   /** All known disk identities: those recorded in the log, and those that members have only reported so far. */
   get known(): Readonly<Record<MemberId, number>> {
-    const { members, self } = this.deps.replica.membership
+    const { members, self } = this.replica.membership
     const known: Record<MemberId, number> = {}
     for (const { id } of members) {
       const disk = this.#replicatedIdentity(id) ?? (id === self ? this.own : this.#reported.get(id)) ?? 0
@@ -64,12 +63,12 @@ export class DiskIdentities {
     if (disk === 0) return true
     const known = this.#replicatedIdentity(from) ?? this.#reported.get(from)
     if (known !== undefined) return known === disk
-    if (memberById(this.deps.replica.membership, from) !== undefined) this.#reported.set(from, disk)
+    if (memberById(this.replica.membership, from) !== undefined) this.#reported.set(from, disk)
     return true
   }
 
   membershipChanged(): void {
-    const { membership, applied } = this.deps.replica
+    const { membership, applied } = this.replica
     const { members, self } = membership
     this.#appended = this.#appended.filter(({ index }) => index > applied.index)
     for (const id of this.#reported.keys())
@@ -80,7 +79,7 @@ export class DiskIdentities {
   }
 
   failOnMismatch(): void {
-    this.deps.replica.fail(
+    this.replica.fail(
       `this node no longer has its votes and acknowledged entries, because its journal was lost or replaced. ${REJOIN_ADVICE}`,
       undefined
     )
@@ -91,12 +90,12 @@ export class DiskIdentities {
    * without an identity has none, so the proposal does not keep waiting for it.
    */
   get shouldPropose(): boolean {
-    const { self } = this.deps.replica.membership
-    const members = this.deps.replica.membership.members.filter(storesLog)
+    const { self } = this.replica.membership
+    const members = this.replica.membership.members.filter(storesLog)
     if (members.length <= 1 || members.every(({ id }) => this.#replicatedIdentity(id) !== undefined))
       return false
     const { known } = this
-    const { peers } = this.deps
+    const { peers } = this
     const isAwaited = ({ id }: Member) =>
       id !== self && known[id] === undefined && peers.isActive(id) && peers.reportOf(id) === undefined
     const isUnreplicated = ({ id }: Member) =>
@@ -106,6 +105,6 @@ export class DiskIdentities {
 
   #replicatedIdentity(id: MemberId): number | undefined {
     const newest = this.#appended.findLast(({ disks }) => disks[id] !== undefined)
-    return (newest ?? this.deps.replica.membership).disks?.[id]
+    return (newest ?? this.replica.membership).disks?.[id]
   }
 }

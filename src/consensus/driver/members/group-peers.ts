@@ -2,16 +2,8 @@ import { type Index, type MemberId, NONE } from '../../core/index.js'
 import { NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { HeartbeatReport } from '../messages/extensions.js'
-import type { Timing } from '../timing.js'
+import type { SharedResources } from '../shared.js'
 import { memberById } from './membership.js'
-
-export interface GroupPeersDeps {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader'>
-  /** Current node names by member id. They override the names in the membership, which are stale after a node is renamed. */
-  readonly locatedNodes?: ReadonlyMap<MemberId, string>
-  readonly timing: Timing
-  readonly now: () => number
-}
 
 /** A peer's latest report, with the monotonic time at which it was received. */
 export interface PeerReport extends HeartbeatReport {
@@ -30,32 +22,33 @@ export class GroupPeers {
   /** When each member's current run of reports began. A lost connection, a gap or a stalled disk ends the run. */
   readonly #healthySinceMs = new Map<MemberId, number>()
 
-  constructor(private readonly deps: GroupPeersDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly shared: SharedResources
+  ) {}
 
   get leaderNode(): string | undefined {
-    const { leader } = this.deps.replica.core.raft
+    const { leader } = this.replica.core.raft
     return leader === NONE ? undefined : this.nodeOf(leader)
   }
 
   /** Returns the error that redirects a caller to the leader. */
   notLeader(): NotLeaderError {
-    return new NotLeaderError(this.deps.replica.group, this.leaderNode)
+    return new NotLeaderError(this.replica.group, this.leaderNode)
   }
 
   nodeOf(id: MemberId): string | undefined {
-    const member = memberById(this.deps.replica.membership, id)
+    const member = memberById(this.replica.membership, id)
     if (member === undefined) return this.#learned.get(id)
-    return this.deps.locatedNodes?.get(id) ?? member.node
+    return this.shared.locatedNodes.get(id) ?? member.node
   }
 
   idsOn(node: string): MemberId[] {
-    return this.deps.replica.membership.members
-      .filter(({ id }) => this.nodeOf(id) === node)
-      .map(({ id }) => id)
+    return this.replica.membership.members.filter(({ id }) => this.nodeOf(id) === node).map(({ id }) => id)
   }
 
   learn(id: MemberId, node: string): void {
-    if (memberById(this.deps.replica.membership, id) !== undefined) return
+    if (memberById(this.replica.membership, id) !== undefined) return
     this.#learned.set(id, node)
     if (this.#learned.size <= LEARNED_MAX) return
     const [oldest] = this.#learned.keys()
@@ -69,14 +62,14 @@ export class GroupPeers {
   ): void {
     if (isDiskStalled) this.#healthySinceMs.delete(id)
     else if (!this.#healthySinceMs.has(id) || !this.#hasRecentReport(id))
-      this.#healthySinceMs.set(id, this.deps.now())
+      this.#healthySinceMs.set(id, this.shared.now())
     this.#reports.set(id, {
       applied,
       featureVersionMax,
       isDiskStalled,
       ledGroups,
       isQuiescent,
-      lastContactMs: this.deps.now()
+      lastContactMs: this.shared.now()
     })
   }
 
@@ -90,7 +83,7 @@ export class GroupPeers {
 
   /** Returns whether the member has responded recently. The core's `recentActive` is not enough, because each quorum check resets it. */
   isActive(id: MemberId): boolean {
-    const progress = this.deps.replica.core.raft.tracker.progress.get(id)
+    const progress = this.replica.core.raft.tracker.progress.get(id)
     return progress?.recentActive === true || this.#hasRecentReport(id)
   }
 
@@ -103,12 +96,12 @@ export class GroupPeers {
   isStable(id: MemberId): boolean {
     const sinceMs = this.#healthySinceMs.get(id)
     if (sinceMs === undefined || !this.#hasRecentReport(id)) return false
-    return this.#reports.get(id)!.lastContactMs - sinceMs >= this.deps.timing.preferPauseMs
+    return this.#reports.get(id)!.lastContactMs - sinceMs >= this.shared.timing.preferPauseMs
   }
 
   /** Returns the index up to which every active member has stored the log, capped at `indexMax`. A follower returns `indexMax`. */
   storedByActive(indexMax: Index): Index {
-    const { isLeader, core, membership } = this.deps.replica
+    const { isLeader, core, membership } = this.replica
     if (!isLeader) return indexMax
     let stored = indexMax
     for (const [id, { match }] of core.raft.tracker.progress) {
@@ -118,7 +111,7 @@ export class GroupPeers {
   }
 
   membershipChanged(): void {
-    const { members } = this.deps.replica.membership
+    const { members } = this.replica.membership
     for (const { id } of members) this.#learned.delete(id)
     for (const id of this.#reports.keys()) {
       if (members.some(member => member.id === id)) continue
@@ -128,7 +121,7 @@ export class GroupPeers {
   }
 
   #hasRecentReport(id: MemberId): boolean {
-    const { now, timing } = this.deps
+    const { now, timing } = this.shared
     const lastContactMs = this.#reports.get(id)?.lastContactMs
     return lastContactMs !== undefined && now() - lastContactMs < timing.maxElectionMs
   }

@@ -3,30 +3,13 @@ import type { Membership } from '../../ports.js'
 import { MembershipError, NotLeaderError } from '../errors.js'
 import type { Replica } from '../group/replica.js'
 import type { Leadership } from '../leadership/leadership.js'
-import type { StoredLog } from '../log/stored-log.js'
+import type { SharedResources } from '../shared.js'
 import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
-import type { Timing } from '../timing.js'
 import type { CommitGate } from './commit-gate.js'
 import type { DiskIdentities } from './disk-identities.js'
 import type { GroupPeers } from './group-peers.js'
 import { isConfChangePending, memberName } from './membership.js'
 import { type ChangePlan, computeConfChange, type MemberChange, planChange } from './membership-plan.js'
-
-export interface MembershipChangeDeps {
-  readonly replica: Pick<
-    Replica,
-    'group' | 'core' | 'membership' | 'applied' | 'isLeader' | 'withCore' | 'waitUntil'
-  >
-  readonly peers: Pick<GroupPeers, 'nodeOf' | 'notLeader'>
-  readonly leadership: Pick<Leadership, 'findTarget' | 'transfer'>
-  readonly gate: Pick<CommitGate, 'relaxForUnresponsive'>
-  readonly disks: Pick<DiskIdentities, 'known'>
-  readonly stateSender: Pick<SnapshotSender, 'isSendingTo'>
-  readonly view: Pick<StoredLog, 'term'>
-  readonly replicationRoundsMax: number
-  readonly timing: Timing
-  readonly now: () => number
-}
 
 /**
  * Changes the membership of a group, one change at a time (dissertation §4). New members catch up as learners before they count towards
@@ -35,18 +18,25 @@ export interface MembershipChangeDeps {
 export class MembershipChange {
   #isRunning = false
 
-  constructor(private readonly deps: MembershipChangeDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly leadership: Leadership,
+    private readonly gate: CommitGate,
+    private readonly disks: DiskIdentities,
+    private readonly snapshots: SnapshotSender,
+    private readonly shared: SharedResources
+  ) {}
 
   get isRunning(): boolean {
     return this.#isRunning
   }
 
   async run(changes: readonly MemberChange[]): Promise<Membership> {
-    const { replica } = this.deps
     if (this.#isRunning) {
       throw new MembershipError(
         'AXONIQ-2107',
-        `a membership change is already in progress in replication group ${replica.group}`
+        `a membership change is already in progress in replication group ${this.replica.group}`
       )
     }
     this.#isRunning = true
@@ -58,7 +48,7 @@ export class MembershipChange {
   }
 
   async #change(changes: readonly MemberChange[]): Promise<Membership> {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     if (!replica.isLeader) throw peers.notLeader()
     const intended = planChange(replica.membership, changes)
     if (intended.departing.has(replica.membership.self)) await this.#transferLeadership(intended)
@@ -72,14 +62,14 @@ export class MembershipChange {
   }
 
   async #step(plan: ChangePlan, from: Membership, to: Membership): Promise<Membership> {
-    // `MetadataProposer` may have just proposed an update, which is also a configuration change.
+    // The periodic maintenance may have just proposed a metadata update, which is also a configuration change.
     await this.#awaitPreviousChange(plan)
     this.#checkUnchanged(from)
     return this.#propose(plan, to)
   }
 
   #checkUnchanged({ members, removed }: Membership): void {
-    const { replica } = this.deps
+    const { replica } = this
     const current = replica.membership
     if (JSON.stringify([members, removed]) === JSON.stringify([current.members, current.removed])) return
     throw new MembershipError(
@@ -93,7 +83,7 @@ export class MembershipChange {
    * would still need the former leader's vote. It would deny that vote because its log is longer, so no node could be elected.
    */
   async #transferLeadership({ departing }: ChangePlan): Promise<never> {
-    const { replica, peers, leadership } = this.deps
+    const { replica, peers, leadership } = this
     const target = leadership.findTarget(departing)
     const node = target === undefined ? undefined : peers.nodeOf(target)
     if (node === undefined) {
@@ -106,10 +96,10 @@ export class MembershipChange {
   }
 
   async #awaitPreviousChange(plan: ChangePlan): Promise<void> {
-    const { replica, peers, gate, timing } = this.deps
+    const { replica, peers, gate } = this
     const { raft } = replica.core
     const isOver = () => !replica.isLeader || (!isConfChangePending(replica.core) && raft.hasCommittedInTerm)
-    const isOverSoon = () => replica.waitUntil(timing.transferTimeoutMs, isOver)
+    const isOverSoon = () => replica.waitUntil(this.shared.timing.transferTimeoutMs, isOver)
     let isUsable = await isOverSoon()
     // The previous change may be blocked by a dead backup that this change removes. Waiting first lets a new leader detect dead members.
     if (!isUsable && gate.relaxForUnresponsive(plan.departing)) isUsable = await isOverSoon()
@@ -128,7 +118,8 @@ export class MembershipChange {
 
   /** Proposes the desired membership, and resolves once it is applied locally. */
   async #propose(plan: ChangePlan, desired: Membership): Promise<Membership> {
-    const { replica, gate, disks, view, timing } = this.deps
+    const { replica, gate, disks } = this
+    const { timing } = this.shared
     gate.relaxForUnresponsive(plan.departing)
     const { raft } = replica.core
     const { term } = raft
@@ -158,7 +149,7 @@ export class MembershipChange {
         () => isApplied() || isLost()
       )
     }
-    if (isOver && isApplied() && view.term(index) === term) return replica.membership
+    if (isOver && isApplied() && replica.view.term(index) === term) return replica.membership
     throw new MembershipError(
       'AXONIQ-10003',
       `outcome unknown: the membership change of replication group ${replica.group} was not committed in time`
@@ -170,7 +161,8 @@ export class MembershipChange {
    * member has caught up once a round takes less than an election timeout (dissertation §4.2.1).
    */
   async #catchUp(id: MemberId): Promise<void> {
-    const { replica, replicationRoundsMax, timing, now } = this.deps
+    const { replica } = this
+    const { replicationRoundsMax, timing, now } = this.shared
     for (let round = 0; round < replicationRoundsMax; round++) {
       const startedMs = now()
       await this.#reach(id, replica.core.raft.log.lastIndex)
@@ -183,16 +175,16 @@ export class MembershipChange {
   }
 
   async #reach(id: MemberId, index: number): Promise<void> {
-    const { replica, peers, stateSender, timing } = this.deps
+    const { replica, peers, snapshots } = this
     const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
     while (matchOf() < index) {
       const last = matchOf()
       const isMoving = await replica.waitUntil(
-        timing.catchUpTimeoutMs,
+        this.shared.timing.catchUpTimeoutMs,
         () => !replica.isLeader || matchOf() > last
       )
       if (!replica.isLeader) throw peers.notLeader()
-      if (isMoving || stateSender.isSendingTo(id)) continue
+      if (isMoving || snapshots.isSendingTo(id)) continue
       throw new MembershipError(
         'AXONIQ-10003',
         `${memberName(replica.membership, id)} is making no progress catching up with replication group ${replica.group}; it remains a passive backup`

@@ -1,9 +1,13 @@
 import type { Clock, Timer } from '../../../kernel/index.js'
-import type { Index } from '../../core/index.js'
-import type { Replica } from '../group/replica.js'
+import type { Index, RaftCore } from '../../core/index.js'
 import type { ConsensusMetrics } from '../metrics.js'
 
-type Committer = Pick<Replica, 'core' | 'isLeader' | 'withCore'>
+/** What this class needs of a `Replica`. */
+interface Committer {
+  readonly core: RaftCore
+  readonly isLeader: boolean
+  withCore(action: (core: RaftCore) => void): void
+}
 
 /**
  * Tells peers about commits that the leader has not announced yet. When a single entry commits, the leader waits for the next append to

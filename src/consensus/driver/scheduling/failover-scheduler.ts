@@ -1,17 +1,6 @@
-import type { Clock, Timer } from '../../../kernel/index.js'
+import type { Timer } from '../../../kernel/index.js'
 import type { Succession } from '../leadership/succession.js'
-import type { ConsensusMetrics } from '../metrics.js'
-import type { Limits } from '../options.js'
-import type { TickSettings } from '../timing.js'
-
-export type ScheduledSuccession = Pick<Succession, 'overdueRounds' | 'begin' | 'nextRound' | 'campaign'>
-
-export interface FailoverSchedulerDeps {
-  readonly clock: Pick<Clock, 'after'>
-  readonly ticks: TickSettings
-  readonly limits: Limits
-  readonly metrics: ConsensusMetrics
-}
+import type { SharedResources } from '../shared.js'
 
 /** With the default timeouts, a round lasts 25 ms. */
 const ROUNDS_PER_TICK = 4
@@ -23,14 +12,14 @@ const TURN_ROUNDS_MIN = 2
  * most `campaignsPerRoundMax` of them. It counts rounds instead of time, so a busy node slows down rather than skip turns.
  */
 export class FailoverScheduler {
-  readonly #running = new Set<ScheduledSuccession>()
+  readonly #running = new Set<Succession>()
   #timer: Timer | undefined
 
-  constructor(private readonly deps: FailoverSchedulerDeps) {}
+  constructor(private readonly shared: SharedResources) {}
 
   /** Begins the successions of all groups that one node led. */
-  begin(successions: readonly ScheduledSuccession[]): void {
-    const { ticks, limits, metrics } = this.deps
+  begin(successions: readonly Succession[]): void {
+    const { ticks, limits, metrics } = this.shared
     const timing = {
       // The first successor may have all of these groups in its queue.
       turnRounds: TURN_ROUNDS_MIN + Math.ceil(successions.length / limits.campaignsPerRoundMax),
@@ -48,7 +37,7 @@ export class FailoverScheduler {
   }
 
   #runRound(): void {
-    const { clock, ticks, limits, metrics } = this.deps
+    const { clock, ticks, limits, metrics } = this.shared
     for (const succession of this.#running) {
       const state = succession.nextRound()
       if (state !== 'running') this.#running.delete(succession)

@@ -2,13 +2,7 @@ import { type MemberId, type Message, MessageType, NONE } from '../../core/index
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { hasQuiesceFlag } from '../messages/extensions.js'
-import type { NodeLiveness } from './node-liveness.js'
-
-export interface QuiescenceDeps {
-  readonly replica: Pick<Replica, 'core' | 'isLeader' | 'failure'>
-  readonly peers: Pick<GroupPeers, 'nodeOf' | 'leaderNode' | 'isActive' | 'reportOf'>
-  readonly liveness: Pick<NodeLiveness, 'isLive'>
-}
+import type { SharedResources } from '../shared.js'
 
 /**
  * Quiesces an idle group (docs/adr/0020-quiescent-groups.md). The group then receives fewer ticks, which stretches its heartbeat interval
@@ -22,11 +16,15 @@ export class Quiescence {
   #offeredBy: string | undefined
   #activity = -1
 
-  constructor(private readonly deps: QuiescenceDeps) {}
+  constructor(
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
+  ) {}
 
   /** Whether the group is quiescent. A follower wakes up if the leader's node goes silent, so that it detects a failure in time. */
   get isQuiescent(): boolean {
-    return this.#isAgreed || this.deps.liveness.isLive(this.#offeredBy)
+    return this.#isAgreed || this.shared.liveness.isLive(this.#offeredBy)
   }
 
   /** Whether outgoing heartbeats and heartbeat responses carry the quiesce flag. */
@@ -36,7 +34,7 @@ export class Quiescence {
 
   /** Updates the state from a peer's message. Called after the core has processed the message. */
   observe(message: Message): void {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     if (message.from !== replica.core.raft.leader) return
     if (message.type === MessageType.heartbeat)
       this.#offeredBy = hasQuiesceFlag(message) ? peers.leaderNode : undefined
@@ -46,7 +44,7 @@ export class Quiescence {
 
   /** On the leader, decides whether to quiesce. `mustStayAwake` receives the followers' node names and can veto. Called once a second. */
   update(mustStayAwake: (nodes: readonly (string | undefined)[]) => boolean): void {
-    const { replica, peers } = this.deps
+    const { replica, peers } = this
     if (!replica.isLeader || replica.failure !== undefined) return
     const { id: self, log, reads, tracker, leadTransferee } = replica.core.raft
     const others = tracker.ids.filter(id => id !== self)
@@ -62,16 +60,17 @@ export class Quiescence {
   roleChanged(): void {
     this.#isOffered = false
     this.#isAgreed = false
-    if (this.#offeredBy !== this.deps.peers.leaderNode) this.#offeredBy = undefined
+    if (this.#offeredBy !== this.peers.leaderNode) this.#offeredBy = undefined
   }
 
   /** The leader slows down only while in contact with a quorum. Otherwise it needs every tick, to detect quorum loss and step down. */
   #haveFollowersQuiesced(active: readonly MemberId[]): boolean {
-    const { replica, peers, liveness } = this.deps
+    const { replica, peers } = this
     const { voters } = replica.core.raft.tracker.config
     const hasMajority = 2 * (1 + active.filter(id => voters.has(id)).length) > voters.size
     return (
-      hasMajority && active.every(id => peers.reportOf(id)?.isQuiescent && liveness.isLive(peers.nodeOf(id)))
+      hasMajority &&
+      active.every(id => peers.reportOf(id)?.isQuiescent && this.shared.liveness.isLive(peers.nodeOf(id)))
     )
   }
 }

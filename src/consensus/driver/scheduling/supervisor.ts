@@ -1,31 +1,7 @@
-import { type BalanceableGroup, isCountedLeader, LeaderBalancer } from '../leadership/leader-balancer.js'
-import type { Leadership } from '../leadership/leadership.js'
-import type { DiskWatchdog } from '../log/disk-watchdog.js'
-import type { ConsensusMetrics } from '../metrics.js'
-import type { Limits } from '../options.js'
-import type { Timing } from '../timing.js'
-import type { NodeLiveness } from './node-liveness.js'
-import type { Quiescence } from './quiescence.js'
-
-export interface SupervisedGroup {
-  readonly id: number
-  readonly components: BalanceableGroup & {
-    readonly quiescence: Pick<Quiescence, 'isQuiescent' | 'update'>
-    readonly leadership: Pick<Leadership, 'transferIfQuorumRemains'>
-  }
-  tick(nowMs: number): void
-  runMaintenance(nowMs: number): void
-  proposePurgeFloor(): void
-}
-
-export interface SupervisorDeps {
-  readonly node: string
-  readonly watchdog: Pick<DiskWatchdog, 'check'>
-  readonly liveness: Pick<NodeLiveness, 'tick'>
-  readonly metrics: ConsensusMetrics
-  readonly limits: Limits
-  readonly timing: Timing
-}
+import type { Group } from '../group/group.js'
+import { proposePurgeFloor, runMaintenance } from '../group/maintenance.js'
+import { isCountedLeader, LeaderBalancer } from '../leadership/leader-balancer.js'
+import type { SharedResources } from '../shared.js'
 
 const MAINTENANCE_INTERVAL_MS = 1000
 /** The heartbeat interval of a quiescent group, as a fraction of the maximum election timeout. */
@@ -41,44 +17,44 @@ export class Supervisor {
   #nextFloorMs = 0
 
   constructor(
-    private readonly groups: ReadonlyMap<number, SupervisedGroup>,
-    private readonly deps: SupervisorDeps
+    private readonly groups: ReadonlyMap<number, Group>,
+    private readonly shared: SharedResources
   ) {
-    const { maxElectionMs, heartbeatMs } = deps.timing
+    const { maxElectionMs, heartbeatMs } = shared.timing
     this.#quiescentTickDivisor = Math.max(
       1,
       Math.floor((QUIESCENT_HEARTBEAT_FRACTION * maxElectionMs) / heartbeatMs)
     )
-    this.#balancer = new LeaderBalancer(deps)
+    this.#balancer = new LeaderBalancer(shared)
   }
 
   tick(nowMs: number): void {
     const { groups } = this
-    const { watchdog, timing } = this.deps
+    const { watchdog, timing } = this.shared
     this.#tickGroups(nowMs)
     if (watchdog.check(nowMs))
-      for (const { components } of groups.values()) components.leadership.transferIfQuorumRemains()
+      for (const { leadership } of groups.values()) leadership.transferIfQuorumRemains()
     if (nowMs < this.#nextMaintenanceMs) return
     this.#nextMaintenanceMs = nowMs + MAINTENANCE_INTERVAL_MS
-    for (const group of groups.values()) group.runMaintenance(nowMs)
+    for (const group of groups.values()) runMaintenance(group, nowMs, this.shared)
     this.#updateQuiescence()
     if (nowMs >= this.#nextFloorMs) {
       this.#nextFloorMs = nowMs + timing.purgeFloorMs
-      for (const group of groups.values()) group.proposePurgeFloor()
+      for (const group of groups.values()) proposePurgeFloor(group)
     }
     this.#balancer.check(groups.values(), nowMs)
   }
 
   #tickGroups(nowMs: number): void {
-    const { liveness, metrics } = this.deps
+    const { liveness, metrics } = this.shared
     liveness.tick()
     const phase = ++this.#ticks % this.#quiescentTickDivisor
     metrics.quiescentGroups = 0
     metrics.ledGroups = 0
     for (const group of this.groups.values()) {
-      const { isQuiescent } = group.components.quiescence
+      const { isQuiescent } = group.quiescence
       if (isQuiescent) metrics.quiescentGroups++
-      if (isCountedLeader(group.components)) metrics.ledGroups++
+      if (isCountedLeader(group)) metrics.ledGroups++
       if (!isQuiescent || group.id % this.#quiescentTickDivisor === phase) group.tick(nowMs)
     }
   }
@@ -89,10 +65,10 @@ export class Supervisor {
     const mustStayAwake = (followers: readonly (string | undefined)[]) => {
       // Groups without followers share one count.
       const nodes = followers.length > 0 ? followers : [undefined]
-      if (nodes.every(node => (awake.get(node) ?? 0) >= this.deps.limits.awakeGroupsMin)) return false
+      if (nodes.every(node => (awake.get(node) ?? 0) >= this.shared.limits.awakeGroupsMin)) return false
       for (const node of nodes) awake.set(node, (awake.get(node) ?? 0) + 1)
       return true
     }
-    for (const { components } of this.groups.values()) components.quiescence.update(mustStayAwake)
+    for (const { quiescence } of this.groups.values()) quiescence.update(mustStayAwake)
   }
 }

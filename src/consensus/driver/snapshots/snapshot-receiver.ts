@@ -1,78 +1,62 @@
 import { ForkedStateError } from '../../../storage/index.js'
 import { isMember, Message, MessageType, Role } from '../../core/index.js'
-import type { GroupPosition, LogHead, PeerStream, StateMachine, StateSink } from '../../ports.js'
-import type { TransferHeader, TransferManager } from '../../transfer/index.js'
+import type { GroupPosition, LogHead, PeerStream, StateSink } from '../../ports.js'
+import type { TransferHeader } from '../../transfer/index.js'
 import { MembershipError } from '../errors.js'
-import type { Applier } from '../group/applier.js'
-import type { Replica } from '../group/replica.js'
-import type { Stepper } from '../group/stepper.js'
-import type { ForkGuard } from '../history/fork-guard.js'
-import type { Appender } from '../log/appender.js'
-import type { ConsensusMetrics } from '../metrics.js'
-
-export interface SnapshotReceiverDeps {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'failure' | 'withCore' | 'waitUntil'>
-  readonly machine: Pick<StateMachine, 'transfer' | 'featureVersionMax'>
-  readonly forkGuard: Pick<ForkGuard, 'contradictsState' | 'stop'>
-  readonly stepper: Pick<Stepper, 'hold' | 'release'>
-  readonly applier: Pick<Applier, 'hold' | 'release'>
-  readonly appender: Pick<Appender, 'isWriting'>
-  readonly transfers: Pick<TransferManager, 'receive'>
-  readonly metrics: ConsensusMetrics
-  /** Called after the state at this position has been installed. */
-  readonly installed: (position: GroupPosition) => void
-}
+import type { Group } from '../group/group.js'
+import type { SharedResources } from '../shared.js'
 
 /** How long an installation waits for the group's earlier writes to complete. */
 const STORED_WITHIN_MS = 60_000
 
-/** Replaces this node's state with the leader's (Raft §7). The new state is validated when offered, and again before it is installed. */
+/**
+ * One attempt to replace this node's state with the leader's (Raft §7). The new state is validated when offered, and again before it is
+ * installed.
+ */
 export class SnapshotReceiver {
-  constructor(private readonly deps: SnapshotReceiverDeps) {}
+  constructor(
+    private readonly group: Group,
+    private readonly header: TransferHeader,
+    private readonly shared: SharedResources
+  ) {}
 
   /** Receives and installs the state that a peer offers on this stream. */
-  async receive(header: TransferHeader, stream: PeerStream): Promise<void> {
-    const { transfers, machine, metrics } = this.deps
+  async receive(stream: PeerStream): Promise<void> {
+    const { transfers, metrics } = this.shared
     const result = await transfers.receive({
-      header,
+      header: this.header,
       stream,
-      isSmall: manifest => machine.transfer?.isSmall?.(manifest) === true,
-      accept: position => this.#accept(header, position),
-      install: (commit, position) => this.#install(header, commit, position)
+      isSmall: manifest => this.group.replica.machine.transfer?.isSmall?.(manifest) === true,
+      accept: position => this.#accept(position),
+      install: (commit, position) => this.#install(commit, position)
     })
     if (result.ok) metrics.snapshotsReceived++
     else metrics.snapshotsFailed++
   }
 
-  async #accept(header: TransferHeader, position: GroupPosition): Promise<StateSink> {
-    const { replica, machine } = this.deps
-    this.#check(header, position)
-    const { transfer } = machine
+  async #accept(position: GroupPosition): Promise<StateSink> {
+    const { replica } = this.group
+    this.#check(position)
+    const { transfer } = replica.machine
     if (transfer === undefined) throw refusal(`group ${replica.group} does not support state transfer`)
     return transfer.openSink()
   }
 
   /** Installs the state. The applier and the core are paused before the final check, and resume once the core has been notified. */
-  async #install(
-    header: TransferHeader,
-    commit: () => Promise<void>,
-    position: GroupPosition
-  ): Promise<void> {
-    const { forkGuard, stepper, applier, installed } = this.deps
-    await this.#awaitTermStored(header)
-    stepper.hold()
-    await applier.hold()
+  async #install(commit: () => Promise<void>, position: GroupPosition): Promise<void> {
+    const { group, header } = this
+    await this.#awaitTermStored()
+    await group.pause()
     try {
-      this.#check(header, position)
+      this.#check(position)
       await commit()
-      installed(position)
-      this.#notifyCore(header, position)
+      group.installed(position)
+      this.#notifyCore(position)
     } catch (error) {
-      if (error instanceof ForkedStateError) forkGuard.stop(header.from, headOf(position))
+      if (error instanceof ForkedStateError) group.forkGuard.stop(header.from, headOf(position))
       throw error
     } finally {
-      applier.release()
-      stepper.release()
+      group.resume()
     }
   }
 
@@ -80,16 +64,17 @@ export class SnapshotReceiver {
    * Waits until the leader's term is durable. If the stored term were lower than the new state's term, the node would conclude on its next
    * start that its log was lost, and would refuse to start.
    */
-  async #awaitTermStored(header: TransferHeader): Promise<void> {
-    const { replica, appender } = this.deps
-    const isStored = () => replica.core.hardState.term >= header.term && !appender.isWriting
+  async #awaitTermStored(): Promise<void> {
+    const { replica } = this.group
+    const isStored = () => replica.core.hardState.term >= this.header.term && !this.group.isWriting
     if (!(await replica.waitUntil(STORED_WITHIN_MS, isStored)))
       throw refusal('the term could not be stored in time')
   }
 
   /** Rejects a state that the core would ignore. Installing it would leave the state machine and the core at different positions. */
-  #check(header: TransferHeader, position: GroupPosition): void {
-    const { replica, machine, forkGuard } = this.deps
+  #check(position: GroupPosition): void {
+    const { header } = this
+    const { replica, forkGuard } = this.group
     const { index, term, membership } = position
     const { raft } = replica.core
     if (replica.failure !== undefined) throw replica.failure
@@ -99,7 +84,7 @@ export class SnapshotReceiver {
     if (raft.role !== Role.follower) throw refusal('this node is not a follower')
     if (membership === undefined || !isMember(membership.conf, replica.membership.self))
       throw refusal('the membership in that state does not include this node')
-    const { featureVersionMax = 1 } = machine
+    const { featureVersionMax = 1 } = replica.machine
     if ((membership.rules ?? 1) > featureVersionMax)
       throw refusal(
         `it requires feature version ${membership.rules}, but this node only supports up to ${featureVersionMax}: upgrade this node`
@@ -110,18 +95,17 @@ export class SnapshotReceiver {
     }
     if (index <= raft.log.committed || raft.log.matches(index, term)) {
       // Let the core respond with this node's progress. Otherwise the leader would offer the same state forever.
-      this.#notifyCore(header, position)
+      this.#notifyCore(position)
       throw refusal(`this node already has all entries up to ${raft.log.committed}`)
     }
   }
 
-  #notifyCore(header: TransferHeader, { index, term, membership }: GroupPosition): void {
-    const { replica } = this.deps
-    const { from, to } = header
+  #notifyCore({ index, term, membership }: GroupPosition): void {
+    const { from, to } = this.header
     const message = new Message(MessageType.snapshot, to, from)
-    message.term = header.term
+    message.term = this.header.term
     message.snapshot = { index, term, conf: membership!.conf }
-    replica.withCore(core => core.step(message))
+    this.group.replica.withCore(core => core.step(message))
   }
 }
 

@@ -1,12 +1,10 @@
-import { type Clock, reasonOf } from '../../../kernel/index.js'
-import type { LogStorage } from '../../../storage/index.js'
+import { reasonOf } from '../../../kernel/index.js'
 import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
-import type { GroupPosition, Membership, StateMachine, StateSource, Transport } from '../../ports.js'
+import type { GroupPosition, Membership, StateSource } from '../../ports.js'
 import {
   type FailureStreak,
   isPastFailurePoint,
   type TransferHeader,
-  type TransferManager,
   type TransferResult,
   type TransferSlots,
   updateStreak
@@ -14,20 +12,7 @@ import {
 import type { Replica } from '../group/replica.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import { memberById, storesLog } from '../members/membership.js'
-import type { ConsensusMetrics } from '../metrics.js'
-
-export interface SnapshotSenderDeps {
-  readonly replica: Pick<Replica, 'group' | 'core' | 'membership' | 'isLeader' | 'failure' | 'withCore'>
-  readonly machine: Pick<StateMachine, 'transfer'>
-  readonly peers: Pick<GroupPeers, 'nodeOf'>
-  readonly log: Pick<LogStorage, 'term' | 'dropPrefix'>
-  readonly transfers: Pick<TransferManager, 'send' | 'pinnedIndex' | 'logOfferFailure' | 'slots'>
-  readonly transport: Pick<Transport, 'openStream'> | undefined
-  readonly stateOnJoin: boolean
-  readonly clock: Pick<Clock, 'after'>
-  readonly metrics: ConsensusMetrics
-  readonly now: () => number
-}
+import type { SharedResources } from '../shared.js'
 
 /** Delay before a state is offered to a peer again after a failed attempt. */
 const RETRY_MS = 1000
@@ -51,11 +36,13 @@ export class SnapshotSender {
   readonly #failures = new Map<MemberId, FailureStreak>()
   readonly #notBeforeMs = new Map<MemberId, number>()
   #received: GroupPosition | undefined
-  readonly #signalReady = () => this.deps.replica.withCore(core => core.snapshotReady())
+  readonly #signalReady = () => this.replica.withCore(core => core.snapshotReady())
 
   constructor(
     position: GroupPosition,
-    private readonly deps: SnapshotSenderDeps
+    private readonly replica: Replica,
+    private readonly peers: GroupPeers,
+    private readonly shared: SharedResources
   ) {
     this.#newest = position
   }
@@ -74,7 +61,8 @@ export class SnapshotSender {
 
   /** Compacts the log up to a durable checkpoint. If a transfer is in progress, keeps the entries that its receiver will need next. */
   checkpointed(position: GroupPosition): void {
-    const { replica, log, transfers } = this.deps
+    const { replica } = this
+    const { log, transfers } = this.shared
     if (position.index > this.#newest.index) this.#newest = position
     const pinned = Math.min(
       transfers.pinnedIndex(replica.group) ?? position.index,
@@ -87,9 +75,9 @@ export class SnapshotSender {
 
   /** Makes newly added members receive a state transfer first, even if the log has all entries (`force-snapshot-on-join`). */
   requireForNewMembers(before: Membership): void {
-    const { replica, machine, transport, stateOnJoin } = this.deps
-    const canTransfer = machine.transfer !== undefined && transport !== undefined
-    if (!replica.isLeader || !canTransfer || !stateOnJoin) return
+    const { replica } = this
+    const canTransfer = replica.machine.transfer !== undefined && this.shared.transport !== undefined
+    if (!replica.isLeader || !canTransfer || !this.shared.stateOnJoin) return
     for (const member of replica.membership.members) {
       if (storesLog(member) && memberById(before, member.id) === undefined)
         replica.core.setNeedsSnapshot(member.id, true)
@@ -112,7 +100,8 @@ export class SnapshotSender {
 
   /** Starts the state transfer for a snapshot message from the core, and always reports the result back to the core. */
   send(message: Message): void {
-    const { replica, peers, transfers, transport, metrics } = this.deps
+    const { replica, peers } = this
+    const { transfers, transport, metrics } = this.shared
     const { to: peer, from, term } = message
     const offer = this.#offers.get(peer)
     const node = peers.nodeOf(peer)
@@ -138,19 +127,18 @@ export class SnapshotSender {
 
   /** Discards the stored log after the core has replaced it with the received state. */
   logReplaced({ index, term }: SnapshotMeta): void {
-    const { replica, log } = this.deps
     if (this.#received?.index === index) this.#newest = this.#received
-    log.dropPrefix(replica.group, { index, term })
+    this.shared.log.dropPrefix(this.replica.group, { index, term })
   }
 
   /** Releases the offered states that the core has not sent in time. */
   expireOffers(nowMs: number): void {
-    if (this.#failures.size > 0 && !this.deps.replica.isLeader) this.#failures.clear()
+    if (this.#failures.size > 0 && !this.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
       if (nowMs < untilMs) continue
       this.#offers.delete(peer)
       source.release()
-      this.deps.transfers.slots(isSmall).release()
+      this.shared.transfers.slots(isSmall).release()
     }
   }
 
@@ -159,8 +147,9 @@ export class SnapshotSender {
   }
 
   async #open(peer: MemberId): Promise<void> {
-    const { replica, machine, transfers, now } = this.deps
-    const { transfer } = machine
+    const { replica } = this
+    const { transfers, now } = this.shared
+    const { transfer } = replica.machine
     const nowMs = now()
     if (transfer === undefined || this.#opening.has(peer) || this.#sending.has(peer)) return
     if (nowMs < (this.#notBeforeMs.get(peer) ?? 0)) return
@@ -192,10 +181,9 @@ export class SnapshotSender {
    * Otherwise the state must include the entry that added the peer.
    */
   #minStateIndexFor(peer: MemberId): Index {
-    const { replica } = this.deps
     const { membership, index } = this.#newest
     const includesPeer = membership !== undefined && isMember(membership.conf, peer)
-    return includesPeer ? index : replica.core.raft.confIndex
+    return includesPeer ? index : this.replica.core.raft.confIndex
   }
 
   #count(peer: MemberId, result: TransferResult): void {
@@ -205,7 +193,7 @@ export class SnapshotSender {
   }
 
   #sent(peer: MemberId, result: TransferResult, slots: TransferSlots): void {
-    const { replica, clock, metrics, now } = this.deps
+    const { clock, metrics, now } = this.shared
     const isInstalled = result.ok
     this.#count(peer, result)
     this.#sending.delete(peer)
@@ -216,6 +204,6 @@ export class SnapshotSender {
       metrics.snapshotsFailed++
       this.#notBeforeMs.set(peer, now() + RETRY_MS)
     }
-    replica.withCore(core => core.reportSnapshot(peer, isInstalled))
+    this.replica.withCore(core => core.reportSnapshot(peer, isInstalled))
   }
 }

@@ -58,7 +58,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-log-chain-check',
     description: "a member accepts Raft messages without comparing the sender's history with its own",
     patches: [
-      { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
+      { file: 'src/consensus/driver/group/group', find: 'forkGuard.intercept(message)', replace: 'false' }
     ],
     invariant: 'fork detection',
     with: ['diskRollback'],
