@@ -6,11 +6,11 @@ import {
 } from '../../src/wire/generated/grpc/health/v1/health.js'
 import {
   type GrpcService,
+  GrpcStatusError,
   type StreamCall,
   type StreamListener,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
-import { GrpcStatusError } from '../../src/wire/http2/index.js'
 import { decodeMessage, encodeMessage, GrpcStatus } from '../../src/wire/index.js'
 
 export interface HealthServiceOptions {

@@ -4,26 +4,58 @@ import {
   Clock,
   contribute,
   definePlugin,
+  HealthCheck,
   Logger,
   MetricsSource,
   optional,
   parseBindAddress,
   provide,
+  type Resolved,
   Settings
 } from '../../src/kernel/index.js'
-import { GrpcEndpoint, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { LocalTransportToken } from '../../src/local-client/index.js'
+import { CallForwarder, ClientMethods, NodeCalls } from '../../src/peers/index.js'
 import {
+  ContextGate,
+  GrpcEndpoint,
+  GrpcService,
+  messageBytesMax,
+  RouteResolver,
+  waitForLeaderMs
+} from '../../src/wire/grpc/index.js'
+import {
+  AccessGate,
+  activeAccessGate,
   createPortCheck,
+  fileDescriptorLimit,
   Interceptor,
   maxConnectionsForPort,
   resolvePortTls,
   Tls
 } from '../../src/wire/index.js'
-import { Gateway, type GatewayOptions } from './gateway.js'
-import { GrpcPort } from './grpc-port.js'
-import type { TransportName } from './grpc-server.js'
+import { GrpcPort, type GrpcPortOptions, type TransportName } from './grpc-port.js'
 
 const PREFIX = 'axoniq.axonserver'
+/** If `myelin.grpc.max-connections` is unset, a warning is logged when the file descriptor limit allows fewer clients than this. */
+const CONNECTIONS_EXPECTED = 1000
+
+const OPENING = {
+  port: GrpcPort,
+  services: all(GrpcService),
+  checks: all(HealthCheck),
+  // Services run the interceptors, so the plugins that contribute them must start before the first call.
+  interceptors: all(Interceptor),
+  access: optional(AccessGate),
+  gate: optional(ContextGate),
+  routes: optional(RouteResolver),
+  calls: optional(NodeCalls),
+  forwarded: optional(ClientMethods),
+  local: optional(LocalTransportToken),
+  admission: Admission,
+  settings: Settings,
+  clock: Clock,
+  log: Logger
+}
 
 /** The gRPC port for clients. It opens after all services have started and closes before they stop. */
 export default definePlugin({
@@ -32,10 +64,10 @@ export default definePlugin({
   kernel: '*',
   services: [
     provide(
-      Gateway,
+      GrpcPort,
       { tls: optional(Tls), admission: Admission, settings: Settings, clock: Clock, log: Logger },
       ({ tls, admission, settings, clock, log }) =>
-        new Gateway({
+        new GrpcPort({
           ...readOptions(settings),
           tls: resolvePortTls(tls, settings, 'grpc'),
           clock,
@@ -43,19 +75,38 @@ export default definePlugin({
           log: log.child({ logger: 'io.axoniq.axonserver.grpc.Gateway' })
         })
     ),
-    provide(GrpcEndpoint, Gateway),
-    contribute(MetricsSource, Gateway)
+    provide(GrpcEndpoint, GrpcPort),
+    contribute(MetricsSource, GrpcPort)
   ],
-  // Services run the interceptors, so the plugins that contribute them must start before the first call.
-  inject: { port: GrpcPort, interceptors: all(Interceptor) },
-  start: ({ port }) => port.open(),
+  inject: OPENING,
+  start: open,
   stop: ({ port }) => port.close(),
   // Longer than the maximum `myelin.grpc.drain-timeout`, so that the drain timeout expires first.
   stopDeadlineMs: 10 * 60_000,
   check: createPortCheck('grpc')
 })
 
-function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log' | 'admission'> {
+async function open(deps: Resolved<typeof OPENING>): Promise<void> {
+  const { services, checks, access, gate, routes, calls, local, admission, settings, clock } = deps
+  warnAboutDescriptorLimit(settings, deps.log)
+  const forwarding =
+    routes &&
+    calls &&
+    new CallForwarder({ routes, calls, clock, admission, waitForLeaderMs: waitForLeaderMs(settings) })
+  await deps.port.open({
+    services,
+    checks,
+    gate,
+    access: activeAccessGate(access, settings),
+    forwarding,
+    local
+  })
+  // Peers forward appends here until this node has transferred leadership of all its groups. The client port may be closed by then.
+  const methods = services.flatMap(service => service.methods)
+  deps.forwarded?.serve(methods, gate, access, admission.memory)
+}
+
+function readOptions(settings: Settings): Omit<GrpcPortOptions, 'clock' | 'log' | 'admission'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
     host: parseBindAddress(settings.string('myelin.grpc.bind-address')),
@@ -67,4 +118,14 @@ function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log' |
     connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), maxConnectionsForPort('grpc')),
     drainMs: settings.number('myelin.grpc.drain-timeout')
   }
+}
+
+function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
+  const property = 'myelin.grpc.max-connections'
+  const connections = maxConnectionsForPort('grpc')
+  if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
+  log.warn(
+    { connections, openFilesMax: fileDescriptorLimit() },
+    `the open file limit allows fewer client connections than ${property}; raise the limit with ulimit -n or systemd's LimitNOFILE`
+  )
 }

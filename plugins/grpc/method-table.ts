@@ -1,25 +1,19 @@
-import type { GrpcMethod, GrpcService } from '../../src/wire/grpc/index.js'
-import { requestBytesMaxOf } from './request-size.js'
+import { counter, gauge, type Measurement, type Tags } from '../../src/kernel/index.js'
+import {
+  type CallHost,
+  type GrpcMethod,
+  MethodCounters,
+  type ServedMethod,
+  serveCall,
+  type TransportCall
+} from '../../src/wire/grpc/index.js'
 
-export class MethodCounters {
-  calls = 0
-  active = 0
-  /** Calls that the server ended with a status other than OK. */
-  errors = 0
-  /** Calls cancelled by the client or by a lost connection. */
-  cancelled = 0
-  messagesReceived = 0
-  bytesReceived = 0
-  messagesSent = 0
-  bytesSent = 0
-}
-
-export interface ServedMethod {
-  readonly method: GrpcMethod
-  readonly counters: MethodCounters
-  /** See `requestBytesMaxOf`. */
-  readonly requestBytesMax: number | undefined
-}
+/** For a method that requires no token. */
+const ANONYMOUS_BYTES_MAX = 12 * 1024
+/** Their requests hold only names and settings, and are decoded in full. Decoding this many bytes takes a few milliseconds at worst. */
+const ADMINISTRATIVE_BYTES_MAX = 64 * 1024
+const ADMINISTRATIVE_PATH =
+  /^\/(grpc\.reflection\.|io\.axoniq\.axonserver\.grpc\.(admin\.|license\.|control\.PlatformService\/GetPlatformServer$))/
 
 /** Legacy service names that very old clients use. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -33,10 +27,6 @@ const ALIASES: Readonly<Record<string, string>> = {
 export class MethodTable {
   readonly #byPath = new Map<string, ServedMethod>()
   readonly #services = new Set<string>()
-
-  constructor(services: readonly GrpcService[]) {
-    for (const { methods } of services) for (const method of methods) this.#add(method)
-  }
 
   /** Fully qualified service names, excluding aliases. */
   get services(): readonly string[] {
@@ -53,7 +43,20 @@ export class MethodTable {
     return [...new Set(this.#byPath.values())]
   }
 
-  #add(method: GrpcMethod): void {
+  /** Hands a call to its method. Returns false for an unknown path. */
+  dispatch(path: string, call: TransportCall, host: CallHost): boolean {
+    const served = this.#byPath.get(path)
+    if (served !== undefined) serveCall(call, served, host)
+    return served !== undefined
+  }
+
+  /** Yields the metrics of every method that has been called at least once. */
+  *measurements(): Iterable<Measurement> {
+    for (const { method, counters } of this.methods)
+      if (counters.calls > 0) yield* methodMeasurements(counters, { method: method.path.slice(1) })
+  }
+
+  add(method: GrpcMethod): void {
     const [, service, name] = /^\/([^/]+)\/([^/]+)$/.exec(method.path) ?? []
     if (service === undefined)
       throw new Error(`"${method.path}" is not a valid gRPC path; use the form /package.Service/Method`)
@@ -68,4 +71,28 @@ export class MethodTable {
     const alias = ALIASES[service]
     if (alias !== undefined) this.#byPath.set(`/${alias}/${name}`, served)
   }
+}
+
+/**
+ * Returns the maximum size of a method's request messages, before and after decompression, if it is lower than
+ * `axoniq.axonserver.max-message-size`. A method without such a limit must validate its requests before it decodes them.
+ */
+export function requestBytesMaxOf({
+  path,
+  operation
+}: Pick<GrpcMethod, 'path' | 'operation'>): number | undefined {
+  if (operation === 'OPEN') return ANONYMOUS_BYTES_MAX
+  return ADMINISTRATIVE_PATH.test(path) ? ADMINISTRATIVE_BYTES_MAX : undefined
+}
+
+function* methodMeasurements(counters: MethodCounters, tags: Tags): Iterable<Measurement> {
+  yield counter('grpc.server.calls', 'Calls started', counters.calls, tags)
+  yield gauge('grpc.server.calls.active', 'Calls in progress', counters.active, tags)
+  yield counter('grpc.server.errors', 'Calls that ended with an error status', counters.errors, tags)
+  const cancelled = 'Calls cancelled by the client or by a lost connection'
+  yield counter('grpc.server.cancelled', cancelled, counters.cancelled, tags)
+  yield counter('grpc.server.messages.received', 'Messages received', counters.messagesReceived, tags)
+  yield counter('grpc.server.messages.sent', 'Messages sent', counters.messagesSent, tags)
+  yield counter('grpc.server.received', 'Bytes received', counters.bytesReceived, tags, 'bytes')
+  yield counter('grpc.server.sent', 'Bytes sent', counters.bytesSent, tags, 'bytes')
 }

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import type { Clock, Logger, Measurement, Owner, SharedResource } from '../../src/kernel/index.js'
-import type { TransportCall } from '../../src/wire/http2/index.js'
+import type { TransportCall } from '../../src/wire/grpc/index.js'
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
 export interface Transport {

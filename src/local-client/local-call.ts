@@ -1,7 +1,6 @@
 import type { CallFailure, ChannelCall, ChannelListener } from '../client/index.js'
 import type { Clock, Reservation } from '../kernel/index.js'
-import type { CallMetadata } from '../wire/grpc/index.js'
-import type { CallListener, TransportCall } from '../wire/http2/index.js'
+import type { CallListener, CallMetadata, TransportCall } from '../wire/grpc/index.js'
 import { type CallRights, GrpcStatus, ServerError } from '../wire/index.js'
 import type { Caller } from './clients.js'
 
@@ -76,11 +75,8 @@ export class LocalCall implements TransportCall {
     this.#client = client
   }
 
-  limitMessages(bytesMax: number): void {
-    this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
-  }
-
-  start(service: CallListener): void {
+  start(service: CallListener, _kind: unknown, messageBytesMax = this.#messageBytesMax): void {
+    this.#messageBytesMax = Math.min(this.#messageBytesMax, messageBytesMax)
     this.#service = service
   }
 
@@ -118,8 +114,6 @@ export class LocalCall implements TransportCall {
     this.#end(this.#outcome?.failure ?? { errorCode: 'AXONIQ-1900', description: reason })
     if (isHolding) this.#callerMemory.evict(reason)
   }
-
-  release(): void {}
 
   announceClosure(): void {
     this.#client?.onMove()

@@ -1,6 +1,6 @@
 import { type ChannelCall, type ChannelListener, ConnectionError, MyelinError } from '../client/index.js'
 import { type Clock, token, withTimeout } from '../kernel/index.js'
-import type { TransportCall } from '../wire/http2/index.js'
+import type { TransportCall } from '../wire/grpc/index.js'
 import { type CallOrigin, LocalCall } from './local-call.js'
 
 /** The gRPC methods of a node. */

@@ -34,6 +34,18 @@ export interface ClientMethods {
 
 export const ClientMethods = token<ClientMethods>('peers/ClientMethods@1')
 
+/** A call from a peer that this node is going to serve. */
+export interface AcceptedCall {
+  /** Name of the calling node. */
+  readonly node: string
+  readonly method: GrpcMethod
+  readonly context: string
+  /** The rights of the client on whose behalf the peer calls. A peer that calls a node method on its own behalf has all rights. */
+  readonly rights: CallRights
+  /** Set if the peer has forwarded the call for a client, who is then charged for it. */
+  readonly memory: Reservation | undefined
+}
+
 type MethodTable = ReadonlyMap<string, GrpcMethod>
 
 /** All methods that peers may call on this node, by path. */
@@ -65,33 +77,23 @@ export class ServedMethods implements ClientMethods {
     this.#access = access
   }
 
-  /** Returns the method for a call. Throws a `ServerError` if the method is unknown or the context is rejected. Nothing has run yet. */
-  find(path: string, context: string): GrpcMethod {
+  /** Accepts a call from `node`. Throws a `ServerError` if the method is unknown or the context is rejected. Nothing has run yet. */
+  accept(node: string, path: string, context: string, caller: string | undefined): AcceptedCall {
     this.#forNodes ??= indexByPath(this.#nodeMethods())
-    const method = this.#forNodes?.get(path) ?? this.#forClients?.get(path)
+    const nodeMethod = this.#forNodes?.get(path)
+    const method = nodeMethod ?? this.#forClients?.get(path)
     if (method === undefined) throw this.#missing(path)
     const refusal = contextRefusal(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
-    return method
-  }
-
-  /** Returns the rights of the client on whose behalf a peer calls. A peer that calls a node method on its own behalf has all rights. */
-  rightsOf(method: GrpcMethod, context: string, caller: string | undefined): CallRights {
-    const { path, anyContext, operation = 'AUTHENTICATED' } = method
-    if (caller === undefined && this.#forNodes?.has(path)) return ALL_RIGHTS
-    return forwardedRights(caller, { operation, context: anyContext ? undefined : context }, this.#access)
-  }
-
-  /** Opens the reservation of a call that `node` has forwarded for a client. Returns undefined for a call that `node` makes for itself. */
-  reserveFor(
-    method: GrpcMethod,
-    context: string,
-    readRights: () => CallRights,
-    node: string
-  ): Reservation | undefined {
-    if (this.#forNodes?.has(method.path)) return undefined
-    const client = clientOf(`node ${node}`, method)
-    return this.#memory?.reserve(ownerOf(method.anyContext ? undefined : context, readRights(), client))
+    const { anyContext, operation = 'AUTHENTICATED' } = method
+    const authorized = { operation, context: anyContext ? undefined : context }
+    const isForwarded = nodeMethod === undefined
+    const rights =
+      isForwarded || caller !== undefined ? forwardedRights(caller, authorized, this.#access) : ALL_RIGHTS
+    const memory = isForwarded
+      ? this.#memory?.reserve(ownerOf(authorized.context, rights, clientOf(`node ${node}`, method)))
+      : undefined
+    return { node, method, context, rights, memory }
   }
 
   #missing(path: string): ServerError {

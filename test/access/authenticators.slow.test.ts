@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { loadTransport } from '../../plugins/grpc/grpc-server.js'
 import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
 import { unaryMethod } from '../../src/wire/grpc/index.js'
@@ -204,7 +203,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
       const { gate, deleteAll } = accessControl({ shop: ['USE_CONTEXT'] })
       const served: Buffer[] = []
       const method = unaryMethod('/a.B/Note', message => Buffer.of(served.push(message)))
-      const server = await serve(t, [method], { transport: await loadTransport(transport), access: gate })
+      const server = await serve(t, [method], { transport, access: gate })
       const opened = request(connect(t, server.port), method.path, { 'axoniq-access-token': 'shop' })
       await eventually(() => activeCalls(server) === 1, 'the call is admitted')
       deleteAll()
@@ -223,7 +222,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
       return { onHalfClose: () => call.end() }
     })
     const server = await serve(t, [method, unaryMethod('/a.B/Echo', message => message)], {
-      transport: await loadTransport(transport),
+      transport,
       access: gate
     })
     const session = connect(t, server.port)

@@ -34,7 +34,8 @@ async function cluster(t: Test) {
     clock: virtualTime,
     waitForLeaderMs: 20_000
   })
-  return { nodes, leader, follower, port: new DcbPort(forwarding.apply(dcbServiceOf(follower.eventStore))) }
+  const methods = dcbServiceOf(follower.eventStore).methods.map(method => forwarding.route(method))
+  return { nodes, leader, follower, port: new DcbPort({ methods }) }
 }
 
 for (const [when, isConditional] of [

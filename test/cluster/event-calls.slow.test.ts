@@ -42,7 +42,7 @@ class EventPort {
       waitForLeaderMs: WAIT_MS
     })
     nodes.links.methodsOf(node.name).serve(service.methods, router)
-    this.#methods = forwarding.apply(service).methods
+    this.#methods = service.methods.map(method => forwarding.route(method))
   }
 
   async append(aggregate: string, sequenceNumber: number): Promise<string> {

@@ -2,8 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { GrpcServer } from '../../plugins/grpc/grpc-server.js'
-import { defaults } from '../plugins/grpc/fixture.js'
+import { serve } from '../plugins/grpc/fixture.js'
 import { missingProgram, run } from '../support/client-checks.js'
 import { javaProject } from '../support/java-project.js'
 import { interopMethods } from './support/interop-service.js'
@@ -27,15 +26,8 @@ const cases = [
   'unimplemented_service'
 ]
 
-async function serve(t: Test): Promise<number> {
-  const server = new GrpcServer({ ...defaults, services: [{ methods: interopMethods }] })
-  await server.start()
-  t.teardown(() => server.stop())
-  return server.port
-}
-
 async function tryAll(t: Test, command: (port: number, name: string) => string[]): Promise<void> {
-  const port = await serve(t)
+  const { port } = await serve(t, interopMethods)
   for (const name of cases) {
     const { code, output } = await run(command(port, name), { deadlineMs: 60_000 })
     t.equal(code, 0, code === 0 ? name : `${name}: ${output.slice(-3000)}`)

@@ -1,6 +1,9 @@
 import t from 'tap'
 import { beginFrame, FrameKind, parseFrameHeader } from '../../src/peers/index.js'
-import { recorded, until } from './call-recorder.js'
+import type { ServerCall, UnaryCall } from '../../src/wire/grpc/index.js'
+import { smallAdmission } from '../support/admission.js'
+import { linkNodes } from '../support/linked-nodes.js'
+import { CallRecorder, path, recorded, until } from './call-recorder.js'
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -120,3 +123,52 @@ t.test(
     t.ok(pipe().served.waitingBytes < 2.3 * MiB)
   }
 )
+
+t.test('a unary request counts towards the limit of its connection until the half-close', async t => {
+  const nodes = linkNodes(['a', 'b'], {}, { heldBytesMax: 150 * KiB })
+  nodes.methodsOf('b').serveNodes(() => [{ path, kind: 'unary', anyContext: true, handle() {} }])
+  const [first, second] = [new CallRecorder(), new CallRecorder()]
+  const calls = [first, second].map(received => nodes.callsOf('a').open('b', { path }, received))
+  for (const call of calls) call.write(Buffer.alloc(100 * KiB))
+  await until('the second call has failed', () => second.isOver)
+  t.match(second.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: false })
+  const { served } = nodes.pipeOf('a', 'b')
+  t.equal(served.heldBytes, 100 * KiB)
+  calls[0]!.end()
+  await until('the request has been handed to the service', () => served.heldBytes === 0)
+  t.equal(first.isOver, false)
+})
+
+t.test('an evicted call reports that nothing was executed only if it streams its responses', async t => {
+  for (const [kind, code] of [
+    ['unary', 'AXONIQ-1500'],
+    ['clientStream', 'AXONIQ-1500'],
+    ['serverStream', 'AXONIQ-1900'],
+    ['bidiStream', 'AXONIQ-1900']
+  ] as const) {
+    let served: ServerCall | undefined
+    let cancels = 0
+    const onCancel = () => void cancels++
+    const method = {
+      path,
+      kind,
+      handle(_request: Buffer, call: UnaryCall) {
+        served = call
+        call.onCancel(onCancel)
+      },
+      open: (call: ServerCall) => ({ onMessage() {}, onHalfClose: () => (served = call), onCancel })
+    }
+    const { memory } = smallAdmission()
+    const nodes = linkNodes(['a', 'b'])
+    nodes.methodsOf('b').serve([method], undefined, undefined, memory)
+    const received = new CallRecorder()
+    const call = nodes.callsOf('a').open('b', { path }, received)
+    call.write(Buffer.alloc(1))
+    call.end()
+    await until('the request is complete', () => served !== undefined)
+    served!.memory.evict('no memory')
+    await until('both sides have ended', () => received.isOver && cancels > 0)
+    t.match(received.failure, { error: { code, message: /^no memory$/ }, isUnprocessed: false }, kind)
+    t.strictSame([cancels, memory.used, nodes.pipeOf('a', 'b').served.openCalls], [1, 0, 0])
+  }
+})

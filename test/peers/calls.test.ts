@@ -374,3 +374,21 @@ t.test('a call fails if its paused caller would have to buffer too many response
   await until('both sides have ended', () => received.isOver && served.cancelled)
   t.match(received.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: false })
 })
+
+t.test("an endless stream may end with OK, which the client's own node turns into an error", async t => {
+  const method = { ...listStreamMethod(path, request => [request], { anyContext }), isEndless: true }
+  const calls = linkNodes(['a', 'b'], { b: [method] }).callsOf('a')
+  const received = new CallRecorder()
+  calls.open('b', { path }, received).write(Buffer.alloc(1))
+  await until('the call ends', () => received.isOver)
+  t.equal(received.ended, true)
+})
+
+t.test('a caller that is not valid JSON makes the frame malformed', async t => {
+  const writer = beginFrame(FrameKind.callOpen, KiB)
+  writer.varint(1)
+  for (const text of [path, 'default', '{']) writer.text(text)
+  t.throws(() => recorded().pipe().served.onFrame(parseFrameHeader(writer.finish())), {
+    name: 'MalformedFrameError'
+  })
+})

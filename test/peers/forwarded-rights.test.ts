@@ -49,7 +49,7 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
       calls: links.callsOf(node),
       waitForLeaderMs: 1000
     })
-    const placed = forwarding.apply({ methods: [method] }).methods[0]!
+    const placed = forwarding.route(method)
     const caller = new Caller(PATH, placed.kind === 'unary' ? undefined : call => placed.open(call), rights)
     if (placed.kind === 'unary') placed.handle(Buffer.from('?'), caller)
     caller.send('?')

@@ -81,7 +81,7 @@ export class StoreNode {
       waitForLeaderMs: WAIT_MS,
       ...options
     })
-    this.#placed = this.forwarding.apply({ methods: this.served }).methods
+    this.#placed = this.served.map(method => this.forwarding.route(method))
     nodes.links.methodsOf(name).serve(this.served)
   }
 

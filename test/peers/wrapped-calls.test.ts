@@ -14,8 +14,7 @@ const path = '/test.Store/Method'
 
 /** Wraps a method for forwarding on the leader, so that the local service receives the wrapper instead of the client's call. */
 function onLeader<Method extends GrpcMethod>(method: Method): Method {
-  return new StoreNodes().a.forwarding.apply({ methods: [{ ...method, route: 'leader' }] })
-    .methods[0] as Method
+  return new StoreNodes().a.forwarding.route({ ...method, route: 'leader' }) as Method
 }
 
 function callUnary(): { caller: Caller; served: UnaryCall[] } {
@@ -65,10 +64,14 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
 t.test('a route that a plugin declares under its former names is honoured', async t => {
   const placeOf = () => 'leader' as const
   const open = (call: StreamCall) => new TrackedStream(call)
-  const { methods } = new StoreNodes().a.forwarding.apply({
-    methods: [{ path, kind: 'serverStream', place: 'store', placeOf, open }]
+  const routed = new StoreNodes().a.forwarding.route({
+    path,
+    kind: 'serverStream',
+    place: 'store',
+    placeOf,
+    open
   })
-  const { route, routeOf, open: wrapped } = methods[0] as StreamMethod
+  const { route, routeOf, open: wrapped } = routed as StreamMethod
   t.strictSame([route, routeOf, wrapped === open], ['store', placeOf, false])
 })
 
@@ -90,10 +93,8 @@ t.test('a stream fails if its service throws after the stream has waited for a l
   const open = () => {
     throw new ServerError('AXONIQ-2000', 'rejected')
   }
-  const { methods } = nodes.a.forwarding.apply({
-    methods: [{ path, kind: 'serverStream', route: 'leader', open }]
-  })
-  const caller = new Caller(path, call => (methods[0] as StreamMethod).open(call))
+  const routed = nodes.a.forwarding.route({ path, kind: 'serverStream', route: 'leader', open })
+  const caller = new Caller(path, call => (routed as StreamMethod).open(call))
   caller.send('?')
   nodes.elect(nodes.a)
   await nodes.settle()
@@ -109,7 +110,7 @@ t.test('a forwarded call that ends without a response fails and releases its ret
     open: call => new TrackedStream(call)
   }
   nodes.links.methodsOf('a').serve([method])
-  const routed = nodes.b.forwarding.apply({ methods: [method] }).methods[0] as StreamMethod
+  const routed = nodes.b.forwarding.route(method) as StreamMethod
   const caller = new Caller(path, call => routed.open(call))
   caller.send('?')
   caller.halfClose()

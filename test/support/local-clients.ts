@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
-import { GrpcServer } from '../../plugins/grpc/grpc-server.js'
+import { CallAuthorizer } from '../../plugins/grpc/call-authorizer.js'
+import { MethodTable } from '../../plugins/grpc/method-table.js'
 import { AdmissionControl, silentLogger, systemClock } from '../../src/kernel/index.js'
 import { LocalClients, LocalTransport } from '../../src/local-client/index.js'
 import type { GrpcMethod } from '../../src/wire/grpc/index.js'
@@ -9,8 +10,16 @@ import { defaults } from '../plugins/grpc/fixture.js'
 export function clientsOf(t: Test, methods: readonly GrpcMethod[], admission = new AdmissionControl()) {
   const transport = new LocalTransport(systemClock)
   const clients = new LocalClients({ transport, admission, clock: systemClock, log: silentLogger })
-  const { dispatch } = new GrpcServer({ ...defaults, services: [{ methods }] })
-  transport.serve({ dispatch, messageBytesMax: defaults.messageBytesMax })
+  const table = new MethodTable()
+  for (const method of methods) table.add(method)
+  const authorizer = new CallAuthorizer(silentLogger, {
+    certificateOf: () => undefined,
+    markAuthenticated() {}
+  })
+  transport.serve({
+    dispatch: (path, call) => table.dispatch(path, call, authorizer),
+    messageBytesMax: defaults.messageBytesMax
+  })
   t.teardown(() => transport.close())
   return { clients, transport }
 }

@@ -2,18 +2,14 @@ import { constants } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
 import type { Reservation } from '../../../src/kernel/index.js'
 import {
+  type CallListener,
   type CallMetadata,
   ERROR_CODE_TRAILER,
   type GrpcMethod,
-  type OversizeReader
-} from '../../../src/wire/grpc/index.js'
-import {
-  type CallListener,
-  MessageDeframer,
-  type MessageSink,
-  mayBeNodeJsClient,
+  type OversizeReader,
   type TransportCall
-} from '../../../src/wire/http2/index.js'
+} from '../../../src/wire/grpc/index.js'
+import { MessageDeframer, type MessageSink, mayBeNodeJsClient } from '../../../src/wire/http2/index.js'
 import { type GrpcStatus, unauthenticatedOwner } from '../../../src/wire/index.js'
 import type { TransportOptions } from '../transport.js'
 import type { RawCall } from './internals.js'
@@ -68,14 +64,11 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     return this.#writer.unsentBytes
   }
 
-  limitMessages(bytesMax: number): void {
-    this.#deframer.limit(bytesMax)
-  }
-
-  start(listener: CallListener, kind: GrpcMethod['kind']): void {
+  start(listener: CallListener, kind: GrpcMethod['kind'], messageBytesMax?: number): void {
     const { stream } = this.call
     this.#listener = listener
     this.#kind = kind
+    if (messageBytesMax !== undefined) this.#deframer.limit(messageBytesMax)
     stream.on('data', (chunk: Buffer) => {
       this.#deframer.push(chunk, 0, chunk.length)
       this.#updateFlow()
@@ -108,8 +101,6 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     if (errorCode !== undefined) metadata.set(ERROR_CODE_TRAILER, errorCode)
     this.call.sendStatus({ code, details, metadata })
   }
-
-  release(): void {}
 
   evict(): void {
     if (this.unsentBytes > 0) this.call.stream.destroy()

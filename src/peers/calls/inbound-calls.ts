@@ -1,12 +1,10 @@
-import type { GrpcMethod } from '../../wire/grpc/index.js'
+import { type CallHost, MethodCounters, serveCall } from '../../wire/grpc/index.js'
 import { ENCODED_CALLER_BYTES_MAX, ServerError } from '../../wire/index.js'
 import { beginFrame, FrameKind, type ParsedFrame } from '../frames/index.js'
-import type { ServedMethods } from '../served-methods.js'
+import type { AcceptedCall, ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type FrameSink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
-import type { InboundCall, InboundCallHeader, InboundChannel } from './inbound-call.js'
-import { InboundStreamCall } from './inbound-stream-call.js'
-import { InboundUnaryCall } from './inbound-unary-call.js'
+import { InboundCall } from './inbound-call.js'
 
 export interface InboundCallsOptions extends CallChannelOptions {
   readonly methods: ServedMethods
@@ -15,15 +13,20 @@ export interface InboundCallsOptions extends CallChannelOptions {
 const ID_BYTES_MAX = 10
 const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
+/** The metrics per method count a call only on the node that its client is connected to. */
+const UNREPORTED = new MethodCounters()
 
 /** Serves the calls that a peer makes on one connection. */
-export class InboundCalls extends CallChannel<InboundCall> implements InboundChannel {
+export class InboundCalls extends CallChannel<InboundCall> {
   readonly #methods: ServedMethods
+  readonly #host: CallHost
   #lastId = 0
 
   constructor(link: FrameSink, options: InboundCallsOptions) {
     super(link, options, true)
     this.#methods = options.methods
+    // The peer is trusted. If it calls on behalf of a client, it has authorized the call already.
+    this.#host = { log: options.log, authorize() {} }
   }
 
   sendFailure(id: number, error: ServerError, isUnprocessed: boolean): void {
@@ -39,12 +42,6 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
     return writer.finish()
   }
 
-  /** Logs an unexpected error from a service, which indicates a bug. */
-  report(error: unknown, { path, context }: InboundCall): void {
-    const { log, node } = this.options
-    log.error({ err: error, path, context, node }, 'call from a peer failed unexpectedly')
-  }
-
   protected override onOpen(id: number, { body }: ParsedFrame): void {
     const path = body.text(PATH_BYTES_MAX, 'a path')
     const context = body.text(CONTEXT_BYTES_MAX, 'a context')
@@ -56,34 +53,26 @@ export class InboundCalls extends CallChannel<InboundCall> implements InboundCha
       body.fail('the caller is not reading its responses')
     this.#lastId = Math.max(this.#lastId, id)
     this.counters.calls++
-    const method = this.#find(id, path, context)
-    if (method === undefined) return
-    const readRights = () => this.#methods.rightsOf(method, context, caller)
-    const peer = this.options.node
-    const memory = this.#methods.reserveFor(method, context, readRights, peer)
-    const head: InboundCallHeader = { id, path, context, readRights, peer, memory }
-    const call =
-      method.kind === 'unary'
-        ? new InboundUnaryCall(this, head, method)
-        : new InboundStreamCall(this, head, method)
-    this.calls.set(id, call)
-    call.open()
-  }
-
-  /** Looks up the method. If the call is rejected, notifies the caller that it was not processed and returns undefined. */
-  #find(id: number, path: string, context: string): GrpcMethod | undefined {
+    let accepted: AcceptedCall
     try {
-      const { callsMax } = this.limits
-      if (this.calls.size >= callsMax)
-        throw new ServerError(
-          'AXONIQ-1900',
-          `The limit of ${callsMax} concurrent calls from one node has been reached`
-        )
-      return this.#methods.find(path, context)
+      accepted = this.#accept(path, context, caller)
     } catch (error) {
+      if (error instanceof SyntaxError) body.fail('the caller is not valid JSON')
       if (!(error instanceof ServerError)) throw error
       this.sendFailure(id, error, true)
-      return undefined
+      return
     }
+    const call = new InboundCall(this, id, accepted)
+    this.calls.set(id, call)
+    serveCall(call, { method: accepted.method, counters: UNREPORTED }, this.#host)
+  }
+
+  #accept(path: string, context: string, caller: string | undefined): AcceptedCall {
+    const { callsMax } = this.limits
+    if (this.calls.size < callsMax) return this.#methods.accept(this.options.node, path, context, caller)
+    throw new ServerError(
+      'AXONIQ-1900',
+      `The limit of ${callsMax} concurrent calls from one node has been reached`
+    )
   }
 }

@@ -1,5 +1,5 @@
 import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
-import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
+import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { CALL_LIMITS } from '../calls/call-channel.js'
 import type { ForwardingOptions, ForwardingState } from './forwarding-state.js'
 import { retryableClientStream } from './retryable-stream.js'
@@ -28,9 +28,14 @@ export class CallForwarder implements MetricsSource {
     }
   }
 
-  /** Returns a copy of the service in which every method that declares a route is wrapped for forwarding. */
-  apply({ methods }: GrpcService): GrpcService {
-    return { methods: methods.map(method => this.#routed(withCurrentNames(method))) }
+  /** Wraps a method for forwarding, if it declares a route. */
+  route(declared: GrpcMethod): GrpcMethod {
+    const method = withCurrentNames(declared)
+    const context = this.#context
+    if (method.route === undefined) return method
+    if (method.kind === 'unary') return retryableUnary(method, method.route, context)
+    if (method.kind === 'clientStream') return retryableClientStream(method, method.route, context)
+    return routedStream(method, method.route, context)
   }
 
   /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
@@ -47,14 +52,6 @@ export class CallForwarder implements MetricsSource {
       counts.retried
     )
     yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
-  }
-
-  #routed(method: GrpcMethod): GrpcMethod {
-    const context = this.#context
-    if (method.route === undefined) return method
-    if (method.kind === 'unary') return retryableUnary(method, method.route, context)
-    if (method.kind === 'clientStream') return retryableClientStream(method, method.route, context)
-    return routedStream(method, method.route, context)
   }
 }
 

@@ -14,6 +14,18 @@ export interface CallStatus {
   readonly errorCode: ErrorCode
 }
 
+/** An error in the gRPC layer rather than in a service. It ends the call with a gRPC status but no AXONIQ code. */
+export class GrpcStatusError extends Error {
+  override readonly name = 'GrpcStatusError'
+
+  constructor(
+    readonly status: GrpcStatus,
+    message: string
+  ) {
+    super(message)
+  }
+}
+
 /** Converts an error to a call's final status. Any error that is not a `ServerError`, even a malformed message, becomes AXONIQ-0001. */
 export function toCallStatus(error: unknown): CallStatus {
   const errorCode = error instanceof ServerError ? error.code : 'AXONIQ-0001'

@@ -1,9 +1,16 @@
 export { CallDecorator } from './call-decorator.js'
-export { ERROR_CODE_TRAILER, streamClosedError, toCallStatus } from './call-status.js'
+export { ERROR_CODE_TRAILER, GrpcStatusError, streamClosedError, toCallStatus } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { MESSAGE_PREFIX_BYTES, releaseBatch, splitBatch, writeBatch, writeEach } from './message-batch.js'
 export { HANDLER_BYTES, listStreamMethod, unaryMethod } from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
+export {
+  type CallHost,
+  MethodCounters,
+  type ServedMethod,
+  type ServerCallBase,
+  serveCall
+} from './server-call.js'
 export {
   type CallMetadata,
   type FinalResponseTracker,
@@ -21,3 +28,4 @@ export {
   type UnaryMethod
 } from './service-api.js'
 export { messageBytesMax, waitForLeaderMs } from './settings.js'
+export type { CallListener, TransportCall } from './transport-call.js'

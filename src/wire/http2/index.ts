@@ -4,12 +4,10 @@ export { BufferPool, type ByteSink } from './frame-writer.js'
 export type { GrpcCall } from './grpc/grpc-call.js'
 export { GrpcConnection, type GrpcOptions } from './grpc/grpc-connection.js'
 export { mayBeNodeJsClient } from './grpc/grpc-headers.js'
-export { GrpcStatusError } from './grpc/grpc-status-error.js'
 export {
   MessageDeframer,
   type MessageSink
 } from './grpc/message-deframer.js'
-export type { CallListener, TransportCall } from './grpc/transport-call.js'
 export { DEFAULT_LIMITS, type Http2Limits } from './limits.js'
 export type { RequestHead } from './request-head.js'
 export type { Http2Stream } from './stream.js'

@@ -1,11 +1,11 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 import {
   type GrpcMethod,
+  GrpcStatusError,
   type StreamCall,
   type StreamListener,
   unaryMethod
 } from '../../../src/wire/grpc/index.js'
-import { GrpcStatusError } from '../../../src/wire/http2/index.js'
 import type { GrpcStatus } from '../../../src/wire/index.js'
 
 /**

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import type { DescField, DescMethod } from '@bufbuild/protobuf'
-import { requestBytesMaxOf } from '../../../plugins/grpc/request-size.js'
+import { requestBytesMaxOf } from '../../../plugins/grpc/method-table.js'
 import { wrapMessage } from '../../../src/wire/index.js'
 import { GRPC_CASES, pathOf } from '../../compat/least-role/grpc-cases.js'
 import {

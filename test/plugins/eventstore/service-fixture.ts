@@ -5,7 +5,7 @@ import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceErr
 import type { Test } from 'tap'
 import { eventService } from '../../../plugins/eventstore/event-service.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
-import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
+import type { GrpcPort } from '../../../plugins/grpc/grpc-port.js'
 import type { EventStoreOptions } from '../../../src/eventstore/index.js'
 import type { SharedResource } from '../../../src/kernel/index.js'
 import { MemoryKeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
@@ -23,7 +23,7 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { defaults } from '../grpc/fixture.js'
+import { defaults, openPort } from '../grpc/fixture.js'
 
 export const EVENT_STORE = '/io.axoniq.axonserver.grpc.event.EventStore'
 export const SCHEDULER = '/io.axoniq.axonserver.grpc.event.EventScheduler'
@@ -32,7 +32,7 @@ export const MESSAGE_BYTES_MAX = defaults.messageBytesMax
 
 export interface Service {
   readonly node: StoreFixture
-  readonly server: GrpcServer
+  readonly server: GrpcPort
   readonly memory: SharedResource
   readonly client: TestClient
 }
@@ -62,12 +62,14 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     }),
     schedulerService(node.eventStore, { interception: NO_INTERCEPTION, messageBytesMax: MESSAGE_BYTES_MAX })
   ]
-  const server = new GrpcServer({ ...defaults, services, admission, gate: node.router })
-  await server.start()
+  const server = await openPort(
+    services.flatMap(({ methods }) => methods),
+    { admission, gate: node.router }
+  )
   const client = new TestClient(server.port)
   t.teardown(async () => {
     client.close()
-    await server.stop()
+    await server.close()
     await node.eventStore.close()
     rmSync(directory, { recursive: true, force: true })
   })

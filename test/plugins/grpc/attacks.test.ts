@@ -1,6 +1,5 @@
 import { connect as connectTcp, type Socket } from 'node:net'
 import t from 'tap'
-import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame, preface } from '../../hostile/support/raw-connection.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
@@ -36,10 +35,10 @@ const attacks: Readonly<Record<string, (round: number) => Buffer>> = {
 t.test('an attacker is disconnected and counted, and other clients are served', async t => {
   const echo = unaryMethod('/test.Service/Echo', message => message)
   const chat = recorder('/test.Service/Chat', 'bidiStream')
-  const server = await serve(t, [echo, chat.method], { transport: BuiltInTransport, sessionCheckMs: 200 })
+  const server = await serve(t, [echo, chat.method], { transport: 'own', sessionCheckMs: 200 })
   const good = connect(t, server.port)
   const ended = (reason: string) =>
-    [...server.transport.measurements()].find(
+    [...server.measurements()].find(
       ({ name, tags }) => name === 'grpc.server.connections.ended' && tags?.reason === reason
     )?.value
   for (const [reason, bytes] of Object.entries(attacks)) {
@@ -78,7 +77,7 @@ async function repeat(socket: Socket, bytes: (round: number) => Buffer): Promise
 t.test('incomplete messages from one client do not block other clients', async t => {
   const echo = unaryMethod('/test.Service/Echo', message => message)
   const admission = smallAdmission(2 * MIB)
-  const server = await serve(t, [echo], { transport: BuiltInTransport, admission })
+  const server = await serve(t, [echo], { transport: 'own', admission })
   const greedy = connect(t, server.port)
   const unfinished = beginCall(greedy, echo.path)
   unfinished.write(frame(Buffer.alloc(2_000_000)).subarray(0, 999_990))

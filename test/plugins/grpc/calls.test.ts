@@ -196,7 +196,10 @@ t.test('very old clients can use the legacy service names', async t => {
   ])
   t.equal(String(messages[0]), 'A/io.axoniq.axonserver.grpc.command.CommandService/Dispatch')
   t.equal(server.methods.methods[0]?.counters.calls, 1)
-  t.strictSame(server.methods.services, ['io.axoniq.axonserver.grpc.command.CommandService'])
+  t.strictSame(
+    server.methods.services.filter(name => !name.startsWith('grpc.')),
+    ['io.axoniq.axonserver.grpc.command.CommandService']
+  )
 })
 
 t.test('a method that no plugin serves is UNIMPLEMENTED', async t => {

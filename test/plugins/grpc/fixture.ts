@@ -1,15 +1,16 @@
 import http2, { type ClientHttp2Session, type ClientHttp2Stream, type OutgoingHttpHeaders } from 'node:http2'
 import { connect as connectTcp, type Socket } from 'node:net'
 import type { Test } from 'tap'
-import { GrpcServer, type GrpcServerOptions } from '../../../plugins/grpc/grpc-server.js'
-import { silentLogger } from '../../../src/kernel/index.js'
+import { type Contributions, GrpcPort, type GrpcPortOptions } from '../../../plugins/grpc/grpc-port.js'
+import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
-import { TestTransport } from '../../support/transport.js'
+import { testTransport } from '../../support/transport.js'
 
 export const defaults = {
-  transport: TestTransport,
+  transport: testTransport,
   port: 0,
   host: '127.0.0.1',
+  clock: systemClock,
   log: silentLogger,
   keepAliveMs: 0,
   keepAliveTimeoutMs: 5000,
@@ -19,14 +20,24 @@ export const defaults = {
   drainMs: 200
 }
 
+type PortOptions = Partial<GrpcPortOptions> & Pick<Contributions, 'gate' | 'access'>
+
+/** Opens a port that serves these methods. A method without an operation is open to every authenticated caller. */
+export async function openPort(methods: readonly GrpcMethod[], options: PortOptions = {}): Promise<GrpcPort> {
+  const server = new GrpcPort({ ...defaults, admission: new AdmissionControl(), ...options })
+  const declared = methods.map((method): GrpcMethod => ({ operation: 'AUTHENTICATED', ...method }))
+  await server.open({ services: [{ methods: declared }], gate: options.gate, access: options.access })
+  return server
+}
+
+/** Like `openPort`, and closes the port when the test ends. */
 export async function serve(
   t: Test,
   methods: readonly GrpcMethod[],
-  options: Partial<GrpcServerOptions> = {}
-): Promise<GrpcServer> {
-  const server = new GrpcServer({ ...defaults, services: [{ methods }], ...options })
-  await server.start()
-  t.teardown(() => server.stop())
+  options?: PortOptions
+): Promise<GrpcPort> {
+  const server = await openPort(methods, options)
+  t.teardown(() => server.close())
   return server
 }
 
@@ -176,6 +187,6 @@ export async function eventually(condition: () => boolean, what: string): Promis
   }
 }
 
-export function activeCalls(server: GrpcServer): number {
+export function activeCalls(server: GrpcPort): number {
   return server.methods.methods.reduce((sum, { counters }) => sum + counters.active, 0)
 }

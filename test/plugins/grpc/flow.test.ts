@@ -1,8 +1,6 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
-import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
-import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { groupBy, systemClock } from '../../../src/kernel/index.js'
 import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame } from '../../wire/http2/support/fake-socket.js'
@@ -10,7 +8,6 @@ import {
   activeCalls,
   connect,
   connectWithSocket,
-  defaults,
   eventually,
   exchange,
   frame,
@@ -169,7 +166,7 @@ t.test('shutdown waits for open calls and cancels the rest after a timeout', asy
   await eventually(() => slow.calls.length === 1 && endless.calls.length === 1, 'both are open')
   const { port } = server
   const begun = Date.now()
-  const stopped = server.stop()
+  const stopped = server.close()
   t.match(await finished, { status: '0' })
   await stopped
   t.ok(Date.now() - begun < 2000)
@@ -185,7 +182,7 @@ t.test('shutdown is immediate when no calls are open', async t => {
   const session = connect(t, server.port)
   await new Promise<void>(resolve => session.ping(() => resolve()))
   const begun = Date.now()
-  await server.stop()
+  await server.close()
   t.ok(Date.now() - begun < 2000)
 })
 
@@ -194,8 +191,7 @@ t.test('startup fails with a clear error if the port is in use', async t => {
   await t.rejects(serve(t, [], { port: server.port }), {
     message: `Port ${server.port} for gRPC is already in use by another process. Stop that process, or set axoniq.axonserver.port to a free port.`
   })
-  const other = new GrpcServer({ ...defaults, host: '203.0.113.1', services: [] })
-  await t.rejects(other.start(), { message: /cannot be opened/ })
+  await t.rejects(serve(t, [], { host: '203.0.113.1' }), { message: /cannot be opened/ })
 })
 
 t.test('rejects and counts connections over the limit', async t => {
@@ -256,7 +252,7 @@ t.test('costly calls that arrive together are spread over event loop iterations,
     return request
   })
   const clock = { ...systemClock, monotonicMs: () => nowMs }
-  const server = await serve(t, [costly], { transport: BuiltInTransport, clock })
+  const server = await serve(t, [costly], { transport: 'own', clock })
   const session = connect(t, server.port)
   await exchange(session, costly.path, [Buffer.of(0)])
   const numbers = Array.from({ length: 200 }, (_, i) => i + 1)
@@ -295,7 +291,7 @@ t.test(
       }
     }))
     const clock = { ...systemClock, monotonicMs: () => nowMs }
-    const server = await serve(t, [sink.method], { transport: BuiltInTransport, clock })
+    const server = await serve(t, [sink.method], { transport: 'own', clock })
     const { session, socket } = connectWithSocket(t, server.port)
     const stream = request(session, sink.method.path)
     stream.write(frame(Buffer.of(0)))

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import t from 'tap'
-import type { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
+import type { GrpcPort } from '../../../plugins/grpc/grpc-port.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { testTransport } from '../../support/transport.js'
 import { connect, eventually, exchange, serve } from './fixture.js'
@@ -84,7 +84,7 @@ t.test('a client can ping at a high rate, as grpc-java does while reading', asyn
   t.equal((await exchange(session, '/test.Service/Echo', [Buffer.of(1)])).messages.length, 1)
 })
 
-function endedConnections({ transport }: GrpcServer): number {
-  const ended = [...transport.measurements()].filter(({ name }) => name === 'grpc.server.connections.ended')
+function endedConnections(server: GrpcPort): number {
+  const ended = [...server.measurements()].filter(({ name }) => name === 'grpc.server.connections.ended')
   return ended.reduce((sum, { value }) => sum + value, 0)
 }

@@ -2,7 +2,6 @@ import { connect as connectHttp2 } from 'node:http2'
 import { type AddressInfo, connect as connectTcp } from 'node:net'
 import { createServer } from 'node:tls'
 import t from 'tap'
-import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { eventually, exchange, recorder, serve } from './fixture.js'
@@ -17,9 +16,9 @@ t.test('serves TLS connections whose records split frames at arbitrary offsets',
     }
   }))
   const echo = unaryMethod('/test.Service/Echo', message => message)
-  const server = await serve(t, [take.method, echo], { transport: BuiltInTransport })
+  const server = await serve(t, [take.method, echo], { transport: 'own' })
   const options = { key, cert, ALPNProtocols: ['h2'] }
-  const secure = createServer(options, socket => server.transport.accept(socket))
+  const secure = createServer(options, socket => server.transport!.accept(socket))
   await new Promise<void>(resolve => secure.listen(0, '127.0.0.1', resolve))
   t.teardown(() => secure.close())
   const { port } = secure.address() as AddressInfo

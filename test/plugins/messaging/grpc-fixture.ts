@@ -1,7 +1,6 @@
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net'
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import type { Test } from 'tap'
-import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { commandService } from '../../../plugins/messaging/command-service.js'
 import { logConnections } from '../../../plugins/messaging/connection-log.js'
 import { platformService } from '../../../plugins/messaging/platform-service.js'
@@ -18,7 +17,7 @@ import { unknownContextError } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions, testNode } from '../../messaging/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { TestTransport } from '../../support/transport.js'
+import { openPort } from '../grpc/fixture.js'
 
 export const packagePath = '/io.axoniq.axonserver.grpc'
 const deadlineMs = 5000
@@ -63,39 +62,29 @@ export async function startServer(
   )
   logConnections(messaging, log)
   const contexts = new Set(['default', 'other'])
-  const server = new GrpcServer({
-    transport: TestTransport,
-    port: 0,
-    host: '127.0.0.1',
-    services: [
-      commandService(
-        messaging.commands,
-        {
-          nodeName: messaging.node.name,
-          log,
-          scheduler: messaging.scheduler
-        },
-        NO_INTERCEPTION
-      ),
-      platformService(messaging, log),
-      processorAdminService(messaging),
-      ...otherServices
-    ],
-    gate: { refusal: context => (contexts.has(context) ? undefined : unknownContextError(context)) },
-    log: silentLogger,
-    keepAliveMs: 0,
-    keepAliveTimeoutMs: 5000,
-    messageBytesMax: 4 * 1024 * 1024,
-    streamBufferBytes: 256 * 1024,
-    connectionsMax: 100,
-    drainMs: 200
-  })
-  await server.start()
+  const services = [
+    commandService(
+      messaging.commands,
+      {
+        nodeName: messaging.node.name,
+        log,
+        scheduler: messaging.scheduler
+      },
+      NO_INTERCEPTION
+    ),
+    platformService(messaging, log),
+    processorAdminService(messaging),
+    ...otherServices
+  ]
+  const server = await openPort(
+    services.flatMap(({ methods }) => methods),
+    { gate: { refusal: context => (contexts.has(context) ? undefined : unknownContextError(context)) } }
+  )
   const clients: GrpcClient[] = []
   t.teardown(async () => {
     for (const client of clients) client.close()
     messaging.stop()
-    await server.stop()
+    await server.close()
   })
   const connect = (context = 'default') => {
     const client = new GrpcClient(server.port, context)

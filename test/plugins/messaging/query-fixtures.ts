@@ -9,7 +9,7 @@ import {
   status
 } from '@grpc/grpc-js'
 import type { Test } from 'tap'
-import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
+import { GrpcPort } from '../../../plugins/grpc/grpc-port.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
 import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
@@ -25,6 +25,7 @@ import {
   QueryResponse,
   SubscriptionQueryResponse
 } from '../../../src/wire/generated/query.js'
+import type { GrpcService } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions } from '../../messaging/fixtures.js'
 import {
@@ -34,7 +35,7 @@ import {
   subscriptionRequest
 } from '../../messaging/query/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { TestTransport } from '../../support/transport.js'
+import { defaults } from '../grpc/fixture.js'
 
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
 const same = (bytes: Buffer) => bytes
@@ -51,7 +52,8 @@ export async function eventually(what: string, condition: () => boolean, limitMs
 /** The query router behind a real gRPC server, with helpers for connecting clients. */
 export class QueryTestServer {
   readonly queries: QueryRouter
-  readonly #server: GrpcServer
+  readonly #server: GrpcPort
+  readonly #service: GrpcService
   readonly #clients: Client[] = []
 
   constructor(options: Partial<QueryOptions> = {}, admission = new AdmissionControl()) {
@@ -72,38 +74,20 @@ export class QueryTestServer {
         scheduler
       }
     )
-    this.#server = new GrpcServer({
-      transport: TestTransport,
-      admission,
-      port: 0,
-      host: '127.0.0.1',
-      services: [
-        queryService(
-          this.queries,
-          {
-            nodeName: 'node-1',
-            log: silentLogger,
-            scheduler
-          },
-          NO_INTERCEPTION
-        )
-      ],
-      log: silentLogger,
-      keepAliveMs: 0,
-      keepAliveTimeoutMs: 5000,
-      messageBytesMax: 4 * 1024 * 1024,
-      streamBufferBytes: 64 * 1024,
-      connectionsMax: 1000,
-      drainMs: 200
-    })
+    this.#server = new GrpcPort({ ...defaults, admission, streamBufferBytes: 64 * 1024 })
+    this.#service = queryService(
+      this.queries,
+      { nodeName: 'node-1', log: silentLogger, scheduler },
+      NO_INTERCEPTION
+    )
   }
 
   async start(t: Test): Promise<this> {
-    await this.#server.start()
+    await this.#server.open({ services: [{ methods: this.#service.methods }] })
     t.teardown(async () => {
       for (const client of this.#clients) client.close()
       this.queries.stop()
-      await this.#server.stop()
+      await this.#server.close()
     })
     return this
   }

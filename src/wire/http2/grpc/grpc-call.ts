@@ -1,4 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
+import type { CallListener, TransportCall } from '../../grpc/index.js'
 import {
   type CallMetadata,
   type GrpcMethod,
@@ -11,7 +12,6 @@ import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { GrpcHeaders } from './grpc-headers.js'
 import { type DeframerOptions, MessageDeframer, type MessageSink } from './message-deframer.js'
 import { errorTrailers, okTrailers, responseHeaders } from './response-headers.js'
-import type { CallListener, TransportCall } from './transport-call.js'
 
 /** What a call needs from its connection. */
 export interface CallOwner {
@@ -62,13 +62,10 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     return this.stream.queuedBytes
   }
 
-  limitMessages(bytesMax: number): void {
-    this.#deframer.limit(bytesMax)
-  }
-
-  start(listener: CallListener, kind: GrpcMethod['kind']): void {
+  start(listener: CallListener, kind: GrpcMethod['kind'], messageBytesMax?: number): void {
     this.#listener = listener
     this.#kind = kind
+    if (messageBytesMax !== undefined) this.#deframer.limit(messageBytesMax)
   }
 
   pause(isUnauthenticated?: boolean): void {

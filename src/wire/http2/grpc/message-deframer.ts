@@ -1,10 +1,9 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
 import { type Reservation, TickBudget } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
-import { MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
+import { GrpcStatusError, MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { retainableSlice } from '../../retainable-slice.js'
-import { GrpcStatusError } from './grpc-status-error.js'
 
 /** Receives the output of a `MessageDeframer`. Nothing follows `onComplete` or `onError`. */
 export interface MessageSink {

@@ -3,7 +3,8 @@ import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
 import { unlimitedReservation } from '../../../../src/kernel/index.js'
-import { type GrpcStatusError, MessageDeframer } from '../../../../src/wire/http2/index.js'
+import type { GrpcStatusError } from '../../../../src/wire/grpc/index.js'
+import { MessageDeframer } from '../../../../src/wire/http2/index.js'
 import { liveBytes } from '../../../support/live-memory.js'
 
 class Sink {

@@ -4,9 +4,9 @@ import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t, { type Test } from 'tap'
 import { CallerRegistry } from '../../../plugins/grpc/caller-registry.js'
-import { Gateway, type GatewayDeps } from '../../../plugins/grpc/gateway.js'
+import { type Contributions, GrpcPort } from '../../../plugins/grpc/grpc-port.js'
 import { ReflectionService } from '../../../plugins/grpc/reflection-service.js'
-import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
+import { AdmissionControl, type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
   HealthCheckResponse,
@@ -21,7 +21,6 @@ import { type GrpcService, unaryMethod, unknownContextError } from '../../../src
 import { ConnectionShares, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { Caller } from '../../peers/caller.js'
 import { smallAdmission } from '../../support/admission.js'
-import { testTransport } from '../../support/transport.js'
 import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
 
 const eventStore = 'io.axoniq.axonserver.grpc.event.EventStore'
@@ -29,14 +28,14 @@ const echo = unaryMethod(`/${eventStore}/GetLastToken`, message => message, { op
 const check = '/grpc.health.v1.Health/Check'
 const watch = '/grpc.health.v1.Health/Watch'
 
-async function gateway(
+async function open(
   t: Test,
-  dependencies: Partial<GatewayDeps> = {},
+  dependencies: Partial<Contributions> = {},
   clock = new ManualClock()
-): Promise<Gateway> {
-  const started = new Gateway({ ...defaults, transport: testTransport, clock, drainMs: 300 })
-  await started.start({ services: [{ methods: [echo] }], checks: [], gate: undefined, ...dependencies })
-  t.teardown(() => started.stop())
+): Promise<GrpcPort> {
+  const started = new GrpcPort({ ...defaults, admission: new AdmissionControl(), clock, drainMs: 300 })
+  await started.open({ services: [{ methods: [echo] }], ...dependencies })
+  t.teardown(() => started.close())
   return started
 }
 
@@ -45,7 +44,7 @@ const statusIn = (bytes: Buffer | undefined): ServingStatus =>
   decodeMessage(HealthCheckResponse, bytes ?? Buffer.alloc(0)).status
 
 t.test('gRPC health reports on the server and on each service', async t => {
-  const { port } = await gateway(t, { gate: { refusal: unknownContextError } })
+  const { port } = await open(t, { gate: { refusal: unknownContextError } })
   const session = connect(t, port)
   for (const service of ['', eventStore, 'grpc.health.v1.Health']) {
     const { messages } = await exchange(session, check, [asking(service)])
@@ -64,7 +63,7 @@ t.test('a health check that is down or throws makes the server NOT_SERVING', asy
     { name: 'late', check: async (): Promise<Health> => ({ status: 'WARN' }) }
   ]
   const clock = new ManualClock()
-  const { port } = await gateway(t, { checks }, clock)
+  const { port } = await open(t, { checks }, clock)
   const session = connect(t, port)
   const overall = async (): Promise<ServingStatus> =>
     statusIn((await exchange(session, check, [asking('')])).messages[0])
@@ -86,7 +85,7 @@ t.test('a health check that is down or throws makes the server NOT_SERVING', asy
 })
 
 t.test('watchers are notified before the server shuts down', async t => {
-  const started = await gateway(t)
+  const started = await open(t)
   const session = connect(t, started.port)
   const known = request(session, watch)
   const unknown = request(session, watch)
@@ -94,7 +93,7 @@ t.test('watchers are notified before the server shuts down', async t => {
   known.end(frame(asking(eventStore)))
   unknown.end(frame(asking('no.such.Service')))
   await exchange(session, check, [asking('')])
-  await started.stop()
+  await started.close()
   const [ofKnown, ofUnknown] = await responses
   t.strictSame(ofKnown?.messages.map(statusIn), [ServingStatus.SERVING, ServingStatus.NOT_SERVING])
   t.strictSame(ofUnknown?.messages.map(statusIn), [ServingStatus.SERVICE_UNKNOWN])
@@ -106,7 +105,7 @@ t.test('watchers are notified before the server shuts down', async t => {
 })
 
 t.test('reflection lists and describes the served methods', async t => {
-  const { port } = await gateway(t)
+  const { port } = await open(t)
   const session = connect(t, port)
   const ask = async (name: string, messageRequest: ServerReflectionRequest['messageRequest']) => {
     const message = encodeMessage(ServerReflectionRequest, { host: 'h', messageRequest })
@@ -140,17 +139,22 @@ t.test('reflection lists and describes the served methods', async t => {
   }
 })
 
-t.test('the gateway logs its start and stop, and counts calls', async t => {
+t.test('the port logs its start and stop, and counts calls', async t => {
   const lines: string[] = []
   const log = {
     ...silentLogger,
     info: (...dependencies: unknown[]) => void lines.push(String(dependencies.at(-1)))
   }
-  const started = new Gateway({ ...defaults, transport: testTransport, log, clock: new ManualClock() })
+  const started = new GrpcPort({
+    ...defaults,
+    admission: new AdmissionControl(),
+    log,
+    clock: new ManualClock()
+  })
   t.equal(started.port, 0)
   t.strictSame([...started.measurements()], [])
-  await started.stop()
-  await started.start({ services: [{ methods: [echo] }], checks: [], gate: undefined })
+  await started.close()
+  await started.open({ services: [{ methods: [echo] }] })
   const { port } = started
   const session = connect(t, port)
   await exchange(session, echo.path, [Buffer.alloc(7)])
@@ -165,7 +169,7 @@ t.test('the gateway logs its start and stop, and counts calls', async t => {
   t.equal(metrics.get(`grpc.server.received ${method}`), 7)
   t.equal(metrics.get(`grpc.server.sent ${method}`), 7)
   t.equal(metrics.get('grpc.server.connections '), 1)
-  await started.stop()
+  await started.close()
   t.strictSame(lines, [
     `Axon Server Gateway started on port: ${port} - no SSL`,
     'Axon Server Gateway stopped'
@@ -188,8 +192,8 @@ t.test('a service that fails or hangs during shutdown does not prevent it', asyn
     finish = resolve
   })
   const services = [named('Failing', failing), named('Endless', () => work), { methods: [echo] }]
-  const started = await gateway(t, { services }, clock)
-  const stopped = started.stop()
+  const started = await open(t, { services }, clock)
+  const stopped = started.close()
   await new Promise(resolve => setImmediate(resolve))
   t.same(events, [], 'the endless service still has time to finish')
   clock.advance(800)
@@ -202,7 +206,7 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
   let runs = 0
   const checks = [{ name: 'counted', check: (): Health => ({ status: 'UP', details: { runs: ++runs } }) }]
   const clock = new ManualClock()
-  const { port } = await gateway(t, { checks }, clock)
+  const { port } = await open(t, { checks }, clock)
   const session = connect(t, port)
   const padding = { padding: 'x'.repeat(7000) }
   const isWatching = (call = request(session, watch, padding).end(frame(asking('')))) =>
@@ -223,7 +227,7 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
 })
 
 t.test('methods that require no token accept only small messages, compressed or not', async t => {
-  const session = connect(t, (await gateway(t)).port)
+  const session = connect(t, (await open(t)).port)
   const compressed = (service: string) =>
     readResponse(
       request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1))
@@ -239,12 +243,12 @@ t.test('methods that require no token accept only small messages, compressed or 
 
 t.test('refuses to start if a method declares no operation', async t => {
   const services = [{ methods: [unaryMethod('/test.Open/Echo', message => message)] }]
-  await t.rejects(gateway(t, { services }), { message: /test\.Open\/Echo must declare an operation/ })
+  await t.rejects(open(t, { services }), { message: /test\.Open\/Echo must declare an operation/ })
 })
 
 t.test('a health check that throws counts as down', async t => {
   const checks = [{ name: 'broken', check: () => Promise.reject(new Error('a bug')) }]
-  const { messages } = await exchange(connect(t, (await gateway(t, { checks })).port), check, [asking('')])
+  const { messages } = await exchange(connect(t, (await open(t, { checks })).port), check, [asking('')])
   t.equal(statusIn(messages[0]), ServingStatus.NOT_SERVING)
 })
 

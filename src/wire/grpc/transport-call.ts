@@ -1,7 +1,7 @@
-import type { Reservation } from '../../../kernel/index.js'
-import type { CallRights } from '../../access/call-rights.js'
-import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from '../../grpc/index.js'
-import type { GrpcStatus } from '../../grpc-status.js'
+import type { Reservation } from '../../kernel/index.js'
+import type { CallRights } from '../access/call-rights.js'
+import type { GrpcStatus } from '../grpc-status.js'
+import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from './service-api.js'
 
 /** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
 export interface CallListener {
@@ -19,20 +19,19 @@ export interface CallListener {
   onOversize?(error: Error): OversizeReader | undefined
 }
 
-/** A call as every transport exposes it: messages in each direction, followed by one status. */
+/** A call as its transport exposes it, whether HTTP/2, a peer connection or the process itself: messages in each direction, then a status. */
 export interface TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
-  /** Set for an in-process call, whose caller has already been authenticated. */
+  /** Set for a call from a plugin or a peer, whose caller has already been authenticated. */
   readonly rights?: CallRights
-  /** See `ServerCall.memory`. It starts out charged to the unauthenticated owner of the connection. */
+  readonly isFromPeer?: boolean
+  /** See `ServerCall.memory`. Over HTTP/2, it starts out charged to the unauthenticated owner of the connection. */
   readonly memory: Reservation
   /** Whether the stream has closed, so that further writes are discarded. */
   readonly isAborted: boolean
-  /** Lowers the maximum message size for this call, both compressed and decompressed. Must be called before `start`. */
-  limitMessages(bytesMax: number): void
-  /** Starts delivering messages. */
-  start(listener: CallListener, kind: GrpcMethod['kind']): void
+  /** Starts delivering messages. `messageBytesMax` lowers their maximum size for this call, both compressed and decompressed. */
+  start(listener: CallListener, kind: GrpcMethod['kind'], messageBytesMax?: number): void
   /**
    * Stops delivering messages until `resume`, so that flow control applies backpressure to the client. Set `isUnauthenticated` while the
    * client is still being authenticated. With that flag, the call fails if it exceeds its memory limit, even while paused.
@@ -46,8 +45,9 @@ export interface TransportCall {
   /** Bytes written but not yet sent, if known. */
   readonly unsentBytes?: number | undefined
   /** Discards a finished call whose client is not reading the rest of the response. The transport may close the whole connection. */
-  evict(): void
-  /** Ends the call after all written messages. `errorCode` is sent in the `AxonIQ-ErrorCode` trailer. */
-  finish(status: GrpcStatus, description: string, errorCode?: string): void
-  release(): void
+  evict(reason: string): void
+  /** Ends the call after all written messages. `errorCode` is sent in the `AxonIQ-ErrorCode` trailer. A peer is sent the `cause` instead. */
+  finish(status: GrpcStatus, description: string, errorCode?: string, cause?: unknown): void
+  /** Reports that the work has finished that continued after `onAbort`. */
+  release?(): void
 }
