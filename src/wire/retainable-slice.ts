@@ -3,18 +3,17 @@
 
 import type { Reservation } from '../kernel/index.js'
 
-/** A view of a buffer up to this size is not copied, because the copy would pin as much of Node's shared pool. */
-const SMALL_BUFFER_BYTES = 8 * 1024
 /** A view that covers less of its backing buffer than this is copied. */
 const USED_FRACTION_MIN = 3 / 4
+/** Small copies share blocks of this size. Node's own pool will not do, because it has grown to 64 KiB in Node.js 24. */
 const BLOCK_BYTES = 8 * 1024
 
 /** Returns the slice or a copy of it, so that the result pins at most 8 KiB, or a third more than its own length. */
 export function retainableSlice(slice: Buffer): Buffer {
   const { byteLength } = slice.buffer
-  if (byteLength <= SMALL_BUFFER_BYTES || slice.length >= USED_FRACTION_MIN * byteLength) return slice
-  // `allocUnsafe` carves small buffers out of a shared 8 KiB pool, which is much cheaper than allocating each separately.
-  const copy = Buffer.allocUnsafe(slice.length)
+  if (byteLength <= BLOCK_BYTES || slice.length >= USED_FRACTION_MIN * byteLength) return slice
+  if (slice.length <= BLOCK_BYTES / 2) return sharedPacker.pack(slice)
+  const copy = Buffer.allocUnsafeSlow(slice.length)
   copy.set(slice)
   return copy
 }
@@ -27,8 +26,8 @@ export class SlicePacker {
   #block: Buffer | undefined
   #usedBytes = 0
 
-  constructor(memory: Reservation) {
-    memory.charge(BLOCK_BYTES)
+  constructor(memory?: Reservation) {
+    memory?.charge(BLOCK_BYTES)
   }
 
   pack(slice: Buffer): Buffer {
@@ -43,3 +42,5 @@ export class SlicePacker {
     return this.#block.subarray(start, this.#usedBytes)
   }
 }
+
+const sharedPacker = new SlicePacker()
