@@ -14,11 +14,10 @@ import {
 import { GrpcService } from '../../src/wire/grpc/index.js'
 import { AccessGate, Interceptor } from '../../src/wire/index.js'
 import { accessMetrics } from './access-metrics.js'
-import { applicationAdminService } from './application-admin-service.js'
+import { applicationAdminService, userAdminService } from './admin-services.js'
 import { authenticationService } from './authentication-service.js'
 import { FixedTokens } from './fixed-tokens.js'
 import { auditInterceptor } from './message-audit.js'
-import { userAdminService } from './user-admin-service.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RECHECK_INTERVAL_MS = 5_000

@@ -4,7 +4,7 @@ import {
   type Finding,
   scheduleContextScan
 } from '../../src/cluster/index.js'
-import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
+import { type Clock, groupBy, type Logger, type Timer } from '../../src/kernel/index.js'
 
 const POLL_MS = 1000
 /** How long a problem must last to be logged. `broken` is longer than a normal election, and `degraded` longer than a node restart. */
@@ -77,19 +77,15 @@ export class HealthLog {
 
   /** Logs leader changes. Contexts with the same change share one line, because a node may lead a thousand contexts. */
   #logLeaderChanges(contexts: readonly ContextDescription[]): void {
-    const changes = new Map<string, string[]>()
-    for (const { context, leader } of contexts) {
-      const before = this.#leaders.get(context) ?? null
-      if (leader === before) continue
-      const change = JSON.stringify([before, leader])
-      const names = changes.get(change)
-      if (names === undefined) changes.set(change, [context])
-      else names.push(context)
-    }
+    const previousLeader = (context: string) => this.#leaders.get(context) ?? null
+    const changes = groupBy(
+      contexts.filter(({ context, leader }) => leader !== previousLeader(context)),
+      ({ context, leader }) => JSON.stringify([previousLeader(context), leader])
+    )
     this.#leaders = new Map(contexts.map(({ context, leader }) => [context, leader]))
-    for (const [change, names] of changes) {
+    for (const [change, changed] of changes) {
       const [before, leader] = JSON.parse(change) as (string | null)[]
-      const contexts = abbreviateNames(names)
+      const contexts = abbreviateNames(changed.map(({ context }) => context))
       if (leader === null)
         this.log.warn({ contexts, before }, 'no leader: appends are blocked until a new one is elected')
       else this.log.info({ contexts, leader, ...(before !== null && { before }) }, 'new leader')

@@ -23,24 +23,24 @@ import {
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeService } from '../../src/peers/index.js'
 import { ContextGate, GrpcService } from '../../src/wire/grpc/index.js'
-import { clusterHealth } from './cluster-health.js'
 import { ClusterMember } from './cluster-member.js'
-import { clusterMetrics, quarantineMetrics } from './cluster-metrics.js'
 import { contextAdminService } from './context-admin-service.js'
 import { CLUSTER_DEPENDENCIES, createCluster } from './create-cluster.js'
 import { diskMeters, diskSpaceHealth, storeDirectories } from './disk-space.js'
 import { groupAdminService } from './group-admin-service.js'
+import { clusterHealth, configurationHealth, raftHealth, upgradeHealth } from './health.js'
 import { licenseService } from './license-service.js'
-import { processorMetrics } from './processor-metrics.js'
+import {
+  clusterMetrics,
+  processorMetrics,
+  quarantineMetrics,
+  scrubMetrics,
+  statusMetrics
+} from './metrics.js'
 import { quotaHealth, quotaMetrics } from './quota-status.js'
-import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { ROUTES_BINDING } from './routes/index.js'
 import { statusService } from './routes/status-route.js'
-import { scrubMetrics } from './scrub-metrics.js'
-import { statusMetrics } from './status-metrics.js'
-import { upgradeHealth } from './upgrade-health.js'
-import { configurationHealth } from './warnings.js'
 
 const REPLICAS = { cluster: ClusterToken, eventStore: EventStoreToken }
 const TRAFFIC = { messaging: MessagingToken, eventStore: EventStoreToken }

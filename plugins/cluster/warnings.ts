@@ -1,12 +1,5 @@
 import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
-import {
-  findMtlsBypasses,
-  type HealthCheck,
-  healthOf,
-  type Logger,
-  type Problem,
-  type Settings
-} from '../../src/kernel/index.js'
+import type { Logger } from '../../src/kernel/index.js'
 import { fileDescriptorLimit, maxOpenContexts } from '../../src/wire/index.js'
 import { abbreviateNames } from './health-log.js'
 
@@ -57,12 +50,4 @@ export function warnOnOpenFileLimit(
   }
   administration.onChange(check)
   check()
-}
-
-/** Creates the `configuration` component of /actuator/health, which is WARN if a setting lets callers bypass a security feature. */
-export function configurationHealth(settings: Settings): HealthCheck {
-  const problems = findMtlsBypasses(settings).map(
-    (exposure): Problem => ({ ...exposure, kind: 'insecureConfiguration', severity: 'degraded' })
-  )
-  return { name: 'configuration', check: () => healthOf(problems) }
 }

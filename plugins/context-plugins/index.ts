@@ -17,7 +17,6 @@ import {
 import { NodeService } from '../../src/peers/index.js'
 import { HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
 import { ActivationServices } from './activation-services.js'
-import { listPlugins } from './plugin-list.js'
 import { pluginRoutes } from './plugin-routes.js'
 
 const NODE = { services: ActivationServices, cluster: ClusterToken }
@@ -55,7 +54,8 @@ export default definePlugin({
         routes: pluginRoutes({
           administration,
           plugins: services.plugins,
-          list: () => listPlugins(cluster, host),
+          cluster,
+          host,
           isEnabled: settings.boolean('axoniq.axonserver.plugins-enabled')
         })
       })

@@ -1,4 +1,10 @@
-import { type PluginAdministration, type PluginTarget, perContextOf } from '../../src/activation/index.js'
+import {
+  matchesVersion,
+  type PluginAdministration,
+  type PluginHost,
+  type PluginTarget,
+  perContextOf
+} from '../../src/activation/index.js'
 import {
   CHANGE_ERRORS,
   ConfigurePluginBody,
@@ -10,13 +16,15 @@ import {
   PluginVersion,
   Type
 } from '../../src/api/index.js'
+import type { Cluster } from '../../src/cluster/index.js'
 import type { ContextPlugin } from '../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute, ServerError } from '../../src/wire/index.js'
 
 export interface PluginRouteDeps {
   readonly administration: PluginAdministration
   readonly plugins: readonly ContextPlugin[]
-  readonly list: () => PluginJson[]
+  readonly cluster: Pick<Cluster, 'view'>
+  readonly host: Pick<PluginHost, 'contexts'>
   /** axoniq.axonserver.plugins-enabled */
   readonly isEnabled: boolean
 }
@@ -41,8 +49,19 @@ const JSON_TYPES = { int: 'LONG', float: 'DOUBLE', boolean: 'BOOLEAN' } as const
 /** Clients of Axon Server send this back for a password that has not changed. */
 const UNCHANGED = '!DUMMY_PASSWORD!'
 
+type Entry = PluginJson & {
+  readonly contextInfoList: PluginJson['contextInfoList'][number][]
+  readonly nodes: string[]
+}
+
 /** Returns the routes under `/v1/plugins`. */
-export function pluginRoutes({ administration, plugins, list, isEnabled }: PluginRouteDeps): HttpRoute[] {
+export function pluginRoutes({
+  administration,
+  plugins,
+  cluster,
+  host,
+  isEnabled
+}: PluginRouteDeps): HttpRoute[] {
   const respond = async (change: Promise<string[]>) => ({ json: { warnings: await change } })
   const routes = [
     defineRoute({
@@ -53,7 +72,7 @@ export function pluginRoutes({ administration, plugins, list, isEnabled }: Plugi
       summary: 'List the added plugins, with their nodes and contexts',
       responses: { 200: { description: 'One entry for each version', schema: Type.Array(PluginJson) } },
       errors: ['AXONIQ-9301'],
-      handle: () => ({ json: list() })
+      handle: () => ({ json: listPlugins(cluster, host) })
     }),
     defineRoute({
       ...COMMON,
@@ -193,4 +212,48 @@ function describeProperties(
     }
   })
   return { id: name, name, properties }
+}
+
+/** Lists each version of the plugins that operators have added, with the nodes that have it and the contexts in which it may run. */
+function listPlugins({ view }: Pick<Cluster, 'view'>, host: Pick<PluginHost, 'contexts'>): PluginJson[] {
+  const reports = view.reports.plugins.all().sort((a, b) => a.node.localeCompare(b.node))
+  const entries = new Map<string, Entry>()
+  const entryOf = (
+    name: string,
+    version: string,
+    pluginStatus: Entry['pluginStatus'],
+    perContext: boolean
+  ): Entry => {
+    const key = `${name} ${version}`
+    const entry = entries.get(key) ?? {
+      name,
+      version,
+      filename: '',
+      pluginStatus,
+      contextInfoList: [],
+      nodes: [],
+      perContext
+    }
+    entries.set(key, entry)
+    return entry
+  }
+  for (const { node, loaded } of reports)
+    for (const { name, version, isPerContext } of loaded)
+      entryOf(name, version, 'Active', isPerContext).nodes.push(node)
+  const loaded = [...entries.values()]
+  for (const { name: context, contextId, plugins } of [...host.contexts].sort((a, b) =>
+    a.name.localeCompare(b.name)
+  )) {
+    for (const { name, version, isActive, intercepts } of plugins.records) {
+      const failures = reports.flatMap(({ node }) =>
+        (view.reports.plugins.contextOn(node, contextId)?.failing ?? [])
+          .filter(({ plugin }) => plugin === name)
+          .map(({ reason }) => ({ node, reason }))
+      )
+      const matching = loaded.filter(entry => entry.name === name && matchesVersion(entry.version, version))
+      for (const entry of matching.length > 0 ? matching : [entryOf(name, version, 'Not Found', true)])
+        entry.contextInfoList.push({ context, active: isActive, versionRange: version, intercepts, failures })
+    }
+  }
+  return [...entries].sort(([a], [b]) => a.localeCompare(b)).map(([, entry]) => entry)
 }

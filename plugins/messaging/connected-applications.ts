@@ -6,15 +6,9 @@ import {
   ContextId
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
-import {
-  decodeMessage,
-  encodeMessage,
-  messageSchema,
-  ServerError,
-  validateMessage
-} from '../../src/wire/index.js'
+import { encodeMessage, requestDecoder, ServerError } from '../../src/wire/index.js'
 
-const REQUEST_SCHEMA = messageSchema('admin.ContextId')
+const decodeRequest = requestDecoder('admin.ContextId', ContextId)
 
 /** Implements `GetConnectedApplicationsByContext`, the only `ApplicationAdminService` rpc that is not about registered applications. */
 export function connectedApplicationsService(messaging: Messaging): GrpcService {
@@ -23,8 +17,7 @@ export function connectedApplicationsService(messaging: Messaging): GrpcService 
       unaryMethod(
         '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService/GetConnectedApplicationsByContext',
         async (request, call) => {
-          validateMessage(request, REQUEST_SCHEMA)
-          const context = decodeMessage(ContextId, request).contextName || call.context
+          const context = decodeRequest(request).contextName || call.context
           call.rights.check(context)
           return encodeMessage(ConnectedApplicationOverview, await overviewOf(messaging, context))
         },

@@ -27,25 +27,14 @@ import {
   type ServerCall,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
-import {
-  type Codec,
-  decodeMessage,
-  encodeMessage,
-  type MessageSchema,
-  messageSchema,
-  type Operation,
-  validateMessage
-} from '../../src/wire/index.js'
+import { encodeMessage, type Operation, requestDecoder } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
-const readMove = requestReader(MoveSegment, messageSchema('admin.MoveSegment'))
-const readComponent = requestReader(Component, messageSchema('Component'))
-const readBalance = requestReader(LoadBalanceRequest, messageSchema('admin.LoadBalanceRequest'))
-const readIdentifier = requestReader(
-  EventProcessorIdentifier,
-  messageSchema('admin.EventProcessorIdentifier')
-)
+const readMove = requestDecoder('admin.MoveSegment', MoveSegment)
+const readComponent = requestDecoder('Component', Component)
+const readBalance = requestDecoder('admin.LoadBalanceRequest', LoadBalanceRequest)
+const readIdentifier = requestDecoder('admin.EventProcessorIdentifier', EventProcessorIdentifier)
 
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.admin.EventProcessorAdminService`. */
 export function processorAdminService({ processors, processorBalancer }: Messaging): GrpcService {
@@ -92,13 +81,6 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
         )
       )
     ]
-  }
-}
-
-function requestReader<T>(codec: Codec<T>, schema: MessageSchema): (request: Buffer) => T {
-  return request => {
-    validateMessage(request, schema)
-    return decodeMessage(codec, request)
   }
 }
 

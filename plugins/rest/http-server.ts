@@ -19,9 +19,8 @@ import {
   overloadError,
   type PortTls
 } from '../../src/wire/index.js'
-import { rejectCrossOriginMutation } from './access/cross-origin.js'
+import { checkHostHeader, rejectCrossOriginMutation } from './access/browser-checks.js'
 import { type AuthGuard, reauthorizeAfterBody } from './access/guard.js'
-import { checkHostHeader } from './access/host-check.js'
 import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
 import { HandlerQueue } from './handler-queue.js'

@@ -1,5 +1,6 @@
+import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
-import type { Clock, Logger, Settings } from '../../src/kernel/index.js'
+import { type Clock, canonicalHost, type Logger, type Settings } from '../../src/kernel/index.js'
 import {
   findTlsEnablingProperty,
   type LocalTls,
@@ -8,8 +9,9 @@ import {
   type TlsPort
 } from '../../src/wire/index.js'
 import { dialTls } from './dial.js'
-import { describeLocally } from './local-tls.js'
+import { allowsClientAuth } from './material/key-pair.js'
 import { parseTlsMaterial, readTlsFiles } from './material/material.js'
+import { certificateHosts, matchesHost } from './material/names.js'
 import { portConfig, type TlsPortConfig } from './port-config.js'
 import { CertificateReloader } from './renewal.js'
 import { TlsPortState } from './tls-port-state.js'
@@ -19,6 +21,8 @@ export interface TlsPortsOptions {
   readonly log: Logger
   readonly checkIntervalMs: number
 }
+
+type Port = Pick<TlsPortState, 'config' | 'material'>
 
 /** Manages all TLS ports of this node. */
 export class TlsPorts implements Tls {
@@ -94,4 +98,33 @@ export function portConfigs(settings: Settings): readonly TlsPortConfig[] {
     ...(hasActuatorPort ? ['actuator' as const] : [])
   ]
   return names.flatMap(name => portConfig(settings, name) ?? [])
+}
+
+/** Describes a port to the commands on this machine. `all` are the node's ports, whose certificates may serve as a client certificate. */
+function describeLocally(port: Port, all: readonly Port[]): LocalTls {
+  const { config, material } = port
+  const hosts = [
+    config.host,
+    ...certificateHosts(material.certificate).map(host => host.replace('*', 'node'))
+  ]
+  return {
+    certificate: material.certificate.toString(),
+    serverName: canonicalHost(hosts.find(host => matchesHost(material.certificate, host)) ?? config.host),
+    client: config.clientAuth === 'require' ? findClientCertificate(port, all) : undefined
+  }
+}
+
+function findClientCertificate(port: Port, all: readonly Port[]): LocalTls['client'] {
+  const authorities = [port.material.context.ca ?? []].flat().map(pem => new X509Certificate(pem))
+  const isTrusted = (one: X509Certificate) => authorities.some(({ publicKey }) => one.verify(publicKey))
+  for (const { config, material } of [port, ...all]) {
+    const { certificate, intermediates } = material
+    if (
+      config.pair.kind === 'pem' &&
+      allowsClientAuth(certificate) &&
+      [certificate, ...intermediates].some(isTrusted)
+    )
+      return { certificateFile: config.pair.chain.path, keyFile: config.pair.key.path }
+  }
+  return undefined
 }

@@ -1,4 +1,5 @@
 import type { Server, Socket } from 'node:net'
+import type { Owner, SharedResource } from '../kernel/index.js'
 
 /** Eviction requires more than this many untrusted connections. A few are expected from health probes and clients about to log in. */
 const UNTRUSTED_EXEMPT_MAX = 8
@@ -88,5 +89,37 @@ export class ConnectionLimit {
   /** Lets the server accept one connection over the limit, provided that an existing connection can be evicted in exchange. */
   #updateServerLimit(): void {
     this.server.maxConnections = this.connectionsMax + (this.#untrustedCount > UNTRUSTED_EXEMPT_MAX ? 1 : 0)
+  }
+}
+
+/**
+ * Shares the connections of a port between contexts and callers. A connection within its owner's share is exempt from eviction. Any other
+ * is served too, but a new connection evicts it when the port is full (see `ConnectionLimit`). So a single tenant can use the whole
+ * port, but cannot lock anyone out.
+ */
+export class ConnectionShares {
+  readonly #claimed = new WeakSet<Socket>()
+
+  constructor(
+    private readonly connections: SharedResource,
+    private readonly trust: (peer: string) => void
+  ) {}
+
+  /**
+   * Charges the connection to the owner of one of its calls, unless it is charged already or the owner has used up its share. Returns
+   * whether it is charged now.
+   */
+  claim(socket: Socket, owner: Owner): boolean {
+    if (this.#claimed.has(socket)) return true
+    if (socket.destroyed) return false
+    const reservation = this.connections.reserve(owner)
+    if (!reservation.tryCharge(1)) {
+      reservation.close()
+      return false
+    }
+    this.#claimed.add(socket)
+    socket.once('close', () => reservation.close())
+    this.trust(`${socket.remoteAddress}:${socket.remotePort}`)
+    return true
   }
 }

@@ -12,8 +12,7 @@ export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { admit, clientOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
-export { ConnectionLimit } from './connection-limit.js'
-export { ConnectionShares } from './connection-shares.js'
+export { ConnectionLimit, ConnectionShares } from './connection-limit.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export { type EventContent, readEventContent, readPayload, readTagText } from './event-content.js'
 export {
@@ -83,7 +82,6 @@ export {
   scanEvent,
   scanEventPayloadType
 } from './scan/event-scan.js'
-export { encodeEventSignal } from './scan/event-signal.js'
 export {
   FieldReader,
   peekEnvelopeField,
@@ -108,6 +106,7 @@ export {
   scanSubscriptionQueryResponse
 } from './scan/response-scan.js'
 export {
+  encodeEventSignal,
   encodeInt64Fields,
   eventWithToken,
   replaceFields,

@@ -1,7 +1,7 @@
 import { chmodSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { readSystemToken } from '../../plugins/access-control/system-token.js'
+import { readSystemToken } from '../../plugins/access-control/fixed-tokens.js'
 import { silentLogger } from '../../src/kernel/index.js'
 
 t.test('rejects an empty system token, and warns about one that other users can read', async t => {

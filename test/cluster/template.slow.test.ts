@@ -1,5 +1,5 @@
 import t from 'tap'
-import { renderClusterTemplate } from '../../plugins/cluster/routes/cluster-template.js'
+import { renderClusterTemplate } from '../../plugins/cluster/routes/cluster-routes.js'
 import { hashToken, PasswordHasher } from '../../src/access/index.js'
 import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
 import { ServerProcess } from '../support/server-process.js'

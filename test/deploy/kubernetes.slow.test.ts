@@ -1,5 +1,5 @@
 import t from 'tap'
-import { issueCertificate } from '../../plugins/tls/certificates/issue.js'
+import { issueCertificate } from '../../plugins/tls/certificates/make-certificates.js'
 import { Namespaces } from '../cluster/processes/namespaces.js'
 import { missingProgram } from '../support/client-checks.js'
 import { becomes } from '../support/retry.js'

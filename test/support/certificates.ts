@@ -4,7 +4,7 @@ import {
   type CertificateRequest,
   type IssuedCertificate,
   issueCertificate
-} from '../../plugins/tls/certificates/issue.js'
+} from '../../plugins/tls/certificates/make-certificates.js'
 
 const DAY_MS = 24 * 60 * 60_000
 

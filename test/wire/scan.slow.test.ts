@@ -84,7 +84,7 @@ const queryRequestSubject: Subject<QueryRequest> = {
     timeoutMs: numberOf(query.processingInstructions, 2),
     clientSupportsStreaming: booleanOf(query.processingInstructions, 8),
     priority: numberOf(query.processingInstructions, 1) ?? 0,
-    numberOfResults: numberOf(query.processingInstructions, 3),
+
     clientId: query.clientId,
     componentName: query.componentName,
     metaData: metaDataText(query.metaData)

@@ -1,6 +1,7 @@
 import {
   type AccessAdministration,
   type ApplicationRecord,
+  findApplication,
   formatGrants,
   mergeGrants,
   parseGrants,
@@ -15,7 +16,7 @@ import {
   Type,
   UserJson
 } from '../../../src/api/index.js'
-import { defineRoute, type HttpRoute, ROLES, ServerError } from '../../../src/wire/index.js'
+import { defineRoute, type HttpRoute, ROLES } from '../../../src/wire/index.js'
 import { stringifyValues } from './changes.js'
 
 const COMMON = { group: 'Access control', adminContext: true }
@@ -59,12 +60,7 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       summary: 'Get a registered application',
       responses: { 200: { description: 'The token is omitted', schema: ApplicationJson } },
       errors: ['AXONIQ-1300'],
-      handle({ params: { name } }) {
-        const application = access.state.applications.find(application => application.name === name)
-        if (application === undefined)
-          throw new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
-        return { json: applicationJson(application) }
-      }
+      handle: ({ params }) => ({ json: applicationJson(findApplication(access.state, params.name)) })
     }),
     defineRoute({
       ...COMMON,

@@ -12,7 +12,7 @@ import {
 } from '../../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, queryValue, requestedContextName } from '../incoming-request.js'
 import { redirect, relativeUrlPrefix } from '../page-route.js'
-import { rejectCrossOriginMutation } from './cross-origin.js'
+import { rejectCrossOriginMutation } from './browser-checks.js'
 import type { Sessions } from './sessions.js'
 
 /**

@@ -9,7 +9,7 @@ import {
   ServerError
 } from '../../../src/wire/index.js'
 import { HTML_RESPONSE_DOC, pageResponse, redirect } from '../page-route.js'
-import { CROSS_ORIGIN_MESSAGE, isCrossOriginMutation } from './cross-origin.js'
+import { CROSS_ORIGIN_MESSAGE, isCrossOriginMutation } from './browser-checks.js'
 import type { ProviderLogins } from './provider-logins.js'
 import type { Sessions } from './sessions.js'
 

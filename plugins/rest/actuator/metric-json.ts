@@ -1,5 +1,5 @@
 import type { Measurement } from '../../../src/kernel/index.js'
-import { PERCENTILE_SUFFIX, percentilesSeconds, QUANTILES } from './percentiles.js'
+import { PERCENTILE_SUFFIX, percentilesSeconds, QUANTILES } from './series.js'
 
 /** Returns the JSON of one metric in `/actuator/metrics`. Its value is the sum of `measurements`, which differ only in their tags. */
 export function metricJson(measurements: readonly Measurement[]): string {

@@ -1,5 +1,5 @@
 import { BUCKET_BOUNDS_MS, groupBy, type Measurement } from '../../../src/kernel/index.js'
-import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
+import { hasPercentiles, percentilesSeconds, QUANTILES } from './series.js'
 
 const BUCKET_BOUNDS = BUCKET_BOUNDS_MS.map(boundMs => String(boundMs / 1000))
 

@@ -1,9 +1,9 @@
 import { gauge, type Logger, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
-import { publicLabelsOf } from './public-labels.js'
 import { addToSeries, contextOf, pickLabels, type SeriesSum } from './series.js'
 import { type SeriesLimits, SeriesTable } from './series-table.js'
 import type { TimeSlice } from './time-slice.js'
 import type { Viewer } from './viewer.js'
+import { publicLabelsOf } from './viewer.js'
 
 export interface ScrapeOptions {
   readonly sources: readonly MetricsSource[]

@@ -5,10 +5,9 @@ import {
   type Measurement,
   type Tags
 } from '../../../src/kernel/index.js'
-import { QUANTILES } from './percentiles.js'
-import { publicLabelsOf } from './public-labels.js'
-import { addToSeries, contextOf, pickLabels, SeriesSum, seriesKey } from './series.js'
+import { addToSeries, contextOf, pickLabels, QUANTILES, SeriesSum, seriesKey } from './series.js'
 import { shorten } from './shorten.js'
+import { publicLabelsOf } from './viewer.js'
 
 /** The limits on series with private labels, whose values clients choose. */
 export interface SeriesLimits {

@@ -2,7 +2,19 @@ import { readdirSync } from 'node:fs'
 import { availableParallelism, cpus, loadavg } from 'node:os'
 import { memoryUsage } from 'node:process'
 import { getHeapStatistics } from 'node:v8'
-import { gauge, type KernelInfo, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
+import {
+  type Clock,
+  counter,
+  DurationHistogram,
+  gauge,
+  histogram,
+  type KernelInfo,
+  LOG_LEVELS,
+  type LoggerControl,
+  type Measurement,
+  type MetricsSource,
+  type Timer
+} from '../../../src/kernel/index.js'
 import { fileDescriptorLimit } from '../../../src/wire/index.js'
 
 /** Reports process and system metrics, under the names that dashboards for Axon Server use. */
@@ -106,5 +118,49 @@ function recentUsage(read: () => Times): () => number {
     usage = Math.min(1, (now.used - before.used) / availableMs)
     before = now
     return usage
+  }
+}
+
+/** Reports the number of log records by level, for alerting. */
+export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecords'>): MetricsSource {
+  return {
+    *measurements() {
+      for (const level of LOG_LEVELS) {
+        if (level === 'OFF' || level === 'FATAL') continue
+        const value = logging.records().get(level) ?? 0
+        const tags = { level: level.toLowerCase() }
+        yield counter('logback.events', 'Log records written', value, tags)
+      }
+      const help = 'Log records dropped because standard output or the log file could not accept them'
+      yield counter('myelin.log.dropped', help, logging.droppedRecords())
+    }
+  }
+}
+
+const INTERVAL_MS = 50
+
+/** Measures how long the event loop is blocked, by how late a timer fires. Every call on this node waits about that long. */
+export class LoopDelay implements MetricsSource {
+  readonly #delays = new DurationHistogram()
+  #timer: Timer
+
+  constructor(private readonly clock: Pick<Clock, 'after' | 'monotonicMs'>) {
+    this.#timer = this.#schedule()
+  }
+
+  *measurements(): Iterable<Measurement> {
+    yield histogram('myelin.loop.delay', 'Event loop delay: how late a 50 ms timer fires', this.#delays)
+  }
+
+  close(): void {
+    this.#timer.cancel()
+  }
+
+  #schedule(): Timer {
+    const dueMs = this.clock.monotonicMs() + INTERVAL_MS
+    return this.clock.after(INTERVAL_MS, () => {
+      this.#delays.record(Math.max(0, this.clock.monotonicMs() - dueMs))
+      this.#timer = this.#schedule()
+    })
   }
 }

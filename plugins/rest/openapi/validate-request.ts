@@ -1,3 +1,4 @@
+import { parseBoolean } from '../../../src/kernel/index.js'
 import {
   BadRequest,
   type BodyDescription,
@@ -8,10 +9,6 @@ import {
 } from '../../../src/wire/index.js'
 import { type IncomingRequest, parseJsonBody } from '../incoming-request.js'
 import { allowNulls, deleteNulls } from './schemas.js'
-
-/** The boolean spellings that Spring accepts. Existing scripts rely on them. */
-const TRUE = /^(true|yes|on|1)$/i
-const FALSE = /^(false|no|off|0)$/i
 
 /** Ajv caches by object identity, so each body schema is derived only once. */
 const bodySchemas = new WeakMap<JsonSchema, JsonSchema>()
@@ -78,6 +75,7 @@ function convert(text: string, { type }: JsonSchema): unknown {
   const types = [type].flat()
   if (types.includes('integer') && /^-?\d+$/.test(text)) return Number(text)
   if (types.includes('number') && /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(text)) return Number(text)
-  if (types.includes('boolean') && (TRUE.test(text) || FALSE.test(text))) return TRUE.test(text)
+  // Existing scripts rely on the boolean spellings that Spring accepts.
+  if (types.includes('boolean')) return parseBoolean(text) ?? text
   return text
 }

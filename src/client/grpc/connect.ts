@@ -1,9 +1,9 @@
 import { createSecureContext } from 'node:tls'
-import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
+import { type ChannelCredentials, credentials, Metadata } from '@grpc/grpc-js'
 import type { Client } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import { Session } from '../calls/session.js'
-import { abortable } from '../calls/waiting.js'
+import { abortable, within } from '../calls/waiting.js'
 import {
   checkArray,
   checkInteger,
@@ -14,12 +14,11 @@ import {
   invalid
 } from '../check.js'
 import { createClient } from '../client.js'
-import { reasonOf } from '../errors.js'
-import { resolveOptions } from '../options.js'
+import { ConnectionError, reasonOf } from '../errors.js'
+import { type ResolvedOptions, resolveOptions } from '../options.js'
 import type { Schema } from '../types.js'
 import { ClusterChannel } from './cluster-channel.js'
 import type { ConnectOptions, TlsOptions } from './connect-options.js'
-import { headersOf } from './headers.js'
 
 const MEMBERS = [
   'servers',
@@ -35,6 +34,9 @@ const MEMBERS = [
 const ADDRESS = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i
 /** Limits a response. It is far above the server's default limit of 4 MiB, which an operator may raise. */
 const MESSAGE_BYTES_MAX = 256 * 1024 * 1024
+
+const TOKEN_TIMEOUT_MS = 10_000
+const HEADER_VALUE = /^[ -~]+$/
 
 /**
  * Connects to a node of a cluster, and resolves once that node has accepted the client. From then on, the client reconnects by itself.
@@ -103,4 +105,45 @@ function secureCredentials(tls: TlsOptions = {}): ChannelCredentials {
   } catch (cause) {
     throw new TypeError(`tls is not valid: ${reasonOf(cause)}`, { cause })
   }
+}
+
+/** Returns a function that supplies the headers of each call. */
+function headersOf(
+  { clientId, clock }: ResolvedOptions,
+  context: string,
+  token: ConnectOptions['token']
+): () => Metadata | Promise<Metadata> {
+  if (!isHeaderValue(context)) throw invalid('context', 'the name of a context', context)
+  const common = new Metadata()
+  common.set('axoniq-context', context)
+  if (isHeaderValue(clientId)) common.set('axoniq-clientid', clientId)
+  if (typeof token !== 'function') {
+    const headers = token === undefined ? common : withToken(common, token)
+    return () => headers
+  }
+  const fetchToken = async () => ({ value: await token() })
+  return async () => {
+    // An identity provider that is down is retried like a node that is down.
+    const fetched = await within(clock, TOKEN_TIMEOUT_MS, fetchToken()).catch((cause: unknown) => {
+      throw new ConnectionError(`The token function failed: ${reasonOf(cause)}`, { cause })
+    })
+    if (fetched === undefined)
+      throw new ConnectionError(`The token function took more than ${TOKEN_TIMEOUT_MS} ms`)
+    return withToken(common, fetched.value)
+  }
+}
+
+function withToken(common: Metadata, token: unknown): Metadata {
+  // The message must not quote the value, which may be a secret.
+  if (!isHeaderValue(token))
+    throw new TypeError(
+      'token must be a non-empty string of printable ASCII characters, without a line break'
+    )
+  const headers = common.clone()
+  headers.set('axoniq-access-token', token)
+  return headers
+}
+
+function isHeaderValue(value: unknown): value is string {
+  return typeof value === 'string' && HEADER_VALUE.test(value)
 }

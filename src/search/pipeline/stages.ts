@@ -4,9 +4,8 @@ import { Compiler, checkArity, resultColumnName } from '../expressions/compiler.
 import type { ColumnReader } from '../expressions/event-columns.js'
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
-import { isTrue, toGroupKey, type Value } from '../values/value.js'
-import { Limit } from './limit.js'
-import type { RowId, RowSink } from './row.js'
+import { compare, isTrue, toGroupKey, type Value } from '../values/value.js'
+import type { Row, RowId, RowSink } from './row.js'
 
 /** One stage of a query pipeline. Stages are separated by `|`. */
 export interface Stage {
@@ -162,4 +161,58 @@ function columnsOf(terms: readonly Term[]): string[] {
 function cellReader(columns: readonly string[]): (values: readonly Value[]) => ColumnReader {
   const indexes = new Map(columns.map((column, index) => [column, index]))
   return values => column => values[indexes.get(column) ?? -1] ?? null
+}
+
+/** Retains only the `count` rows with the highest ids. */
+class Limit implements RowSink {
+  /** The ids from index `#first` onward are live and in ascending order. Earlier ids have been evicted, and are trimmed periodically. */
+  #ids: RowId[] = []
+  #first = 0
+  readonly #keys = new Set<RowId['key']>()
+
+  constructor(
+    private readonly count: number,
+    private readonly next: RowSink
+  ) {}
+
+  put(row: Row): void {
+    const { id } = row
+    if (!this.#keys.has(id.key)) {
+      const index = this.#insertionIndex(id)
+      if (this.#keys.size >= this.count && index === this.#first) return
+      this.#ids.splice(index, 0, id)
+      this.#keys.add(id.key)
+      if (this.#keys.size > this.count) this.#evictLowest()
+    }
+    this.next.put(row)
+  }
+
+  remove(id: RowId): void {
+    if (!this.#keys.delete(id.key)) return
+    this.#ids.splice(
+      this.#ids.findLastIndex(({ key }) => key === id.key),
+      1
+    )
+    this.next.remove(id)
+  }
+
+  #evictLowest(): void {
+    const lowest = this.#ids[this.#first++]!
+    this.#keys.delete(lowest.key)
+    this.next.remove(lowest)
+    if (this.#first < this.count) return
+    this.#ids = this.#ids.slice(this.#first)
+    this.#first = 0
+  }
+
+  #insertionIndex({ values }: RowId): number {
+    let low = this.#first
+    let high = this.#ids.length
+    // The binary search probes the end first, because events arrive in id order.
+    for (let probe = high - 1; low < high; probe = (low + high) >>> 1) {
+      if (compare(this.#ids[probe]!.values, values) < 0) low = probe + 1
+      else high = probe
+    }
+    return low
+  }
 }

@@ -1,7 +1,5 @@
 import { type Numeric, parseNumber } from '../values/numbers.js'
 import { QueryError } from './query-error.js'
-import { timeUnit } from './time-window.js'
-import { type Token, tokenize, unquote } from './tokens.js'
 
 /** A node of the syntax tree. Operators and lists are represented as calls. Call names are lowercase. `at` is the offset in the query. */
 export type Term = { readonly at: number; readonly alias?: string } & (
@@ -40,6 +38,35 @@ const OPERATOR_PRECEDENCE = new Map(
   })
 )
 const PRECEDENCE = { not: 3, infixFunction: 6, sign: 9 }
+
+export interface Token {
+  readonly kind: 'word' | 'number' | 'text' | 'sign' | 'end'
+  /** The source text, including any quotes. */
+  readonly text: string
+  readonly at: number
+}
+
+const PATTERNS = [
+  ['word', /[A-Za-z_]\w*/y],
+  ['number', /(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?/iy],
+  ['text', /"(\\"|[^"\r\n])*"|'(\\'|[^'\r\n])*'/y],
+  ['sign', /<=|>=|<>|!=|[-+*/%<>=|,.()[\]]/y]
+] as const
+
+const DAY_MS = 86_400_000
+
+/** Returns the time `amount` units before `nowMs`. */
+type TimeUnit = (nowMs: number, amount: number) => number
+
+const SPELLINGS: Readonly<Record<string, TimeUnit>> = {
+  'sec second': (nowMs, amount) => nowMs - amount * 1000,
+  'min minute': (nowMs, amount) => nowMs - amount * 60_000,
+  'hr hour': (nowMs, amount) => nowMs - amount * 3_600_000,
+  day: (nowMs, amount) => nowMs - amount * DAY_MS,
+  'wk week': (nowMs, amount) => nowMs - Math.trunc(7 * amount) * DAY_MS,
+  'mo mon month': (nowMs, amount) => monthsBefore(nowMs, Math.trunc(amount)),
+  'yr year': (nowMs, amount) => monthsBefore(nowMs, 12 * Math.trunc(amount))
+}
 
 /** Parses a query by precedence climbing. Throws a `QueryError` that gives the position and what was expected there. */
 export class Parser {
@@ -166,4 +193,49 @@ function precedenceOf({ kind, text }: Token): number {
   const name = text.toLowerCase()
   const isFunction = kind === 'word' && name !== 'as' && name !== 'not'
   return OPERATOR_PRECEDENCE.get(name) ?? (isFunction ? PRECEDENCE.infixFunction : 0)
+}
+
+/** Splits a query into tokens. The last token always has kind `end`. */
+function tokenize(query: string): Token[] {
+  const tokens: Token[] = []
+  for (let at = 0; at < query.length; ) {
+    if (/\s/.test(query[at]!)) at++
+    else {
+      const token = tokenAt(query, at)
+      tokens.push(token)
+      at += token.text.length
+    }
+  }
+  return [...tokens, { kind: 'end', text: '', at: query.length }]
+}
+
+/** Returns the content of a string token. Only the quote character is unescaped, so that regular expressions keep their backslashes. */
+function unquote({ text }: Token): string {
+  return text.slice(1, -1).replaceAll(`\\${text[0]}`, text[0]!)
+}
+
+function tokenAt(query: string, at: number): Token {
+  for (const [kind, pattern] of PATTERNS) {
+    pattern.lastIndex = at
+    const text = pattern.exec(query)?.[0]
+    if (text !== undefined) return { kind, text, at }
+  }
+  const found = query[at]!
+  if (`"'`.includes(found)) throw new QueryError(at, `expected a closing ${found} on the same line`)
+  throw new QueryError(at, `expected a name, a number, a quoted string or an operator, but found ${found}`)
+}
+
+/** Looks up the unit of a time window such as `last 2 hours`, singular or plural. Returns undefined for an unknown unit. */
+function timeUnit(word: string): TimeUnit | undefined {
+  const singular = word.toLowerCase().replace(/s$/, '')
+  return Object.entries(SPELLINGS).find(([names]) => names.split(' ').includes(singular))?.[1]
+}
+
+function monthsBefore(nowMs: number, months: number): number {
+  const date = new Date(nowMs)
+  const day = date.getDate()
+  date.setMonth(date.getMonth() - months)
+  // One month before March 31 is the last day of February.
+  if (date.getDate() !== day) date.setDate(0)
+  return Number.isNaN(date.getTime()) ? -months * Number.POSITIVE_INFINITY : date.getTime()
 }

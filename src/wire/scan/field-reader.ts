@@ -127,15 +127,6 @@ export class FieldReader {
     return text
   }
 
-  /** Skips a string, but rejects invalid UTF-8 as `string` does. Has a fast path for ASCII, which is the common case. */
-  skipString(): void {
-    const start = this.bytes()
-    const { buffer, position: end } = this
-    let bits = 0
-    for (let i = start; i < end; i++) bits |= buffer[i] as number
-    if (bits >= 0x80) this.#checkUtf8(start)
-  }
-
   /** Returns a reader for the embedded message at the current position, and advances past it. */
   message(): FieldReader {
     const start = this.bytes()

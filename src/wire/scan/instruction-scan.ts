@@ -6,7 +6,7 @@ export const PROCESSING_KEYS = {
   routingKey: 0,
   priority: 1,
   timeout: 2,
-  numberOfResults: 3,
+
   serverSupportsStreaming: 7,
   clientSupportsStreaming: 8
 } as const

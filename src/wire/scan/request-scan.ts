@@ -27,8 +27,6 @@ export interface ScannedQuery {
   readonly timeoutMs: number | undefined
   readonly clientSupportsStreaming: boolean
   readonly priority: number
-  /** The requested number of results: -1 for all, undefined if the request sets none. */
-  readonly numberOfResults: number | undefined
   readonly clientId: string
   readonly componentName: string
 }
@@ -55,7 +53,6 @@ export function scanQueryRequest(request: Buffer): ScannedQuery {
     timeoutMs: fields.timeoutMs,
     clientSupportsStreaming: fields.clientSupportsStreaming ?? false,
     priority: fields.priority ?? 0,
-    numberOfResults: fields.numberOfResults,
     clientId: fields.clientId,
     componentName: fields.componentName
   }
@@ -74,7 +71,6 @@ class RequestFields {
   routingKey: string | undefined
   priority: number | undefined
   timeoutMs: number | undefined
-  numberOfResults: number | undefined
   clientSupportsStreaming: boolean | undefined
 
   constructor(request: Buffer, tags: typeof QUERY_TAGS) {
@@ -95,7 +91,6 @@ class RequestFields {
     if (key === PROCESSING_KEYS.routingKey) this.routingKey ??= text ?? ''
     else if (key === PROCESSING_KEYS.priority) this.priority ??= number ?? 0
     else if (key === PROCESSING_KEYS.timeout) this.timeoutMs ??= number ?? 0
-    else if (key === PROCESSING_KEYS.numberOfResults) this.numberOfResults ??= number ?? 0
     else if (key === PROCESSING_KEYS.clientSupportsStreaming)
       this.clientSupportsStreaming ??= boolean ?? false
   }

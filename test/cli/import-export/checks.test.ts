@@ -1,7 +1,6 @@
 import t from 'tap'
 import { Connection } from '../../../src/cli/commands/import-export/connection.js'
-import { preflight } from '../../../src/cli/commands/import-export/preflight.js'
-import { SequenceCheck } from '../../../src/cli/commands/import-export/sequence-check.js'
+import { preflight, SequenceCheck } from '../../../src/cli/commands/import-export/preflight.js'
 import { ServerLog } from '../../../src/cli/commands/import-export/server-log.js'
 import { Progress } from '../../../src/cli/progress.js'
 import { type Client, ConnectionError, MyelinError, rpcs } from '../../../src/client/index.js'

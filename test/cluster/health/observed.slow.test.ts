@@ -1,5 +1,5 @@
 import t from 'tap'
-import { upgradeHealth } from '../../../plugins/cluster/upgrade-health.js'
+import { upgradeHealth } from '../../../plugins/cluster/health.js'
 import { createNodes, join, type MemoryNodes, until, withoutJournal } from '../memory/memory-nodes.js'
 
 /** Waits until a node reports exactly these findings, each written as `kind nodes contexts`. */

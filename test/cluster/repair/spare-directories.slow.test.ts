@@ -1,5 +1,5 @@
 import t from 'tap'
-import { scrubMetrics } from '../../../plugins/cluster/scrub-metrics.js'
+import { scrubMetrics } from '../../../plugins/cluster/metrics.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, scrub, write } from './corruption.js'

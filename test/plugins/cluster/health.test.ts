@@ -1,7 +1,6 @@
 import t from 'tap'
-import { clusterHealth } from '../../../plugins/cluster/cluster-health.js'
-import { clusterMetrics } from '../../../plugins/cluster/cluster-metrics.js'
-import { raftHealth } from '../../../plugins/cluster/raft-health.js'
+import { clusterHealth, raftHealth } from '../../../plugins/cluster/health.js'
+import { clusterMetrics } from '../../../plugins/cluster/metrics.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
 async function threeNodes() {

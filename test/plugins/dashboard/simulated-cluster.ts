@@ -1,6 +1,5 @@
 import type { Test } from 'tap'
-import { dashboardPages } from '../../../plugins/dashboard/documents.js'
-import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
+import { dashboardPages, fileRoutes } from '../../../plugins/dashboard/documents.js'
 import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
 import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'

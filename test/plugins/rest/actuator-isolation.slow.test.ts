@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap'
 import { createAuthGuard } from '../../../plugins/rest/access/guard.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
-import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator-routes.js'
-import { LoopDelay } from '../../../plugins/rest/meters/loop-delay.js'
+import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator.js'
+import { LoopDelay } from '../../../plugins/rest/meters/process-meters.js'
 import {
   counter,
   DurationHistogram,

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { diskSpaceHealth, mountPoint } from '../../../plugins/cluster/disk-space.js'
-import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator-routes.js'
+import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator.js'
 import { prometheusLines } from '../../../plugins/rest/actuator/prometheus-text.js'
 import { restOptions } from '../../../plugins/rest/rest-options.js'
 import { createSettings } from '../../../src/kernel/config/index.js'

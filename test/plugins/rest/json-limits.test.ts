@@ -1,5 +1,5 @@
 import t from 'tap'
-import { checkJsonValues } from '../../../plugins/rest/json-limits.js'
+import { checkJsonValues } from '../../../plugins/rest/incoming-request.js'
 
 t.test('limits the values of a JSON body by operation, and ignores the content of strings', async t => {
   const list = (length: number) => JSON.stringify(Array(length).fill(0))

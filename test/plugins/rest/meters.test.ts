@@ -1,7 +1,6 @@
 import t from 'tap'
 import { diskMeters } from '../../../plugins/cluster/disk-space.js'
-import { logMeters } from '../../../plugins/rest/meters/log-meters.js'
-import { processMeters } from '../../../plugins/rest/meters/process-meters.js'
+import { logMeters, processMeters } from '../../../plugins/rest/meters/process-meters.js'
 import { RequestMeters } from '../../../plugins/rest/meters/request-meters.js'
 import { type KernelInfo, ManualClock, type MetricsSource } from '../../../src/kernel/index.js'
 import { inject, serve, textRoute } from './fixtures.js'

@@ -2,17 +2,24 @@ import { createHash } from 'node:crypto'
 import { rpcs } from '../../../client/index.js'
 import type { Progress } from '../../progress.js'
 import { Appender, shrunkError, type Transaction, takeTransaction } from './append.js'
-import { isSameEvent, type Pair, readPairs } from './compare.js'
 import { type CallError, isRefusal } from './connection.js'
 import {
   BATCH_EVENTS_MAX,
+  classicView,
+  EventCursor,
   type EventLog,
   encodeTags,
   type LogEvent,
   type Tag,
   type TokenRange
 } from './event-log.js'
+import { formatLine } from './format-line.js'
 import type { ServerLog } from './server-log.js'
+
+export interface Pair {
+  readonly source: LogEvent
+  readonly target: LogEvent
+}
 
 /**
  * Copies events to the same tokens of a target context, and verifies them. It keeps no state outside the target: every append is
@@ -183,4 +190,33 @@ function without(tags: readonly Tag[], others: readonly Tag[]): Tag[] {
   const keyOf = (tag: Tag) => encodeTags([tag]).toString('latin1')
   const excluded = new Set(others.map(keyOf))
   return tags.filter(tag => !excluded.has(keyOf(tag)))
+}
+
+/** Reads a range of both logs, and yields the events with the same token side by side. */
+async function* readPairs(source: EventLog, target: EventLog, range: TokenRange): AsyncGenerator<Pair[]> {
+  const cursor = new EventCursor(target.read(range))
+  try {
+    for await (const batch of source.read(range)) {
+      const others = await cursor.take(batch.length)
+      yield batch.map((event, i) => ({ source: event, target: others[i]! }))
+    }
+  } finally {
+    await cursor.close()
+  }
+}
+
+/** Returns whether the target has the source's event. Only the order of fields may differ. Tags are not compared, because they can change. */
+function isSameEvent({ source, target }: Pair): boolean {
+  if (source.api !== target.api)
+    // If both APIs describe an event completely, it may be read back through the other one.
+    return contentOf(asClassic(source)) === contentOf(asClassic(target))
+  return source.bytes.equals(target.bytes) || contentOf(source) === contentOf(target)
+}
+
+function asClassic(event: LogEvent): LogEvent {
+  return { ...event, api: 'aggregate', bytes: classicView(event) }
+}
+
+function contentOf(event: LogEvent): string {
+  return formatLine({ ...event, tags: undefined })
 }

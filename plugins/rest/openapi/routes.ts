@@ -2,6 +2,54 @@ import { Type } from '../../../src/api/index.js'
 import { readBundledFile } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { HTML_RESPONSE_DOC, redirect } from '../page-route.js'
+import { openApiDocument } from './document.js'
+
+const DOCUMENTATION = { method: 'GET', operation: 'OPEN', group: 'Documentation' } as const
+const DOCUMENTS = [
+  { path: '/v3/api-docs', root: '..', prefix: '/', summary: 'Get the OpenAPI document of this port' },
+  { path: '/v3/api-docs/api', root: '../..', prefix: '/v1/', summary: 'Get the OpenAPI document of /v1' }
+]
+const SWAGGER_CONFIG = { url: '../v3/api-docs', validatorUrl: '' }
+
+/** Returns the routes that serve the OpenAPI documents. Each document is built from `allRoutes` when it is first requested. */
+export function openApiRoutes(
+  { product, version }: { readonly product: string; readonly version: string },
+  allRoutes: () => readonly HttpRoute[]
+): HttpRoute[] {
+  const documents = DOCUMENTS.map(({ path, root, prefix, summary }) => {
+    const routes = () => allRoutes().filter(route => route.path.startsWith(prefix))
+    let body: Buffer | undefined
+    return defineRoute({
+      ...DOCUMENTATION,
+      path,
+      summary,
+      responses: {
+        200: {
+          description: 'An OpenAPI 3.1 document',
+          schema: Type.Object({ openapi: Type.String(), info: Type.Object({}), paths: Type.Object({}) })
+        }
+      },
+      handle() {
+        body ??= Buffer.from(JSON.stringify(openApiDocument(routes(), { product, version, root })))
+        return { type: 'application/json', body }
+      }
+    })
+  })
+  const config = defineRoute({
+    ...DOCUMENTATION,
+    path: '/v3/api-docs/swagger-config',
+    summary: 'Get the configuration for Swagger UI',
+    responses: {
+      200: {
+        description: '`url` is relative to the Swagger UI page',
+        schema: Type.Object({ url: Type.String(), validatorUrl: Type.String() }),
+        example: SWAGGER_CONFIG
+      }
+    },
+    handle: () => ({ json: SWAGGER_CONFIG })
+  })
+  return [...documents, config]
+}
 
 /** The Content Security Policy. It allows `data:` images, because Swagger UI's stylesheet embeds its icons that way. */
 const POLICY =
@@ -37,21 +85,21 @@ const FILE_TYPES: ReadonlyMap<string, string> = new Map([
   ['swagger-ui-bundle.js.LICENSE.txt', 'text/plain; charset=utf-8']
 ])
 
-const COMMON = { method: 'GET', operation: 'AUTHENTICATED', group: 'Documentation' } as const
+const SWAGGER = { method: 'GET', operation: 'AUTHENTICATED', group: 'Documentation' } as const
 
 /** Returns the routes of Swagger UI. Each file is read when it is first requested, and then cached. */
 export function swaggerRoutes(): HttpRoute[] {
   const files = new Map<string, Buffer>([['start.js', Buffer.from(START)]])
   return [
     defineRoute({
-      ...COMMON,
+      ...SWAGGER,
       path: '/swagger-ui.html',
       summary: 'Redirect to Swagger UI',
       responses: { 302: { description: 'Redirects to `swagger-ui/index.html`' } },
       handle: ({ url }) => redirect(`swagger-ui/index.html${/\?.*/.exec(url)?.[0] ?? ''}`)
     }),
     defineRoute({
-      ...COMMON,
+      ...SWAGGER,
       path: '/swagger-ui/index.html',
       summary: 'Show Swagger UI',
       responses: {
@@ -65,7 +113,7 @@ export function swaggerRoutes(): HttpRoute[] {
       })
     }),
     defineRoute({
-      ...COMMON,
+      ...SWAGGER,
       path: '/swagger-ui/:file',
       operation: 'OPEN',
       summary: 'Get a script or stylesheet of Swagger UI',
