@@ -53,7 +53,7 @@ export default definePlugin({
   kernel: '*',
   services: [
     provide(ClusterToken, CLUSTER_DEPENDENCIES, createCluster),
-    provide(ClusterAdministration, ClusterToken, cluster => new ClusterAdministration({ cluster })),
+    provide(ClusterAdministration, ClusterToken, cluster => new ClusterAdministration(cluster)),
     provide(Administration, ClusterAdministration),
     provide(AccessAdministration, ClusterToken, cluster => new ClusterAccess(cluster, new PasswordHasher())),
     provide(FormationStatus, {}, () => ({})),

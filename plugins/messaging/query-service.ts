@@ -34,7 +34,7 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
   }
 }
 
-export interface QueryCallDeps {
+interface QueryCallDeps {
   readonly queries: QueryRouter
   readonly interception: Interception
   readonly intake: RequestIntake

@@ -100,7 +100,7 @@ const FREE_FAILURES = 5
 const FIRST_WAIT_MS = 1_000
 const WAIT_MS_MAX = 60_000
 /** Failed logins for a key are forgotten after this long without a new failure. */
-export const FAILURE_TTL_MS = 15 * 60_000
+const FAILURE_TTL_MS = 15 * 60_000
 
 interface Failures {
   readonly count: number

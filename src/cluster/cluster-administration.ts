@@ -1,5 +1,5 @@
 import { LeaderChanges } from '../consensus/index.js'
-import { Mutex } from '../kernel/index.js'
+import { groupBy, Mutex } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type {
   Administration,
@@ -29,10 +29,6 @@ import {
   toNodeInfo
 } from './metadata/records.js'
 
-export interface ClusterAdministrationOptions {
-  readonly cluster: Cluster
-}
-
 /** Axon Framework's `AxonServerContainerUtils` names this node when it creates a context, whatever the node is really called. */
 const TEST_HELPER_NODE = 'axonserver'
 /** A join can take many seconds, and each request that waits behind it holds its memory. */
@@ -40,50 +36,53 @@ const PENDING_INITIALISATIONS_MAX = 16
 
 /** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
 export class ClusterAdministration implements Administration {
+  readonly #cluster: Cluster
   /** Serialises `initialise` and `join`. Otherwise an operator, `standalone` and `autocluster` could bootstrap two clusters. */
   readonly #initialisation = new Mutex()
   readonly #health = new HealthEvaluator()
   readonly #leaderChanges = new LeaderChanges({
-    monotonicMs: () => this.options.cluster.options.clock.monotonicMs()
+    monotonicMs: () => this.#cluster.options.clock.monotonicMs()
   })
   #hasRequestedJoin = false
 
-  constructor(private readonly options: ClusterAdministrationOptions) {}
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
 
   get node(): string {
-    return this.options.cluster.view.node
+    return this.#cluster.view.node
   }
 
   get cluster(): string | undefined {
-    const { metadata, membershipState } = this.options.cluster.admin
+    const { metadata, membershipState } = this.#cluster.admin
     return metadata.cluster ?? membershipState?.cluster
   }
 
   get isInitialised(): boolean {
-    const { metadata, membershipState } = this.options.cluster.admin
+    const { metadata, membershipState } = this.#cluster.admin
     return metadata.initialised || membershipState?.kind === 'joining'
   }
 
   get isAdminNode(): boolean {
-    const { metadata } = this.options.cluster.admin
+    const { metadata } = this.#cluster.admin
     if (!metadata.initialised) return false
     return metadata.nodes.length === 0 || this.#isMember(metadata.admin)
   }
 
   get isJoining(): boolean {
-    const { admin, options } = this.options.cluster
+    const { admin, options } = this.#cluster
     if (!this.isInitialised) return options.formation?.reason !== undefined
     return this.#hasRequestedJoin && admin.ownId !== undefined && !admin.metadata.areRolesSettled(admin.ownId)
   }
 
   get isRejoining(): boolean {
-    return this.options.cluster.rejoiner.isInProgress
+    return this.#cluster.rejoiner.isInProgress
   }
 
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
     return this.#runInitialisation(async () => {
       for (const name of contexts) checkName(name)
-      const { admin, record, changes, options } = this.options.cluster
+      const { admin, record, changes, options } = this.#cluster
       if (this.isInitialised) {
         // Repeating the command succeeds on the node that bootstrapped the cluster.
         if (record === undefined || record.member === BOOTSTRAP_MEMBER_ID) return
@@ -108,10 +107,14 @@ export class ClusterAdministration implements Administration {
   applyTemplate(template: ClusterTemplate): Promise<void> {
     return this.#runInitialisation(async () => {
       if (this.isInitialised) return
-      const { cluster } = this.options
-      const { randomId, describe } = cluster.options
-      await cluster.admin.bootstrap()
-      await cluster.changes.send({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
+      const { randomId, describe } = this.#cluster.options
+      await this.#cluster.admin.bootstrap()
+      await this.#cluster.changes.send({
+        kind: 'applyTemplate',
+        cluster: randomId(),
+        node: describe(),
+        template
+      })
     })
   }
 
@@ -119,7 +122,7 @@ export class ClusterAdministration implements Administration {
     return this.#runInitialisation(async () => {
       signal?.throwIfAborted()
       this.#hasRequestedJoin = true
-      await this.options.cluster.joiner.join(request)
+      await this.#cluster.joiner.join(request)
     })
   }
 
@@ -160,7 +163,7 @@ export class ClusterAdministration implements Administration {
     const { context, replicationGroup, roles = [], metaData = {}, dcbContext } = request
     this.#requireAdminNode()
     checkName(context)
-    const stores = await this.options.cluster.storeSelector.fieldsFor(context, dcbContext === true)
+    const stores = await this.#cluster.storeSelector.fieldsFor(context, dcbContext === true)
     return this.#submit({
       kind: 'createContext',
       name: context,
@@ -190,23 +193,20 @@ export class ClusterAdministration implements Administration {
   }
 
   nodes(): NodeInfo[] {
-    const { cluster } = this.options
-    const { nodes } = cluster.admin.metadata
-    if (nodes.length === 0) return [toNodeInfo(cluster.options.describe(), true)]
-    const connected = new Set([cluster.record?.name, ...cluster.connected()])
+    const { nodes } = this.#cluster.admin.metadata
+    if (nodes.length === 0) return [toNodeInfo(this.#cluster.options.describe(), true)]
+    const connected = new Set([this.#cluster.record?.name, ...this.#cluster.connected()])
     return nodes
       .filter(({ leaving }) => leaving === undefined)
-      .map(node => toNodeInfo(node, connected.has(node.name) && !cluster.reports.isEmpty(node.name)))
+      .map(node => toNodeInfo(node, connected.has(node.name) && !this.#cluster.reports.isEmpty(node.name)))
   }
 
   groups(): GroupInfo[] {
-    const { metadata } = this.options.cluster.admin
+    const { metadata } = this.#cluster.admin
     if (!metadata.initialised) return []
-    const byGroup = new Map(metadata.groups.map(({ name }) => [name, [] as ContextRecord[]]))
-    for (const context of [metadata.admin, ...metadata.contexts])
-      byGroup.get(context.replicationGroup)?.push(context)
+    const byGroup = groupBy(this.#allContexts(), context => context.replicationGroup)
     return metadata.groups.map(group => {
-      const contexts = byGroup.get(group.name)!
+      const contexts = byGroup.get(group.name) ?? []
       const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]
       return {
         name: group.name,
@@ -220,7 +220,7 @@ export class ClusterAdministration implements Administration {
 
   /** Returns the contexts. If this node is not a member of `_admin`, it returns only the contexts that it belongs to. */
   contexts(): ContextDescription[] {
-    const { metadata } = this.options.cluster.admin
+    const { metadata } = this.#cluster.admin
     return this.#shownContexts().map(context => {
       const group = metadata.groupOf(context)
       return {
@@ -236,13 +236,11 @@ export class ClusterAdministration implements Administration {
   }
 
   groupIds(): Map<string, number> {
-    const { metadata } = this.options.cluster.admin
-    const contexts = metadata.initialised ? [metadata.admin, ...metadata.contexts] : []
-    return new Map(contexts.map(({ name, group }) => [name, group]))
+    return new Map(this.#allContexts().map(({ name, group }) => [name, group]))
   }
 
   replicas(): ReplicaStatus[] {
-    return this.options.cluster.replicas.list()
+    return this.#cluster.replicas.list()
   }
 
   health(isVisible?: (context: string) => boolean): HealthReport {
@@ -254,17 +252,17 @@ export class ClusterAdministration implements Administration {
   }
 
   onChange(listener: () => void): void {
-    this.options.cluster.onChange(listener)
+    this.#cluster.onChange(listener)
   }
 
   async transferLeadership(context: string, node?: string): Promise<string> {
-    const { metadata } = this.options.cluster.admin
+    const { metadata } = this.#cluster.admin
     const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
     if (record === undefined) throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
     if (node !== undefined && !metadata.groupOf(record).members.some(member => member.node === node)) {
       throw new ServerError('AXONIQ-2307', `${node} is not a member of context ${context}`)
     }
-    return this.options.cluster.transferLeadership(record, node)
+    return this.#cluster.transferLeadership(record, node)
   }
 
   async #runInitialisation(task: () => Promise<void>): Promise<void> {
@@ -278,31 +276,33 @@ export class ClusterAdministration implements Administration {
 
   /** In a cluster of one node, replaces `TEST_HELPER_NODE` with the name of that node. */
   #withSoleNode(roles: readonly NodeAndRole[]): readonly NodeAndRole[] {
-    const [sole, ...others] = this.options.cluster.admin.metadata.nodes
+    const [sole, ...others] = this.#cluster.admin.metadata.nodes
     if (sole === undefined || others.length > 0) return roles
     return roles.map(member => (member.node === TEST_HELPER_NODE ? { ...member, node: sole.name } : member))
   }
 
   #facts(): ClusterObservation {
-    const { cluster } = this.options
-    const { metadata } = cluster.admin
+    const { metadata } = this.#cluster.admin
     return observeCluster({
-      node: cluster.record?.name ?? this.node,
-      notJoined: cluster.notJoined,
-      http: cluster.options.http,
+      node: this.#cluster.record?.name ?? this.node,
+      notJoined: this.#cluster.notJoined,
+      http: this.#cluster.options.http,
       nodes: this.nodes(),
-      contexts: metadata.initialised ? [metadata.admin, ...metadata.contexts] : [],
+      contexts: this.#allContexts(),
       leaderChanges: this.#leaderChanges,
       metadata,
-      reports: cluster.reports,
-      consensus: cluster.options.consensus
+      reports: this.#cluster.reports,
+      consensus: this.#cluster.options.consensus
     })
   }
 
+  #allContexts(): ContextRecord[] {
+    const { metadata } = this.#cluster.admin
+    return metadata.initialised ? [metadata.admin, ...metadata.contexts] : []
+  }
+
   #shownContexts(): ContextRecord[] {
-    const { metadata } = this.options.cluster.admin
-    if (!metadata.initialised) return []
-    const all = [metadata.admin, ...metadata.contexts]
+    const all = this.#allContexts()
     return this.isAdminNode ? all : all.filter(context => this.#isMember(context))
   }
 
@@ -312,12 +312,12 @@ export class ClusterAdministration implements Administration {
     // Validate here rather than in the state machine, because the log may contain arbitrary values written by earlier releases.
     if ('metaData' in change) {
       const stored =
-        change.kind === 'updateContext' ? this.options.cluster.admin.metadata.find(change.name) : undefined
+        change.kind === 'updateContext' ? this.#cluster.admin.metadata.find(change.name) : undefined
       checkProperties(change.metaData, stored?.metaData)
     }
-    await this.options.cluster.changes.send(change)
+    await this.#cluster.changes.send(change)
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
-    const failure = this.options.cluster.reports
+    const failure = this.#cluster.reports
       .failingOn(this.node)
       .find(failing => failing.context === context && failing.work === undefined)
     if (failure !== undefined)
@@ -334,7 +334,7 @@ export class ClusterAdministration implements Administration {
         'This node is not in a cluster yet. Initialise one (myelin init-cluster, or POST /v1/context/init), or join an existing one (myelin register-node)'
       )
     if (this.isAdminNode) return
-    const { metadata } = this.options.cluster.admin
+    const { metadata } = this.#cluster.admin
     const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
     throw new ServerError(
       'AXONIQ-1100',
@@ -343,33 +343,33 @@ export class ClusterAdministration implements Administration {
   }
 
   #leadershipOf({ group }: ContextRecord): Pick<GroupInfo, 'leader' | 'pinnedLeader'> {
-    const { reports } = this.options.cluster
+    const { reports } = this.#cluster
     const pinnedLeader = reports.pinnedLeaderOf(group)
     return { leader: reports.leaderOf(group) ?? null, ...(pinnedLeader && { pinnedLeader }) }
   }
 
   /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before creating a context. */
   #firstPrimary({ members }: GroupRecord): string | null {
-    const connected = [this.options.cluster.record?.name, ...this.options.cluster.connected()]
+    const connected = [this.#cluster.record?.name, ...this.#cluster.connected()]
     const primary = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))
     return primary?.node ?? null
   }
 
   #isMember(context: ContextRecord): boolean {
-    const { metadata } = this.options.cluster.admin
-    const name = this.options.cluster.record?.name
+    const { metadata } = this.#cluster.admin
+    const name = this.#cluster.record?.name
     return metadata.groupOf(context).members.some(({ node }) => node === name)
   }
 
   #pending({ revision, changedAtMs }: GroupRecord, contexts: readonly ContextRecord[]): PendingChangeStatus {
     const waiting = contexts.find(({ settled }) => settled < revision)
     if (waiting === undefined) return { changePending: false, pendingSince: 0 }
-    const waitsFor = this.options.cluster.reports.waitsFor(waiting.group)
+    const waitsFor = this.#cluster.reports.waitsFor(waiting.group)
     return { changePending: true, pendingSince: changedAtMs, waitsFor }
   }
 
   #now(): number {
-    return this.options.cluster.options.clock.now()
+    return this.#cluster.options.clock.now()
   }
 }
 

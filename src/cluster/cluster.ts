@@ -1,6 +1,6 @@
 import { type Timer, token } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
-import type { ClusterOptions } from './cluster-options.js'
+import type { ClusterOptions } from './components.js'
 import { type ClusterComponents, createComponents } from './components.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'

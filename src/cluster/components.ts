@@ -1,24 +1,27 @@
 import { type EventStore, transformationFeature } from '../eventstore/index.js'
-import { RpcClient } from '../peers/index.js'
-import type { ClusterOptions } from './cluster-options.js'
+import { type NodeCalls, RpcClient } from '../peers/index.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
 import { AddressRelocator } from './membership/address-relocator.js'
+import type { FormationStatus } from './membership/autocluster.js'
 import { BootstrapGuard } from './membership/bootstrap-guard.js'
 import { Joiner } from './membership/joiner.js'
 import { LocalNodeRecord } from './membership/local-node-record.js'
 import { PeerTopologyUpdater } from './membership/peer-topology-updater.js'
 import { MembershipReconciler } from './membership/reconciler.js'
+import type { RecoveryFile } from './membership/recovery-file.js'
 import { Rejoiner } from './membership/rejoiner.js'
 import { AdminGroup } from './metadata/admin-group.js'
+import type { NodeServices } from './metadata/cluster-deps.js'
 import { storageQuotaBytes } from './metadata/context-properties.js'
 import type { RecoveryDecision } from './metadata/records.js'
-import { CHANGE_SCHEMA } from './metadata/schema.js'
+import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
 import { recoverReplica } from './recovery/recover-replica.js'
 import { RecoveryFence } from './recovery/recovery-fence.js'
 import { localReplicaSummaries } from './recovery/replica-summaries.js'
 import { ClusterRepair } from './repair/cluster-repair.js'
+import type { LastBackup } from './repair/last-backup.js'
 import { startFirstElection } from './replicas/first-election.js'
 import { LocalReplicas } from './replicas/local-replicas.js'
 import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
@@ -30,8 +33,36 @@ import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import type { ClusterView } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
-import { ClusterRpc, type ContextFailure, type SplitBrainReport } from './rpc/protocol.js'
+import {
+  ClusterRpc,
+  type ContextFailure,
+  type HttpEndpoint,
+  type ProblemReport,
+  type SplitBrainReport
+} from './rpc/protocol.js'
 import { RetentionManager } from './tiering/retention-manager.js'
+import type { RetentionOptions } from './tiering/retention-options.js'
+
+export interface ClusterOptions
+  extends NodeServices,
+    Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
+  readonly calls: NodeCalls
+  /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
+  readonly schema?: FieldVersions | undefined
+  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
+  readonly formsByItself?: boolean
+  readonly formation?: Readonly<FormationStatus>
+  readonly lastBackup?: LastBackup
+  readonly recoveryFile?: RecoveryFile | undefined
+  /** The id of a cluster that has permanently lost its quorum. If set, this node recovers the cluster and becomes its only member. */
+  readonly continueAlone?: string | undefined
+  /** Returns the problems of this node's health components, which it reports to the other nodes. */
+  readonly problems?: () => readonly ProblemReport[]
+  /** For the commands in remedies. Defaults to plain HTTP. */
+  readonly http?: HttpEndpoint
+  /** The release of Myelin that this node runs. */
+  readonly version?: string | undefined
+}
 
 /** The life-cycle callbacks that `Cluster` provides to its components. */
 export interface LifecycleHooks {

@@ -1,7 +1,6 @@
 import type { GroupFoundInLog, GroupPosition } from '../consensus/index.js'
 import { ServerError } from '../wire/index.js'
-import type { ClusterOptions } from './cluster-options.js'
-import type { ClusterComponents } from './components.js'
+import type { ClusterComponents, ClusterOptions } from './components.js'
 import { checkpointClusterId } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { LagHistory } from '../../src/cluster/health/lag-history.js'
+import { LagHistory } from '../../src/cluster/health/replication-monitor.js'
 
 /** Samples a log that grows by 10 entries and 1,000 bytes per second. */
 const at = (second: number) => ({ atMs: second * 1000, last: second * 10, bytes: second * 1000 })

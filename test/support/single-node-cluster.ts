@@ -69,5 +69,5 @@ export function singleNodeCluster({ node, eventStore, consensus, clock }: Single
     }
   })
   const router = new ContextRouter({ ...cluster.view, backupsServeMessages: false })
-  return { cluster, router, administration: new ClusterAdministration({ cluster }) }
+  return { cluster, router, administration: new ClusterAdministration(cluster) }
 }

@@ -1,9 +1,9 @@
 import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
-import { formatAdminCommand, formatCommand } from './commands.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
 import type { FindingText } from './phrases.js'
+import { formatAdminCommand, formatCommand } from './phrases.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {

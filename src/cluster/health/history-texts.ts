@@ -1,12 +1,12 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
-import { formatCommand } from './commands.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
   type FindingDraft,
   type FindingText,
   findContexts,
+  formatCommand,
   formatRegisterNodeCommand,
   outageTitle
 } from './phrases.js'

@@ -1,6 +1,5 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import { formatAdminCommand, formatCommand, withVerification } from './commands.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
@@ -9,9 +8,12 @@ import {
   type FindingText,
   findContexts,
   findNode,
+  formatAdminCommand,
   formatBlockedOperations,
+  formatCommand,
   formatRegisterNodeCommand,
-  outageTitle
+  outageTitle,
+  withVerification
 } from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
 

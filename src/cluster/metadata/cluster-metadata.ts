@@ -11,7 +11,7 @@ import {
   setPlugins,
   updateContext
 } from './context-changes.js'
-import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
+import { createGroup, deleteGroup, removeMember, setMember, setNodeRole } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
   addMissingNodeRecord,
@@ -23,7 +23,6 @@ import {
   unregisterNode,
   updateNodeRecord
 } from './node-changes.js'
-import { setNodeRole } from './node-roles.js'
 import {
   type ContextRecord,
   EMPTY_STATE,

@@ -11,6 +11,7 @@ import {
   requireNode,
   sortedByName,
   withMember,
+  withNodeRole,
   withoutMember,
   withRoleNodes
 } from './members.js'
@@ -102,4 +103,27 @@ export function checkNotInternal(name: string): void {
       'AXONIQ-2304',
       `${name} is reserved for internal use and cannot be changed or deleted with this command`
     )
+}
+
+/**
+ * Sets a node's role (ADR 49). Unless `futureOnly` is set, the node also takes that role in every existing replication group, whatever it
+ * had before. Of these nodes, only a PRIMARY is a member of `_admin`. Throws AXONIQ-2310 if that would demote the last primary of a group.
+ */
+export function setNodeRole(
+  before: MetadataState,
+  { node, role, futureOnly, atMs }: MetadataChangeOf<'setNodeRole'>
+): MetadataState {
+  const record = requireNode(before, node)
+  let state: MetadataState = {
+    ...before,
+    nodes: replaceItem(before.nodes, record, withNodeRole(record, checkRole(role)))
+  }
+  if (futureOnly) return state
+  for (const { name: group, members } of before.groups) {
+    if (group !== ADMIN_CONTEXT || role === 'PRIMARY')
+      state = setMember(state, { kind: 'setMember', group, node, role, atMs })
+    else if (members.some(member => member.node === node))
+      state = removeMember(state, { kind: 'removeMember', group, node, atMs })
+  }
+  return state
 }

@@ -16,7 +16,7 @@ export interface ClientPlacementDeps extends Pick<MessagingComponents, 'served' 
 export type NodeWithLoad = ServingNode & NodeCandidate
 
 /** A node that a client may be assigned to. */
-export interface NodeCandidate {
+interface NodeCandidate {
   readonly name: string
   readonly tags: Readonly<Record<string, string>>
   /** Number of clients of the context that are connected to the node. */
@@ -25,7 +25,7 @@ export interface NodeCandidate {
   readonly sameComponent: number
 }
 
-export interface TaggedClient {
+interface TaggedClient {
   readonly tags: ReadonlyMap<string, string>
 }
 

@@ -180,7 +180,7 @@ export class SubscriptionFeed {
 }
 
 /** An announcement from another node, which may wait in the feeds of several handlers. It is charged to one of them at a time. */
-export interface SharedAnnouncement {
+interface SharedAnnouncement {
   readonly message: Buffer
   /** Called when the feed that owns `memory` has queued the message. */
   hold(memory: Reservation): void

@@ -1,12 +1,12 @@
 import t from 'tap'
-import { ComponentMonitor } from '../../../src/cluster/health/component-monitor.js'
-import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
-import type { ClusterObservation } from '../../../src/cluster/health/observation.js'
 import {
+  ComponentMonitor,
   DESCRIBED_PROBLEMS_MAX,
   limitProblems,
   PROBLEMS_PER_KIND_MAX
-} from '../../../src/cluster/health/problem-limits.js'
+} from '../../../src/cluster/health/component-monitor.js'
+import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
+import type { ClusterObservation } from '../../../src/cluster/health/observation.js'
 import { type HealthCheck, healthOf, ManualClock, type Problem } from '../../../src/kernel/index.js'
 
 function problem(changes: Partial<Problem> = {}) {

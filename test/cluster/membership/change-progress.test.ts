@@ -4,7 +4,7 @@ import {
   detectStall,
   type StallCheckInput,
   trackProgress
-} from '../../../src/cluster/membership/change-progress.js'
+} from '../../../src/cluster/membership/reconciler.js'
 import { countOldEvents } from '../../../src/cluster/tiering/inventory.js'
 import type { Member, PeerStatus } from '../../../src/consensus/index.js'
 

@@ -141,7 +141,7 @@ export class MemoryNode implements PeerConnectivity {
       follow: () => {},
       closeContext: (context, isElsewhere = false) => void this.closedContexts.push([context, isElsewhere])
     }).start()
-    this.administration = new ClusterAdministration({ cluster: this.cluster })
+    this.administration = new ClusterAdministration(this.cluster)
   }
 
   describe(): NodeDescription {

@@ -147,7 +147,7 @@ export class Server {
       exit: (_reason, error) => onFatal(error)
     })
     this.router = new ContextRouter({ ...this.cluster.view, backupsServeMessages: false })
-    this.administration = new ClusterAdministration({ cluster: this.cluster })
+    this.administration = new ClusterAdministration(this.cluster)
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
     this.plugins = world.has('plugins') ? new ServerPlugins(this) : undefined
     this.backups = new BackupService({
