@@ -63,7 +63,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'fork detection',
     with: ['diskRollback'],
     isExclusive: true,
-    seed: 28
+    seed: 1
   },
   {
     name: 'no-transfer-proof',
@@ -81,6 +81,6 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['diskRollback'],
-    seed: 18
+    seed: 37
   }
 ]
