@@ -1,4 +1,4 @@
-import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
+import { ADMIN_CONTEXT, ADMIN_GROUP, type Administration } from '../../src/cluster/index.js'
 import { type Clock, DelayedTask, type Logger, reasonOf, SingleFlight } from '../../src/kernel/index.js'
 import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../src/peers/index.js'
 import { type FileSystem, readFile } from '../../src/storage/index.js'
@@ -94,7 +94,7 @@ export class BackupAges implements NodeService {
     const last = this.options.lastBackup()
     if (last !== undefined)
       this.#merge(
-        currentGroups(last, groups)
+        currentGroups(last)
           .filter(group => existing.has(group))
           .map(group => ({ group, sinceMs: last.takenAtMs, takenAtMs: last.takenAtMs }))
       )
@@ -126,7 +126,7 @@ export class BackupAges implements NodeService {
       .map(({ name }) => name)
     if (nodes.length > 0) {
       const { responses, unsupported } = await this.#rpc.broadcast(nodes, EXCHANGE, [...this.#times.values()])
-      // A node that runs an earlier release starts an exchange of its own once it has been upgraded.
+      // A node without the backup plugin starts an exchange of its own once it has the plugin.
       for (const node of [...responses.keys(), ...unsupported]) informed.add(node)
       for (const times of responses.values()) this.#merge(times)
     }
@@ -145,10 +145,10 @@ export class BackupAges implements NodeService {
   }
 }
 
-/** Returns the ids of the groups for which a backup is current. Reports of versions up to 0.3.0 identify contexts only by name. */
-function currentGroups({ contexts, gaps }: BackupReport, groups: ReadonlyMap<string, number>): number[] {
+/** Returns the ids of the groups for which a backup is current. */
+function currentGroups({ contexts, gaps }: BackupReport): number[] {
   const stale = new Set(gaps.map(({ context }) => context))
-  return [{ name: ADMIN_CONTEXT, group: undefined }, ...contexts]
+  return [{ name: ADMIN_CONTEXT, group: ADMIN_GROUP }, ...contexts]
     .filter(({ name }) => !stale.has(name))
-    .flatMap(({ name, group }) => group ?? groups.get(name) ?? [])
+    .map(({ group }) => group)
 }

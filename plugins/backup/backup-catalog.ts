@@ -3,7 +3,7 @@ import type { BackupEntry, BackupList } from '../../src/api/index.js'
 import { reasonOf, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { hasSymbolicLink, readChunks } from './files.js'
-import { describeGaps, readBackupGaps } from './gaps.js'
+import { describeGaps } from './gaps.js'
 import { contextFiles, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { openBackup } from './verify.js'
@@ -103,7 +103,7 @@ export class BackupCatalog {
 
 function summarise(manifest: Manifest): Summary {
   const { node, takenAtMs, version, contexts } = manifest
-  const gaps = readBackupGaps(manifest)
+  const { gaps } = manifest
   return {
     state: gaps.length === 0 ? 'current' : 'stale',
     ...(gaps.length > 0 && { problem: describeGaps(gaps).join(' ') }),

@@ -10,7 +10,6 @@ import { type PruneResult, prune } from './create/prune.js'
 import { resolveTargetDirectory } from './create/target-directory.js'
 import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
 import { replaceFile, type ThrottleHook } from './files.js'
-import { readBackupGaps } from './gaps.js'
 import type { NodeDirectories } from './node-directories.js'
 
 export interface BackupServiceOptions extends NodeStateOptions, ThrottleOptions {
@@ -188,7 +187,7 @@ export class BackupService {
     })
     const manifest = await writer.write().finally(() => state.pinned.close())
     const { removed, kept, warnings } = await this.#prune({ directory: folder, manifest }, request, pause)
-    const gaps = readBackupGaps(manifest)
+    const { gaps } = manifest
     const current = gaps.length === 0
     const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
     return {
@@ -222,10 +221,8 @@ export class BackupService {
   }
 }
 
-/** Parses a stored report, and fills in the fields that versions up to 0.3.0 did not write. */
-function parseReport(json: Buffer): BackupReport {
-  const stored = JSON.parse(json.toString('utf8')) as Omit<BackupReport, 'kept'>
-  const gaps = readBackupGaps(stored)
-  const current = gaps.length === 0
-  return { kept: [], ...stored, current, gaps, ...(current && { lastCurrentAtMs: stored.takenAtMs }) }
+/** Parses a stored report. One without `gaps` describes a backup that is too old for this version to restore. */
+function parseReport(json: Buffer): BackupReport | undefined {
+  const stored = JSON.parse(json.toString('utf8')) as BackupReport
+  return 'gaps' in stored ? stored : undefined
 }

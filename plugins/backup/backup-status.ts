@@ -79,7 +79,7 @@ const BackupReport = Type.Object({
   contexts: Type.Array(
     Type.Object({
       name: ContextName,
-      group: Type.Optional(Type.Int64({ description: "The id of the context's Raft group" })),
+      group: Type.Int64({ description: "The id of the context's Raft group" }),
       lastToken: Type.Int64()
     })
   ),

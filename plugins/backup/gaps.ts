@@ -27,8 +27,6 @@ const GAP_MESSAGES = {
 export const GAP_CAUSES = Object.keys(GAP_MESSAGES) as readonly GapCause[]
 
 const DETAILS_MAX = 5
-/** Matches the `unconfirmed` warning as versions up to 0.3.0 stored it. */
-const UNCONFIRMED_WARNING = /^The node could not catch up with a leader of (.+): other nodes/
 
 /** Returns whether the context is missing from the backup altogether, rather than possibly stale. */
 export function isContextMissing({ cause }: BackupGap): boolean {
@@ -43,17 +41,4 @@ export function describeGaps(gaps: readonly BackupGap[]): string[] {
     const names = same.map(({ context }) => context).join(', ')
     return [GAP_MESSAGES[cause](names), ...details.slice(0, DETAILS_MAX)].join(' ')
   })
-}
-
-/** Returns the gaps of a manifest or report. Versions up to 0.3.0 recorded only warnings, so their gaps are parsed from that text. */
-export function readBackupGaps(backup: {
-  readonly gaps?: readonly BackupGap[]
-  readonly warnings: readonly string[]
-}): readonly BackupGap[] {
-  return (
-    backup.gaps ??
-    backup.warnings
-      .flatMap(warning => UNCONFIRMED_WARNING.exec(warning)?.[1]?.split(', ') ?? [])
-      .map(context => ({ context, cause: 'unconfirmed' }))
-  )
 }

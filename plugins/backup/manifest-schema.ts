@@ -154,8 +154,8 @@ export const ManifestSchema = Type.Object({
   node: Text,
   owner: Text,
   takenAtMs: Uint48,
-  gaps: Optional(
-    Type.Array(Type.Object({ context: Text, cause: Type.StringEnum(GAP_CAUSES), detail: Optional(Text) }))
+  gaps: Type.Array(
+    Type.Object({ context: Text, cause: Type.StringEnum(GAP_CAUSES), detail: Optional(Text) })
   ),
   warnings: Texts,
   admin: Type.Object({ position: Position, payload: ClusterMetadata }),

@@ -25,8 +25,8 @@ export interface Manifest {
   readonly owner: string
   /** Start of the backup, in milliseconds since the epoch. Everything acknowledged earlier is included, except for `gaps`. */
   readonly takenAtMs: number
-  /** Empty if the backup is current. Versions up to 0.3.0 omit this field, so read it with `readBackupGaps`. */
-  readonly gaps?: readonly BackupGap[]
+  /** Empty if the backup is current. */
+  readonly gaps: readonly BackupGap[]
   /** Messages for the operator, including descriptions of `gaps`. */
   readonly warnings: readonly string[]
   /** The checkpoint of `_admin`: nodes, groups, contexts, applications and users. */

@@ -16,6 +16,8 @@ import { ManifestHeader, ManifestSchema } from './manifest-schema.js'
 /** A real manifest is less than ten levels deep. A much deeper one would overflow the stack when it is compared or stored. */
 const DEPTH_MAX = 32
 const QUOTED_CHARACTERS_MAX = 200
+/** The oldest version whose backups this one reads (ADR 51). */
+const VERSION_MIN = '0.4.0-0'
 
 /**
  * Returns `json` as a manifest, or throws an error that names its first invalid field. The manifest's checksum detects only accidents,
@@ -37,6 +39,10 @@ export async function validateManifest(json: unknown, directory: string): Promis
   if (manifest.format > FORMAT_VERSION || semver.gt(manifest.version, version))
     throw new Error(
       `The backup in ${directory} was written by Myelin ${manifest.version}, but this is version ${version}: use ${manifest.version} or later`
+    )
+  if (semver.lt(manifest.version, VERSION_MIN))
+    throw new Error(
+      `The backup in ${directory} was written by Myelin ${manifest.version}, and this version reads only the backups of 0.4 and later. Restore it with Myelin 0.4, and start the node once with that version`
     )
   if (isDeeperThan(DEPTH_MAX, json)) throw invalid('it is nested too deeply')
   await requireSchema(ManifestSchema)
@@ -127,7 +133,7 @@ function* findFileInconsistencies(context: ContextManifest, directory: string): 
     yield `the checkpoint of ${name} has fields that are local to a node`
 }
 
-/** A directory is the context's name, with an optional prefix and generation. Release 0.1.0 could write any text as the generation. */
+/** A directory is the context's name, with an optional prefix and generation. In upgraded data, the generation can be any text. */
 function isDirectoryOf(context: string, directory: string): boolean {
   return [context, `context.${context}`].some(
     base => directory.startsWith(base) && /^(\.[\w ()[\]{}]{1,64})?$/.test(directory.slice(base.length))

@@ -30,7 +30,7 @@ export interface OpenedBackup {
   readonly problems: readonly string[]
 }
 
-/** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no valid manifest, or is from a newer version. */
+/** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no valid manifest, or is of an unsupported version. */
 export async function openBackup(fs: FileSystem, directory: string): Promise<OpenedBackup> {
   if (!(await fs.exists(directory)))
     throw new Error(

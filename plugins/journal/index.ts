@@ -10,6 +10,8 @@ import {
   Logger,
   MetricsSource,
   provide,
+  readProduct,
+  reasonOf,
   Settings,
   yieldToEventLoop
 } from '../../src/kernel/index.js'
@@ -21,6 +23,7 @@ import {
   NodeFileSystem,
   resolveJournalDirectory
 } from '../../src/storage/index.js'
+import { type DataLocation, recordRelease, rejectOutdatedData } from './data-release.js'
 import { DirectoryLock } from './directory-lock.js'
 
 const IDENTITY_MAX = 2 ** 32 - 1
@@ -77,10 +80,29 @@ export default definePlugin({
     ),
     contribute(MetricsSource, LogStorage, journalMetrics)
   ],
-  inject: DirectoryLock,
-  start: lock => lock.acquire(),
-  stop: lock => lock.release()
+  inject: { lock: DirectoryLock, fs: FileSystem, settings: Settings, log: Logger },
+  async start({ lock, fs, settings, log }) {
+    const data = dataLocation(fs, settings)
+    // Check first, because acquiring the lock replaces the lock file of a killed node.
+    await rejectOutdatedData(data)
+    await lock.acquire()
+    // A full disk must not prevent startup.
+    await recordRelease(data, readProduct().version).catch((error: unknown) =>
+      log.debug({ reason: reasonOf(error) }, 'failed to record the release in the data directory')
+    )
+  },
+  stop: ({ lock }) => lock.release()
 })
+
+function dataLocation(fs: FileSystem, settings: Settings): DataLocation {
+  return {
+    fs,
+    control: settings.string('axoniq.axonserver.controldb-path')!,
+    journal: resolveJournalDirectory(settings),
+    events: settings.string('axoniq.axonserver.event.storage')!,
+    suffix: settings.string('axoniq.axonserver.event.events-suffix')!
+  }
+}
 
 function quickSync(limitMs: number, clock: Clock): Pick<JournalOptions, 'quickSync'> {
   if (limitMs === 0) return {}

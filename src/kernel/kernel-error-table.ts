@@ -68,12 +68,6 @@ export const KERNEL_ERRORS = {
     message: 'Plugin {plugin} was built for Myelin {range}, but this is Myelin {version}.',
     remedy: 'Install a release of the plugin that is compatible with this version of Myelin.'
   },
-  KERNEL_PLUGIN_OUTDATED: {
-    title: 'A plugin uses the plugin API of an earlier release',
-    message: 'Plugin {plugin} uses the plugin API of Myelin 0.3: it has the fields {fields} ({file}).',
-    remedy:
-      'Install a newer release of the plugin, or port it as described under "Migrating a plugin" in CHANGELOG.md.'
-  },
   KERNEL_PLUGIN_DUPLICATE: {
     title: 'Two plugins have the same name',
     message: 'Two plugins are named {plugin}: {first} and {second}.',

@@ -28,7 +28,7 @@ export interface BroadcastResult<Response> {
   readonly responses: ReadonlyMap<string, Response>
   /** The nodes whose call failed or timed out. */
   readonly failed: readonly string[]
-  /** The nodes in `failed` that run a release without this method. */
+  /** The nodes in `failed` that lack this method, because of their release or their plugins. */
   readonly unsupported: readonly string[]
 }
 

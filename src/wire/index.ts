@@ -44,7 +44,7 @@ export {
   HttpRoutes,
   type RouteInput
 } from './http/http-routes.js'
-export { clusterWideResponse, MISSING_NODE_HEADERS, missingNodeHeaders } from './http/missing-nodes.js'
+export { clusterWideResponse, missingNodeHeaders, SILENT_NODES_HEADER } from './http/missing-nodes.js'
 export type {
   BodyDescription,
   ContentDescription,

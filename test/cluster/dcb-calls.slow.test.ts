@@ -89,14 +89,3 @@ t.test('a follower responds like the leader, even when its own replica falls beh
   follower.disk.fs.spaceBytes = Number.MAX_SAFE_INTEGER
   t.same(nodes.fatals, [])
 })
-
-t.test('a DCB context cannot be created while any node runs a version without DCB support', async t => {
-  const nodes = createNodes(t)
-  nodes.schemas.set('a', 1)
-  const [, b] = await nodes.form('a', 'b')
-  await t.rejects(
-    b!.administration.createContext({ context: 'courses', dcbContext: true }),
-    /support dcb: upgrade a/
-  )
-  await t.resolves(b!.administration.createContext({ context: 'courses', dcbContext: false }))
-})

@@ -1,11 +1,8 @@
 import t from 'tap'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { BOOTSTRAP_MEMBER_ID } from '../../src/cluster/metadata/records.js'
-import { isMemberRemoved } from '../../src/cluster/replicas/removal-checker.js'
 import { ClusterRpc } from '../../src/cluster/rpc/protocol.js'
-import { systemClock } from '../../src/kernel/index.js'
-import { RpcClient, rpcHandler } from '../../src/peers/index.js'
-import { linkNodes } from '../support/linked-nodes.js'
+import { RpcClient } from '../../src/peers/index.js'
 import { createNodes } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
@@ -18,21 +15,3 @@ t.test('a node without a configuration does not report the bootstrap member as r
     isRemoved: false
   })
 })
-
-t.test(
-  'the bootstrap member ignores the false removal report that release 0.2.0 sends during startup',
-  async t => {
-    const isRemoved = (member: number, response: { isRemoved: boolean; hasConfiguration?: boolean }) => {
-      const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => response)] })
-      const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
-      return isMemberRemoved(ADMIN_GROUP, member, {
-        rpc,
-        consensus: { status: () => undefined },
-        connected: () => ['b']
-      })
-    }
-    t.notOk(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
-    t.ok(await isRemoved(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
-    t.ok(await isRemoved(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
-  }
-)

@@ -1,5 +1,10 @@
 import t from 'tap'
-import { CHANGE_SCHEMA, fieldsNewerThan, newestFeatureVersion } from '../../src/cluster/metadata/schema.js'
+import {
+  CHANGE_SCHEMA,
+  fieldsNewerThan,
+  newestFeatureVersion,
+  PEER_FEATURE_VERSION_MIN
+} from '../../src/cluster/metadata/schema.js'
 import { createNodes, join, until } from './memory/memory-nodes.js'
 
 const NEXT = newestFeatureVersion(CHANGE_SCHEMA) + 1
@@ -24,15 +29,6 @@ t.test('new kinds and fields are detected at any depth, but only if a change use
   t.same(newer(1, full), ['flag', 'weight', 'fresh'])
   t.same(newer(2, full), ['weight'])
   t.same(newer(3, full), [])
-})
-
-t.test('DCB contexts, conversions and the SECONDARY role require feature version 2', async t => {
-  const newer = (change: object) => fieldsNewerThan(1, change, CHANGE_SCHEMA)
-  const create = { kind: 'createContext', name: 'orders' }
-  t.same(newer({ ...create, roles: [{ node: 'a', role: 'PRIMARY' }] }), [])
-  t.same(newer({ ...create, roles: [{ node: 'a', role: 'SECONDARY' }] }), ['SECONDARY'])
-  t.same(newer({ ...create, dcb: true }), ['dcb'])
-  t.same(newer({ kind: 'convertContext', name: 'orders' }), ['convertContext'])
 })
 
 t.test(
@@ -81,3 +77,24 @@ t.test(
     t.equal(a.cluster.admin.metadata.nodes.length, 1)
   }
 )
+
+/** The schema of release 0.3, as far as its peers can tell. */
+const OUTDATED = PEER_FEATURE_VERSION_MIN - 1
+
+t.test('a node that is older than the previous release cannot join', async t => {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a')
+  nodes.schemas.set('b', OUTDATED)
+  await t.rejects(join(await nodes.start('b'), a!), {
+    message: /b runs an earlier version.*one release at a time/
+  })
+})
+
+t.test('a node exits if it is upgraded while a member is older than the previous release', async t => {
+  const nodes = createNodes(t)
+  nodes.schemas.set('a', OUTDATED)
+  const [a] = await nodes.form('a')
+  await join(await nodes.start('b'), a!)
+  await until('b has exited', () => nodes.fatals.length > 0)
+  t.match(nodes.fatals, { length: 1, 0: /a runs Myelin 0.3 or earlier.*Start this node with 0.4 again/ })
+})

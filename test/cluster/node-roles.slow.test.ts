@@ -1,5 +1,4 @@
 import t, { type Test } from 'tap'
-import { CHANGE_SCHEMA, type FieldVersions } from '../../src/cluster/metadata/schema.js'
 import { createNodes, type MemoryNodes, rolesOf, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
@@ -155,22 +154,4 @@ t.test('a node keeps its role when it loses its disk, and loses it when it is un
   await admin.removeNode('x')
   await admin.createContext({ context: 'later' })
   t.strictSame(rolesOf(admin, 'later'), PRIMARIES)
-})
-
-t.test('no role is stored while a node runs a release without roles', async t => {
-  const atMost2 = (schema: FieldVersions): FieldVersions =>
-    typeof schema === 'number'
-      ? Math.min(schema, 2)
-      : Object.fromEntries(Object.entries(schema).map(([word, inner]) => [word, atMost2(inner)]))
-  const nodes = createNodes(t)
-  nodes.schemas.set('b', atMost2(CHANGE_SCHEMA))
-  const b = await nodes.start('b')
-  await b.administration.initialise(['default'])
-  const { administration } = await nodes.start('a')
-  await administration.join({ first: { host: 'b', port: 8224 }, contexts: 'all' })
-  await nodes.settled()
-  await nodes.start('x')
-  await t.rejects(joinAs(nodes, 'x', 'PASSIVE_BACKUP'), { message: /support role: upgrade b/ })
-  await t.rejects(administration.setNodeRole({ node: 'a', role: 'PASSIVE_BACKUP' }), { message: /upgrade b/ })
-  t.equal(administration.nodes().length, 2)
 })

@@ -292,7 +292,7 @@ t.test('a context can ignore deleted events, and then leaves no tombstones', asy
 })
 
 t.test(
-  'a deletion entry from release 0.3.0 has the same effect as in that release, and saves no newer fields',
+  'a deletion entry in an upgraded journal has the same effect as in release 0.3.0, and saves no newer fields',
   async t => {
     const { store } = await Member.open(dcbDisk())
     await append(store, [tagged('0', 'n=0'), tagged('1', 'n=0')])

@@ -1,41 +1,26 @@
 import t from 'tap'
-import { STREAM_FEATURE_VERSION } from '../../src/eventstore/features/streams/stream-state.js'
-import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/features/transformations/transformation-entries.js'
-import { streamFeature, transformationFeature } from '../../src/eventstore/index.js'
-import { streamProperties } from '../support/stream-client.js'
+import { APPEND_AT_FEATURE_VERSION } from '../../src/eventstore/features/aggregates/aggregate-state.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
+import { event } from './store-fixture.js'
 import { runPendingWork } from './streams/stream-fixture.js'
 import { GroupHistory, Member } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 
-const FEATURES: { name: string; version: number; use(member: Member): Promise<unknown> }[] = [
-  {
-    name: 'Persistent streams',
-    version: STREAM_FEATURE_VERSION,
-    use: ({ store }) => store.feature(streamFeature).create('s', streamProperties())
-  },
-  {
-    name: 'Transformations',
-    version: TRANSFORMATION_FEATURE_VERSION,
-    use: ({ store }) => store.feature(transformationFeature).start('a test')
+t.test('a new kind of entry is rejected with an explanation until all members support it', async t => {
+  const member = await Member.open(disk(new GroupHistory()))
+  const use = () => member.store.feature(aggregateFeature).appendAt(0, [event('a', 0)])
+  member.machine.useFeatureVersion!(APPEND_AT_FEATURE_VERSION - 1)
+  let isSettled = false
+  const refused = t.rejects(
+    use().finally(() => (isSettled = true)),
+    { code: 'AXONIQ-2311', message: /^Import cannot be used .* runs an older version .* Nothing was changed/ }
+  )
+  while (!isSettled) {
+    member.clock.advance(1000)
+    await runPendingWork()
   }
-]
+  await refused
 
-for (const { name, version, use } of FEATURES)
-  t.test(`${name} are rejected with an explanation until all members support them`, async t => {
-    const member = await Member.open(disk(new GroupHistory()))
-    member.machine.useFeatureVersion!(version - 1)
-    let isSettled = false
-    const attempt = use(member).finally(() => (isSettled = true))
-    const refused = t.rejects(attempt, {
-      code: 'AXONIQ-2311',
-      message: new RegExp(`^${name} cannot be used .* runs an older version .* Nothing was changed`)
-    })
-    while (!isSettled) {
-      member.clock.advance(1000)
-      await runPendingWork()
-    }
-    await refused
-
-    member.machine.useFeatureVersion!(version)
-    await t.resolves(use(member))
-  })
+  member.machine.useFeatureVersion!(APPEND_AT_FEATURE_VERSION)
+  await t.resolves(use())
+})

@@ -218,14 +218,6 @@ t.test('services that depend on each other cause an error that shows the cycle',
   })
 })
 
-t.test('a plugin for the API of 0.3 is rejected with a pointer to the migration notes', async t => {
-  const old = { name: 'old', version: '1.0.0', kernel: '*', extends: [Point], register() {} }
-  await t.rejects(start(old), {
-    code: 'KERNEL_PLUGIN_OUTDATED',
-    message: /it has the fields register, extends .*"Migrating a plugin" in CHANGELOG.md/
-  })
-})
-
 t.test('the cluster does not start without routing', async t => {
   const withoutRouting = [
     'journal',

@@ -102,7 +102,7 @@ t.test('a caller whose roles do not fit in a frame keeps those for the context o
   )
 })
 
-t.test('a call from version 0.2.0, which has no caller, is limited to what its node authorized', async t => {
+t.test('a call from a node without access control is limited to what its node authorized', async t => {
   for (const [anyContext, allowed] of [
     [false, 'orders'],
     [true, '']

@@ -7,7 +7,7 @@ import type {
   BackupStarted,
   BackupStatus
 } from '../backup-status.js'
-import { isContextMissing, NOT_CURRENT_EXIT_CODE, readBackupGaps } from '../gaps.js'
+import { isContextMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { describeContext, joinLines } from './output.js'
 
 const POLL_MS = 250
@@ -41,12 +41,12 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
     if (last?.folder !== folder) throw new Error(`The node is no longer writing ${folder}. ${ADVICE}`)
     for (const warning of last.warnings) warn(warning)
     const text = joinLines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
-    return { text, exitCode: readBackupGaps(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
+    return { text, exitCode: last.gaps.length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
   }
 }
 
 function describeReport(report: BackupReport): string[] {
-  const gaps = readBackupGaps(report)
+  const { gaps } = report
   return [
     `The backup in ${report.folder} ${gaps.length === 0 ? 'is complete' : 'was written, but is NOT CURRENT'}: ${describeBytes(report)}`,
     ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken, gaps)),

@@ -1,4 +1,4 @@
-import { type BackupGap, readBackupGaps } from '../gaps.js'
+import type { BackupGap } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
 export function joinLines(texts: readonly string[]): string {
@@ -21,14 +21,12 @@ export function describeContext(
   return `  ${newName}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
 }
 
-/** Returns the warnings of a backup. Adds one if the backup is not current, or if its manifest does not say. */
+/** Returns the warnings of a backup. Adds one if the backup is not current. */
 export function stalenessWarnings(manifest: Manifest): string[] {
-  if (readBackupGaps(manifest).length > 0)
+  if (manifest.gaps.length > 0)
     return [
       'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',
       ...manifest.warnings
     ]
-  const unknown =
-    'This backup was written by a Myelin version that did not record whether the node was up to date.'
-  return manifest.gaps === undefined ? [...manifest.warnings, unknown] : [...manifest.warnings]
+  return [...manifest.warnings]
 }

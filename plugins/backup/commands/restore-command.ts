@@ -16,7 +16,6 @@ import {
 } from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import { corruptBackupError, type RestoreTarget } from '../backup-file-restorer.js'
-import { readBackupGaps } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 import { nodeDirectories } from '../node-directories.js'
 import { restoreAsNewCluster } from '../restore.js'
@@ -125,7 +124,7 @@ function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<stri
 }
 
 function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>): string[] {
-  const gaps = readBackupGaps(manifest)
+  const { gaps } = manifest
   return [
     describeBackup(manifest),
     ...manifest.contexts

@@ -1,5 +1,5 @@
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
-import { NOT_CURRENT_EXIT_CODE, readBackupGaps } from '../gaps.js'
+import { NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { openBackup, verifyContextContent } from '../verify.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
@@ -12,7 +12,7 @@ export async function verifyCommand(
   fs: FileSystem = new NodeFileSystem()
 ): Promise<{ text: string; exitCode: number }> {
   const { manifest, problems } = await openBackup(fs, directory)
-  const gaps = readBackupGaps(manifest)
+  const { gaps } = manifest
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
   const intact: string[] = []
   for (const context of manifest.contexts) {

@@ -6,7 +6,6 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
-import { readBackupGaps } from '../gaps.js'
 import type { ContextManifest } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
@@ -107,7 +106,7 @@ async function hasCurrent(backups: readonly Backup[], checks: PruneChecks): Prom
 }
 
 function isCurrent({ manifest }: Backup): boolean {
-  return readBackupGaps(manifest).length === 0
+  return manifest.gaps.length === 0
 }
 
 function replicasOf({ directory, manifest }: Backup): ContextInBackup[] {

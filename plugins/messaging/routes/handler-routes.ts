@@ -85,9 +85,7 @@ function commandRoutes({ activity, node: self }: Messaging): HttpRoute[] {
       ),
       handle: ({ rights }) =>
         listResponse(activity.list('commandHandlers'), { rights }, rows =>
-          rows.flatMap(({ streamId, context, waiting }) =>
-            waiting === undefined ? [] : { client: `${streamId}.${context}`, count: waiting }
-          )
+          rows.map(({ streamId, context, waiting }) => ({ client: `${streamId}.${context}`, count: waiting }))
         )
     }),
     defineRoute({

@@ -103,7 +103,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
       hasFailed: indexed
         .failingOn(member.node)
         .some(({ context, work }) => work === 'storage' && context === record.name),
-      offloadedBefore: offloadedBefore(groupsOf(member.node)?.get(record.group)),
+      offloadedBefore: groupsOf(member.node)?.get(record.group)?.droppedBefore,
       state: stateOf(member, record, leaderReport, indexed)
     }))
   }
@@ -124,11 +124,6 @@ function forkFacts(
   // A member's term decreases only if the member is restored from an older copy.
   const isOutdated = isPeerRemoved || member !== peerId || term < peerHead.term
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
-}
-
-/** Returns a replica's offload watermark. Release 0.3.0 reports no watermark, so all its events are assumed to be offloaded. */
-function offloadedBefore(report: GroupReport | undefined): number | undefined {
-  return report?.hasDropped ? (report.droppedBefore ?? Number.MAX_SAFE_INTEGER) : undefined
 }
 
 /**

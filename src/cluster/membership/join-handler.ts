@@ -6,12 +6,13 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { checkRole } from '../metadata/members.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { peerAddresses } from '../metadata/records.js'
+import { PEER_FEATURE_VERSION_MIN } from '../metadata/schema.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
   CLUSTER_PROTOCOL_VERSION,
+  CLUSTER_PROTOCOL_VERSION_MIN,
   type JoinRequest,
   type JoinResponse,
-  NODE_ROLE_PROTOCOL_VERSION,
   type RejoinRequest,
   type RejoinResponse
 } from '../rpc/protocol.js'
@@ -84,15 +85,15 @@ async function admit(
         ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
         : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
-  if (protocol !== CLUSTER_PROTOCOL_VERSION && protocol !== NODE_ROLE_PROTOCOL_VERSION)
+  if (protocol !== CLUSTER_PROTOCOL_VERSION && protocol !== CLUSTER_PROTOCOL_VERSION_MIN)
     throw new ServerError(
       'AXONIQ-2502',
       `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL_VERSION}. Install the same version on all nodes`
     )
-  if (rulesMax < admin.featureVersion)
+  if (rulesMax < Math.max(admin.featureVersion, PEER_FEATURE_VERSION_MIN))
     throw new ServerError(
       'AXONIQ-2502',
-      `${node.name} runs an earlier version of Myelin that cannot read this cluster's configuration. Upgrade it to the version of the other nodes`
+      `${node.name} runs an earlier version of Myelin that cannot read this cluster's configuration. Upgrade it to the version of the other nodes, one release at a time`
     )
   if (callerCluster !== undefined && callerCluster !== cluster)
     throw new ServerError(

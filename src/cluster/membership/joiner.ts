@@ -2,7 +2,7 @@ import { formatAddress, isSameHost, reasonOf, sleep } from '../../kernel/index.j
 import type { PeerAddress } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
-import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, NODE_ROLE_PROTOCOL_VERSION } from '../rpc/protocol.js'
+import { CLUSTER_PROTOCOL_VERSION, ClusterRpc } from '../rpc/protocol.js'
 
 export interface JoinOptions {
   /** The internal address of any node that is already in the cluster. */
@@ -60,7 +60,7 @@ export class Joiner {
     await this.#checkHost(first.host)
     const response = await rpc
       .call(first, ClusterRpc.join, {
-        protocol: (role ?? 'PRIMARY') === 'PRIMARY' ? CLUSTER_PROTOCOL_VERSION : NODE_ROLE_PROTOCOL_VERSION,
+        protocol: CLUSTER_PROTOCOL_VERSION,
         rulesMax: admin.featureVersionMax,
         node,
         contexts,

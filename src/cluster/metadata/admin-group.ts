@@ -38,7 +38,7 @@ export type JoinLeaveState =
 
 export type AdminCheckpointPayload = Partial<MetadataState> & {
   readonly here?: JoinLeaveState
-  /** Contexts whose removal was still pending. Written only by release 0.3.0. */
+  /** Contexts whose removal was still pending. Found only in an upgraded checkpoint that 0.4 has not replaced yet. */
   readonly removed?: readonly ContextRecord[]
 }
 

@@ -286,7 +286,7 @@ function settle(state: MetadataState, revisions: ReadonlyMap<number, number>): M
   return pruneRemovedNodes({ ...state, contexts, adminSettled })
 }
 
-/** Upgrades the state of an early single-node release, which had no node or group records. That node was the only member of every group. */
+/** Upgraded data has no node or group records until 0.4 has written its first checkpoint. The node is then every group's only member. */
 function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   const state = { ...EMPTY_STATE, ...restored }
   if (restored.groups !== undefined) return state

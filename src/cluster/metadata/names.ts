@@ -34,7 +34,7 @@ export function nextGeneration(generations: Readonly<Record<string, number>>, na
   let highest = 0
   for (const [known, generation] of Object.entries(generations)) {
     if (known.toLowerCase() !== name.toLowerCase()) continue
-    // Release 0.1.0 stored an invalid count for names inherited from `Object.prototype`, such as "constructor".
+    // Upgraded metadata may hold an invalid count for a name inherited from `Object.prototype`, such as "constructor".
     highest = Math.max(highest, Number.isSafeInteger(generation) ? generation : 1)
   }
   return highest + 1

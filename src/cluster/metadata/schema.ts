@@ -21,6 +21,9 @@ type FieldsSince<T> = keyof T extends number
 /** A feature version, or a map from field or kind names to nested schemas. */
 export type FieldVersions = number | { readonly [word: string]: FieldVersions }
 
+/** The feature version of the previous release, 0.4. A node that supports less cannot be in a cluster with this one (ADR 51). */
+export const PEER_FEATURE_VERSION_MIN = 3
+
 const NODE = {
   name: 1,
   host: 1,
@@ -32,8 +35,6 @@ const NODE = {
   disk: 1
 }
 const ROLE = { node: 1, role: 1 }
-/** Nodes at feature version 1 reject a change that uses the SECONDARY role, so the metadata in a mixed-version cluster would diverge. */
-const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
 const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
@@ -42,9 +43,9 @@ const PLUGINS = { revision: 3, records: { name: 3, version: 3, isActive: 3, inte
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
- * The feature version that introduced each kind and field of the `_admin` log. Release 0.3.0 supports version 2. For a new kind or field,
- * use the last release's version plus one. When proposing a change, omit a new field if it has its default value. That way, only the
- * changes that use the field have to wait for all nodes to upgrade.
+ * The feature version that introduced each kind and field of the `_admin` log. For a new kind or field, use the last release's version
+ * plus one. When proposing a change, omit a new field if it has its default value. That way, only the changes that use the field have to
+ * wait for all nodes to upgrade.
  */
 export const CHANGE_SCHEMA: Since<MetadataChange> = {
   initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },
@@ -130,7 +131,6 @@ export function fieldsNewerThan(
   return Object.entries(fields).flatMap(([field, since]) => {
     const content = (value as Record<string, unknown>)[field]
     if (content === undefined) return []
-    if (field === 'role' && content === 'SECONDARY' && featureVersion < SECONDARY_SINCE) return [content]
     if (oldestFeatureVersion(since) <= featureVersion) return fieldsNewerThan(featureVersion, content, since)
     return [field === 'kind' ? String(content) : field]
   })

@@ -1,7 +1,5 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
-import { ADMIN_GROUP } from '../metadata/names.js'
-import { BOOTSTRAP_MEMBER_ID } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
 /**
@@ -21,8 +19,5 @@ export async function isMemberRemoved(
   const responses = await Promise.all(
     connected().map(node => rpc.call(node, ClusterRpc.removal, { group, member }).catch(() => undefined))
   )
-  // A node on release 0.2.0 wrongly reports the bootstrap member as removed while that node is starting or joining. Its responses can be
-  // recognised because they lack `hasConfiguration`.
-  const isBootstrapMember = group === ADMIN_GROUP && member === BOOTSTRAP_MEMBER_ID
-  return responses.some(response => response?.isRemoved && (!isBootstrapMember || response.hasConfiguration))
+  return responses.some(response => response?.isRemoved)
 }

@@ -1,4 +1,4 @@
-import { GrpcStatus, ServerError } from '../../wire/index.js'
+import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextRecord } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
@@ -23,13 +23,8 @@ export async function transferLeadership(
   const { group } = context
   const leader = await moveLeadership(context, to, options)
   const forMs = to === undefined ? UNNAMED_PIN_MS : undefined
-  try {
-    if (leader === node) await consensus.pinLeader(group, forMs)
-    else await rpc.call(leader, ClusterRpc.pinLeader, { group, forMs })
-  } catch (error) {
-    // A leader that runs release 0.3.0 cannot be pinned.
-    if (!(error instanceof ServerError && error.status === GrpcStatus.UNIMPLEMENTED)) throw error
-  }
+  if (leader === node) await consensus.pinLeader(group, forMs)
+  else await rpc.call(leader, ClusterRpc.pinLeader, { group, forMs })
   reports.notify()
   return leader
 }

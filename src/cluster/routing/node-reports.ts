@@ -3,6 +3,7 @@ import { DelayedTask, type Timer } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { FirstElectionState } from '../metadata/first-quorum.js'
+import { PEER_FEATURE_VERSION_MIN } from '../metadata/schema.js'
 import {
   ClusterRpc,
   type ContextFailure,
@@ -161,7 +162,7 @@ export class NodeReports {
     return (node === this.options.node ? this.options.problems?.() : this.#latest.get(node)?.problems) ?? []
   }
 
-  /** Returns the release of this node, and of each node that has reported. Older releases do not report their version. */
+  /** Returns the release of this node, and of each node that has reported. */
   versions(): { readonly node: string; readonly version: string | undefined }[] {
     const others = [...this.#latest].map(([node, { version }]) => ({ node, version }))
     return [{ node: this.options.node, version: this.options.version }, ...others]
@@ -202,10 +203,10 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
-  /** Returns whether a connected node supports only older feature versions of `_admin` than this node does. */
-  isOlder(node: string): boolean {
+  /** Returns whether a connected node supports only older feature versions of `_admin` than `version`, by default this node's. */
+  isOlder(node: string, version = this.options.admin.featureVersionMax): boolean {
     const report = this.#latest.get(node)
-    return report !== undefined && (report.rulesMax ?? 1) < this.options.admin.featureVersionMax
+    return report !== undefined && (report.rulesMax ?? 1) < version
   }
 
   receive(node: string, report: NodeReport): void {
@@ -271,6 +272,7 @@ export class NodeReports {
 
   #sendReports(): void {
     if (this.#nextReport.isStopped) return
+    this.#exitIfPeerIsOutdated()
     const { connected, admin } = this.options
     const report: NodeReport = {
       groups: this.#own(),
@@ -293,6 +295,24 @@ export class NodeReports {
       this.#sent.set(node, text)
       void this.#send(node, this.#reports.has(node) ? report : { ...report, lacksReport: true })
     }
+  }
+
+  /**
+   * Ends this node if it was upgraded before all others ran the previous release. It is the one to give way, because the others can work
+   * together. Once `_admin` has the previous release's feature version, an outdated node stops by itself instead.
+   */
+  #exitIfPeerIsOutdated(): void {
+    const { admin, exit } = this.options
+    if (!admin.isOpen || admin.featureVersion >= PEER_FEATURE_VERSION_MIN) return
+    const outdated = admin.metadata.nodes.find(({ name }) => this.isOlder(name, PEER_FEATURE_VERSION_MIN))
+    if (outdated === undefined) return
+    this.stop()
+    exit(
+      'a member of the cluster runs an unsupported release',
+      new Error(
+        `${outdated.name} runs Myelin 0.3 or earlier, and this version runs only beside 0.4 and later. Start this node with 0.4 again, and upgrade all nodes to 0.4 first (see docs/how-to/upgrade.md)`
+      )
+    )
   }
 
   #own(): GroupReport[] {

@@ -17,7 +17,8 @@ export const ClusterRpc = {
   change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', WAITS_FOR_LEADER),
   removal: defineRpc<
     RemovalStatusRequest,
-    { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }
+    // Release 0.4 believes the removal of the bootstrap member only if `hasConfiguration` is true.
+    { readonly isRemoved: boolean; readonly hasConfiguration: boolean }
   >('/myelin.Cluster/Standing'),
   store: defineRpc<PreservedStoreRequest, PreservedStoreResponse>('/myelin.Cluster/PreservedStore'),
   /** The timeout is long, because the remote node may have to scan a whole segment. */
@@ -39,14 +40,14 @@ export const ClusterRpc = {
     '/myelin.Cluster/TransferLeadership',
     WAITS_FOR_LEADER
   ),
-  /** Pins the leadership of a group to the called node, which must be its leader. Release 0.3.0 lacks this method. */
+  /** Pins the leadership of a group to the called node, which must be its leader. */
   pinLeader: defineRpc<PinLeaderRequest, void>('/myelin.Cluster/PinLeader', WAITS_FOR_LEADER)
 }
 
 /** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
-export const CLUSTER_PROTOCOL_VERSION = 1
-/** The version of a `JoinRequest` whose role is not PRIMARY. Release 0.3.0 rejects it. Otherwise it would admit the node as a PRIMARY. */
-export const NODE_ROLE_PROTOCOL_VERSION = 2
+export const CLUSTER_PROTOCOL_VERSION = 2
+/** The version with which a PRIMARY of the previous release asks to join. */
+export const CLUSTER_PROTOCOL_VERSION_MIN = 1
 
 /** Asks a cluster member to admit the calling node. */
 export interface JoinRequest {
@@ -59,7 +60,7 @@ export interface JoinRequest {
   readonly role?: string | undefined
   /** The id of the caller's current cluster, if any. If set, the receiver only verifies that both nodes are in the same cluster. */
   readonly cluster?: string | undefined
-  /** Whether autocluster sent the request, rather than an operator. Release 0.3.0 ignores this. */
+  /** Whether autocluster sent the request, rather than an operator. */
   readonly isAutomatic?: boolean | undefined
 }
 
@@ -99,10 +100,7 @@ export interface RecoveryStatusResponse {
   /** The node that recovered the whole cluster under a new id, if any. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, ContextRecovery])[]
-  /**
-   * The responding node's name and cluster id. The id is null if the node is not in a cluster. The whole field is absent during startup,
-   * and in releases up to 0.3.0.
-   */
+  /** The responding node's name and cluster id, which is null if it is not in a cluster. The whole field is absent during startup. */
   readonly self?: { readonly node: string; readonly cluster: string | null } | undefined
 }
 
@@ -215,9 +213,9 @@ export interface UnverifiedStore {
 /** The state of one Raft group on the reporting node. */
 export interface GroupReport {
   readonly group: number
-  /** The replica's member id and current term. Release 0.3.0 sends neither. */
-  readonly member?: number | undefined
-  readonly term?: number | undefined
+  /** The replica's member id and current term. */
+  readonly member: number
+  readonly term: number
   /** The term in which the node is the leader. Absent on followers. */
   readonly leads?: number | undefined
   /** The node's actual role. Absent until it has been added to the group. */
@@ -262,7 +260,7 @@ export interface NodeReport {
   /** Asks the receiver to resend its report. The sender discarded it after a disconnect that the receiver may not have noticed. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
-  /** The problems of the node's health components. Older releases do not send this, `http` or `version`. */
+  /** The problems of the node's health components. */
   readonly problems?: readonly ProblemReport[] | undefined
   readonly http?: HttpEndpoint | undefined
   readonly version?: string | undefined
@@ -360,7 +358,7 @@ export interface BackupLocation {
 }
 
 export interface NodeReportResponse {
-  /** Whether the receiver is a cluster member. If not, it has lost its data or journal. Absent during startup and in older releases. */
+  /** Whether the receiver is a cluster member. If not, it has lost its data or journal. Absent during startup. */
   readonly isMember?: boolean | undefined
   /** Why the receiver has not joined, if it is trying to. A node that is not a member sends no reports, so it says this and `http` here. */
   readonly notJoined?: string | undefined

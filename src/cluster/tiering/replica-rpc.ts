@@ -22,7 +22,7 @@ interface ConfirmRequest extends ContextKey {
 
 interface SummaryRequest extends ContextKey {
   readonly segment: number
-  /** The token after the requested range. If absent, the node describes only an existing file. Release 0.3.0 ignores this field. */
+  /** The token after the requested range. If absent, the node describes only an existing file. */
   readonly nextToken?: number | undefined
   /** If set, the node may also describe a file in a preserved store that is being reused. The file must have at least this version. */
   readonly versionMin?: number | undefined

@@ -96,11 +96,6 @@ export class FeatureSet implements StateSchema {
     return token
   }
 
-  manifestFormat(checkpoint: FeatureCheckpoints): number {
-    const saved = this.all.filter(({ name }) => checkpoint[name] !== undefined)
-    return Math.max(0, ...saved.map(({ manifestFormat = 0 }) => manifestFormat))
-  }
-
   async removeFiles(location: SegmentDirectory): Promise<void> {
     for (const { removeFiles } of this.all) await removeFiles?.(location)
   }

@@ -49,8 +49,6 @@ export interface Feature<
   readonly eventKeyKinds?: readonly number[]
   /** The highest feature version that this feature's log entries require. Defaults to 1. */
   readonly featureVersion?: number
-  /** The oldest transfer manifest format that supports the saved value. A release that reads only older formats rejects the transfer. */
-  readonly manifestFormat?: number
   /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
   /** Opens the state as of a checkpoint, at startup or after a transfer. During this call, `deps` has only the features opened earlier. */

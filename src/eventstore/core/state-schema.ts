@@ -39,8 +39,6 @@ export interface StateSchema {
   savedFeatures(from: FeatureCheckpoints | undefined): FeatureCheckpoints
   /** Returns the first retained token as of a checkpoint. Earlier events have been deleted. */
   firstToken(checkpoint: FeatureCheckpoints | undefined): number
-  /** Returns the oldest transfer manifest format that supports a checkpoint's values, or 0 if all formats do. */
-  manifestFormat(checkpoint: FeatureCheckpoints): number
   /** Deletes the files that features have derived from the event files in a directory. */
   removeFiles(location: SegmentDirectory): Promise<void>
 }

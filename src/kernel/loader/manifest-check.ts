@@ -88,19 +88,11 @@ const DECLARATION_OPTIONS: Checks = {
   required: flag
 }
 
-const OUTDATED_FIELDS = ['register', 'provides', 'requires', 'optional', 'extends', 'collects']
-
-/**
- * Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST or
- * KERNEL_PLUGIN_OUTDATED.
- */
+/** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
 export function checkManifest(
   exported: unknown,
   { specifier: plugin, file }: Pick<LocatedPlugin, 'specifier' | 'file'>
 ): Plugin {
-  const outdated = OUTDATED_FIELDS.filter(name => Object.hasOwn(Object(exported), name))
-  if (outdated.length > 0)
-    throw new KernelError('KERNEL_PLUGIN_OUTDATED', { plugin, file, fields: outdated.join(', ') })
   const problems = findProblems(exported, REQUIRED, OPTIONAL)
   if (problems.length > 0)
     throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: problems.join('; ') })

@@ -1,7 +1,6 @@
 import { defineRpc, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { LEGACY_ACTIVITY_READERS, type LegacyActivitySources } from './legacy-activity.js'
 import {
   ACTIVITY_READERS,
   type ActivityKind,
@@ -14,21 +13,13 @@ export interface ClusterWideRows<Row> {
   readonly rows: readonly (Row & { readonly node: string })[]
   /** Nodes that are disconnected or did not respond in time. */
   readonly silent: readonly string[]
-  /** Nodes that run an older release, which does not support the request. */
-  readonly older: readonly string[]
 }
 
 export interface ClusterActivityDeps extends ActivitySources {
   readonly node: string
   readonly served: ServedContexts
   /** Access to the other nodes, or undefined if this node has no peer transport. */
-  readonly peers:
-    | {
-        rpc: RpcClient
-        loads: LegacyActivitySources['loads']
-        clients: LegacyActivitySources['remoteClients']
-      }
-    | undefined
+  readonly peers: { readonly rpc: RpcClient } | undefined
 }
 
 /** How long to wait for other nodes. An unresponsive node delays a list by at most this time. */
@@ -41,18 +32,10 @@ export class ClusterActivity {
   /** Collects one list from all nodes. If another node fails, the promise still resolves, and the result names that node as missing. */
   async list<List extends ActivityKind>(list: List): Promise<ClusterWideRows<ActivityRows[List]>> {
     const { deps } = this
-    const { peers } = deps
     return this.gather({
       method: listRpc<ActivityRows[List]>(list),
       request: {},
-      own: await deps.scheduler.call(() => ACTIVITY_READERS[list](deps)),
-      ofOlder: async node =>
-        (peers &&
-          LEGACY_ACTIVITY_READERS[list]?.(
-            { ...deps, loads: peers.loads, remoteClients: peers.clients },
-            node
-          )) ??
-        []
+      own: await deps.scheduler.call(() => ACTIVITY_READERS[list](deps))
     })
   }
 
@@ -61,24 +44,18 @@ export class ClusterActivity {
     readonly method: RpcMethod<Request, readonly Row[]>
     readonly request: NoInfer<Request>
     readonly own: readonly Row[]
-    readonly ofOlder?: (node: string) => Promise<readonly Row[]>
   }): Promise<ClusterWideRows<Row>> {
-    const { method, request, own, ofOlder } = options
+    const { method, request, own } = options
     const { node, served, peers } = this.deps
     const { otherNodes, disconnectedNodes } = served
-    const {
-      responses = [],
-      failed = [],
-      unsupported: older = []
-    } = (await peers?.rpc.broadcast(otherNodes, method, request, RESPONSE_TIMEOUT_MS)) ?? {}
+    const { responses = [], failed = [] } =
+      (await peers?.rpc.broadcast(otherNodes, method, request, RESPONSE_TIMEOUT_MS)) ?? {}
     const byNode = new Map<string, readonly Row[]>([[node, own], ...responses])
-    await Promise.all(older.map(async name => byNode.set(name, (await ofOlder?.(name)) ?? [])))
     const merge = () =>
       [...byNode.keys()].sort().flatMap(node => byNode.get(node)!.map(row => ({ ...row, node })))
     return {
       rows: await this.deps.scheduler.call(merge),
-      silent: [...disconnectedNodes, ...failed.filter(name => !older.includes(name))].sort(),
-      older: older.toSorted()
+      silent: [...disconnectedNodes, ...failed].sort()
     }
   }
 }

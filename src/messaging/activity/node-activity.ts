@@ -20,8 +20,8 @@ export interface ClientListEntry extends StreamListEntry {
 }
 
 interface ListedHandler extends StreamListEntry {
-  /** Number of messages waiting for the handler's permits. Absent if unknown. */
-  readonly waiting?: number
+  /** Number of messages waiting for the handler's permits. */
+  readonly waiting: number
 }
 
 /** The number of messages with one name that a handler has processed, and their total latency. */
@@ -57,8 +57,8 @@ export const ACTIVITY_READERS: {
   [List in ActivityKind]: (sources: ActivitySources) => ActivityRows[List][]
 } = {
   clients: ({ clients }) => [...clients.all()].map(toClientListEntry),
-  commandHandlers: sources => listCommandHandlers(sources, undefined),
-  queryHandlers: sources => listQueryHandlers(sources, undefined),
+  commandHandlers: listCommandHandlers,
+  queryHandlers: listQueryHandlers,
   handledCommands: ({ commands }) => handledCounts(commands.stats.timers),
   handledQueries: ({ queries }) => handledCounts(queries.stats.timers),
   pendingCommands: ({ commands }) =>
@@ -70,24 +70,18 @@ export const ACTIVITY_READERS: {
   subscriptionsByComponent: ({ queries }) => subscriptionCounts(queries, 'byComponent')
 }
 
-/** Lists the command handlers connected to `node`, or to this node if `node` is undefined. */
-export function listCommandHandlers(
-  { commands }: ActivitySources,
-  node: string | undefined
-): ActivityRows['commandHandlers'][] {
+/** Lists the command handlers that are connected to this node. */
+function listCommandHandlers({ commands }: ActivitySources): ActivityRows['commandHandlers'][] {
   return [...commands.allHandlers()]
-    .filter(handler => handler.node === node)
+    .filter(handler => handler.node === undefined)
     .map(handler => ({
       ...toListedHandler(handler),
       commands: [...handler.registrations].map(({ name }) => name)
     }))
 }
 
-/** Lists the query handlers connected to `node`, or to this node if `node` is undefined. */
-export function listQueryHandlers(
-  { queries }: ActivitySources,
-  node: string | undefined
-): ActivityRows['queryHandlers'][] {
+/** Lists the query handlers that are connected to this node. */
+function listQueryHandlers({ queries }: ActivitySources): ActivityRows['queryHandlers'][] {
   const handled = new Map<QueryHandler, ActivityRows['queryHandlers']['queries']>()
   for (const stream of queries.handlers()) handled.set(stream, [])
   for (const { query, resultNames, stream } of queries.handledQueries()) {
@@ -95,21 +89,19 @@ export function listQueryHandlers(
     handled.get(stream)!.push({ name: query, resultNames: [...resultNames] })
   }
   return [...handled]
-    .filter(([stream]) => stream.node === node)
+    .filter(([stream]) => stream.node === undefined)
     .map(([stream, queries]) => ({ ...toListedHandler(stream), queries }))
 }
 
 /** Converts a client to its JSON-serializable row. */
-export function toClientListEntry(
+function toClientListEntry(
   client: StreamListEntry & { tags: ReadonlyMap<string, string>; version?: string }
 ): ClientListEntry {
   return { ...toListedStream(client), tags: Object.fromEntries(client.tags), version: client.version ?? '' }
 }
 
-function toListedHandler(
-  handler: StreamListEntry & { node: string | undefined; queue: { waiting: number } }
-): ListedHandler {
-  return { ...toListedStream(handler), ...(handler.node === undefined && { waiting: handler.queue.waiting }) }
+function toListedHandler(handler: StreamListEntry & { queue: { waiting: number } }): ListedHandler {
+  return { ...toListedStream(handler), waiting: handler.queue.waiting }
 }
 
 function toListedStream({ context, clientId, streamId, componentName }: StreamListEntry): StreamListEntry {

@@ -44,10 +44,12 @@ export interface RemoteClientsDeps extends Pick<MessagingComponents, 'served' | 
 export class RemoteClients implements RemoteProcessors {
   constructor(private readonly deps: RemoteClientsDeps) {}
 
-  async reports(
-    nodes = this.deps.served.otherNodes
-  ): Promise<{ reports: ProcessorReport[]; silent: readonly string[] }> {
-    const { responses, failed } = await this.deps.rpc.broadcast(nodes, ClientsRpc.processors, {})
+  async reports(): Promise<{ reports: ProcessorReport[]; silent: readonly string[] }> {
+    const { responses, failed } = await this.deps.rpc.broadcast(
+      this.deps.served.otherNodes,
+      ClientsRpc.processors,
+      {}
+    )
     const reports = [...responses].flatMap(([node, nodeReports]) =>
       nodeReports.map(({ client, info }) => ({
         client: { ...client, tags: new Map(Object.entries(client.tags)), node },

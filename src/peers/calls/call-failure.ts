@@ -25,7 +25,6 @@ export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure
   writer.text(code)
   writer.varint(status ?? 0)
   writer.text(text)
-  // Version 0.2 ignores this trailing field.
   if (exact !== '') writer.text(exact)
   batch.end()
 }

@@ -118,7 +118,7 @@ export class JournalCompactor {
 
   /**
    * Reads consecutive entries from `first` onward, even if they continue in newer files. A chunk that reaches the end of the log can be
-   * written as an ordinary record, which release 0.3.0 can read.
+   * written as an ordinary record.
    */
   async #readChunk(number: number, group: GroupIndex, first: number, bytesMax: number): Promise<Chunk> {
     assert(group.findRun(first) !== undefined, `group ${number} pins a record that has no live entries`)

@@ -36,7 +36,7 @@ export function encodeCaller({
 
 /**
  * Returns the rights for a call that another node authorized and forwarded. Pass this node's `gate` even if access control is disabled
- * here. Version 0.2.0 sends no caller identity, so its calls get rights only for the operation and context that it authorized.
+ * here. A node without access control sends no caller, so its calls get rights only for their own operation and context.
  */
 export function forwardedRights(
   caller: string | undefined,

@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/stream-service.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/features/streams/stream-options.js'
-import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/features/streams/stream-state.js'
 import {
   aggregateFeature,
   type ContextStore,
@@ -39,7 +38,6 @@ export class StreamFixture {
       tailBytesMax: 1 << 22
     }
     const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
-    fixture.member.machine.useFeatureVersion!(STREAM_FEATURE_VERSION)
     await fixture.streams.create('s', streamProperties(properties))
     return fixture
   }

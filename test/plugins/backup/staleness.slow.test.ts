@@ -179,41 +179,21 @@ t.test('a node that cannot write a checkpoint backs up its last one, and reports
   t.match(report.contexts, [{ lastToken: 2 }])
 })
 
-t.test('derives the gaps of manifests and reports from earlier versions from their warnings', async t => {
+t.test('a backup from before the previous release is refused, is not pruned, and does not count', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(3)
+  const a = tiered.nodes.node('a')
   const volume = new BackupVolume()
-  const {
-    current: _,
-    gaps: _gaps,
-    kept: _kept,
-    lastCurrentAtMs: _last,
-    ...report
-  } = await volume.create(tiered.nodes.node('a'), '1')
-  const { gaps: _none, ...manifest } = (await openBackup(volume.fs, '/backups/1')).manifest
-  const stale =
-    'The node could not catch up with a leader of _admin, orders: other nodes may have had newer data.'
-  for (const [warnings, exitCode, status, text] of [
-    [[], 0, 'UP', /did not record whether/],
-    [[stale], 3, 'WARN', /NOT CURRENT/]
-  ] as const) {
-    await writeManifest(volume.fs, '/backups/1', { ...manifest, warnings })
-    t.match(await verifyCommand('/backups/1', volume.fs), { exitCode, text })
-    await t.resolves(volume.restore('1', 'new'))
-    await replaceFile(
-      volume.fs,
-      '/backups/_last-backup.json',
-      JSON.stringify({ ...report, contexts: [{ name: CONTEXT, lastToken: 2 }], warnings })
-    )
-    const backups = await volume.backupsOf(tiered.nodes.node('a'))
-    const ages = await trackAges(t, tiered.nodes, 'a', backups)
-    t.match(await backupHealth(backups, ages, NO_MAXIMUM).check(), { status })
-    const takenAtMs = status === 'UP' ? report.takenAtMs : undefined
-    t.same(
-      ages.list().map(age => age.takenAtMs),
-      [takenAtMs, takenAtMs]
-    )
-  }
+  const { gaps: _gaps, ...report } = await volume.create(a, '1')
+  const { manifest } = await openBackup(volume.fs, '/backups/1')
+  await writeManifest(volume.fs, '/backups/1', { ...manifest, version: '0.3.0' })
+  await replaceFile(volume.fs, '/backups/_last-backup.json', JSON.stringify(report))
+
+  const refusal = /written by Myelin 0.3.0.*Restore it with Myelin 0.4/
+  await t.rejects(verifyCommand('/backups/1', volume.fs), refusal)
+  t.equal((await volume.backupsOf(a)).status.last, undefined)
+  t.match(await volume.create(a, '2', { keep: 1 }), { current: true, removed: { length: 0 } })
+  await t.rejects(openBackup(volume.fs, '/backups/1'), refusal, 'it is still there')
 })
 
 t.test('a script gets current files, or an error', async t => {

@@ -2,13 +2,9 @@ import t, { type Test } from 'tap'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
 import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
 import { yieldToEventLoop } from '../../../src/kernel/index.js'
-import { defineRpc, rpcHandler } from '../../../src/peers/index.js'
-import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
-import { command, commandResponse, defaultOptions } from '../../messaging/fixtures.js'
+import { command, commandResponse } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
-import { connectProcessor } from '../../messaging/processor-fixtures.js'
-import { Handler } from '../../messaging/query/fixtures.js'
 import { inject, serve } from './fixtures.js'
 
 function threeNodes(t: Test) {
@@ -61,37 +57,4 @@ t.test('a list does not wait for hung nodes, and names them as missing', async t
   await yieldToEventLoop(cluster.clock)
   cluster.clock.advance(1500)
   t.match(await listing, { rows: [{ clientId: 'on a' }], silent: ['b', 'c'] })
-})
-
-t.test('the clients of a 0.2.0 node are listed from the data that it does report', async t => {
-  const { cluster, get, connect } = threeNodes(t)
-  const unknown = () => {
-    throw new ServerError('AXONIQ-0001', 'unknown path', { status: GrpcStatus.UNIMPLEMENTED })
-  }
-  cluster.network.serve(
-    'b',
-    cluster
-      .get('b')
-      .peers!.methods.map(method =>
-        method.path.startsWith('/myelin.Activity/') ? rpcHandler(defineRpc(method.path), unknown) : method
-      )
-  )
-  handler(cluster.get('b').commands, { clientId: 'handles' })
-  new Handler(cluster.get('b').queries, { clientId: 'responds' })
-  connectProcessor(cluster.get('b'), 'processes')
-  connect('b', 'only sends')
-  cluster.clock.advance(defaultOptions.peers.loadDelayMs)
-  cluster.network.settle()
-  cluster.network.serve('c', [])
-  t.match(await get('a', '/v1/components/clients'), {
-    body: {
-      length: 4,
-      0: { name: 'handles' },
-      1: { name: 'responds' },
-      2: { name: 'processes' },
-      3: { name: /unnamed/, componentName: 'shop' }
-    },
-    headers: { 'myelin-older-nodes': /^b$/, 'myelin-silent-nodes': /^c$/ }
-  })
-  t.same((await get('a', '/v1/commands/queues')).body, [], 'unknown counts are omitted, not reported as zero')
 })

@@ -20,8 +20,8 @@ export function NodeReports({ state, children }: ReportsProps) {
           <>
             {silent.length > 0 && (
               <p class="callout degraded">
-                No report from {formatNames(silent)}. A node sends none if it is down, runs an older release,
-                or lacks the dashboard plugin.
+                No report from {formatNames(silent)}. A node sends none if it is down or lacks the dashboard
+                plugin.
               </p>
             )}
             {children(reports)}

@@ -5,7 +5,7 @@ import { createParser } from 'eventsource-parser'
 import type { LocalNodeJson } from '../../../api/index.js'
 import type { Client } from '../../../client/index.js'
 import { lookupHost, parseAddress } from '../../../kernel/index.js'
-import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
+import { SILENT_NODES_HEADER } from '../../../wire/index.js'
 import { connectGrpc } from './grpc-connection.js'
 import { isThisMachine } from './this-machine.js'
 import { type ClientTls, describeTlsError, httpsOptions } from './tls-options.js'
@@ -55,10 +55,6 @@ const EVENT_STREAM = 'text/event-stream'
 const SILENCE_MS_MAX = 60_000
 const NO_TOKEN =
   "Pass a token with -t, or run the command on the node's machine, from the node's working directory. MYELIN_TOKEN can hold the token instead of -t"
-const MISSING_NODE_WARNINGS = {
-  [MISSING_NODE_HEADERS.silent]: 'did not respond, so its data is missing',
-  [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'
-}
 
 /** An HTTP error response. Some local failures throw it too, in order to use an HTTP status as their exit code. */
 export class HttpStatusError extends Error {
@@ -182,11 +178,10 @@ export class AdminClient {
   }
 
   #warnOfMissingNodes({ headers }: IncomingMessage): void {
-    for (const [header, meaning] of Object.entries(MISSING_NODE_WARNINGS)) {
-      for (const node of (headers[header.toLowerCase()] as string | undefined)?.split(',') ?? []) {
-        if (!this.#missingNodes.has(node)) this.options.warn?.(`${decodeURIComponent(node)} ${meaning}`)
-        this.#missingNodes.add(node)
-      }
+    for (const node of (headers[SILENT_NODES_HEADER.toLowerCase()] as string | undefined)?.split(',') ?? []) {
+      if (!this.#missingNodes.has(node))
+        this.options.warn?.(`${decodeURIComponent(node)} did not respond, so its data is missing`)
+      this.#missingNodes.add(node)
     }
   }
 

@@ -18,7 +18,7 @@ type Connection = Pick<
   'server' | 'grpcAddress' | 'tls' | 'grpcTls' | 'actuator' | 'token' | 'tokenFile' | 'unreachable'
 >
 
-/** Where the system token is if no endpoint file names it, as with a node of an earlier release. */
+/** Where the system token is if no endpoint file names it. */
 const DEFAULT_TOKEN_FILE = 'security/.token'
 
 /**

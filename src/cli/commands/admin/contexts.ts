@@ -133,7 +133,7 @@ interface ConnectedClient {
 }
 
 interface BackupAges {
-  /** Absent in the response of an older release. */
+  /** Absent if the request failed. */
   readonly contexts?: readonly { name: string; takenAtMs?: number; ageSeconds: number }[]
 }
 

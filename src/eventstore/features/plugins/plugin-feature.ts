@@ -69,8 +69,6 @@ export const pluginFeature = defineFeature({
   // Compacting these keys is what erases an overwritten encryption key.
   eventKeyKinds: [PluginKeyKind.value],
   featureVersion: PLUGIN_FEATURE_VERSION,
-  // Earlier releases would drop the saved value, and then serve the context without its plugins.
-  manifestFormat: 4,
   open: (context, saved: SavedPlugins | undefined) => new PluginFeatureState(context, saved),
   serve: (store, state) => new PluginApi(store, state),
   async recover({ remaining }, saved) {

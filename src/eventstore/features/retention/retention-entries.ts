@@ -7,7 +7,7 @@ export const DELETION_FEATURE_VERSION = 4
 export const RetentionEntry = {
   /** Body: `u64 token`. Allows primaries to offload the segments before the token. */
   expireBefore: 20,
-  /** Body: `u64 token`. Deletes events without leaving tombstones. Only leaders running release 0.3.0 propose it. */
+  /** Body: `u64 token`. Deletes events without leaving tombstones. No longer proposed, but an upgraded journal may hold it. */
   deleteBefore: 21,
   /** No body. Seals the active segment on every replica, unless it is empty. */
   seal: 22,

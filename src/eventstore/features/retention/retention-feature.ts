@@ -26,9 +26,6 @@ import { createTombstone, type Tombstone } from './tombstones.js'
 
 const NAME = 'retention'
 
-/** The feature version that introduced support for stores that contain stubs or lack their first segment files. */
-const RETENTION_FEATURE_VERSION = 3
-
 /** A live view of a context's retention state. It follows the log until a state transfer replaces the state. */
 export type RetentionProgress = Pick<
   RetentionState,
@@ -56,7 +53,7 @@ export class RetentionApi {
 
   /** Allows primaries to offload the segments before this token once the secondaries have them. */
   async expireBefore(token: number): Promise<void> {
-    await this.#propose(RetentionEntry.expireBefore, encodeSortable(token), RETENTION_FEATURE_VERSION)
+    await this.#propose(RetentionEntry.expireBefore, encodeSortable(token))
   }
 
   /** Seals the active segment on every replica, unless it is empty. Returns a token that is a segment boundary on all replicas. */
@@ -93,9 +90,9 @@ export class RetentionApi {
     await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
   }
 
-  async #propose(kind: number, body: Buffer, version = DELETION_FEATURE_VERSION): Promise<unknown> {
-    const { featureVersion, options } = this.store
-    if (featureVersion < version)
+  async #propose(kind: number, body: Buffer): Promise<unknown> {
+    const { options } = this.store
+    if (kind !== RetentionEntry.expireBefore && !this.isSupported)
       throw new Error(
         'Old events are being retained because not all members have confirmed that their version supports retention. Upgrade and start all members'
       )
@@ -110,8 +107,6 @@ export const retentionFeature = defineFeature({
   entryKinds: RetentionEntry,
   keyKinds: RetentionKeyKind,
   featureVersion: DELETION_FEATURE_VERSION,
-  // Release 0.2.0 cannot open a state that has stubs or lacks its first segment files.
-  manifestFormat: 3,
   open: (context, saved: SavedRetention | undefined, deps: RetentionStateDeps) =>
     new RetentionState(context, saved, deps),
   serve: (store, state) => new RetentionApi(store, state),

@@ -13,13 +13,7 @@ import type { StreamDelivery } from './stream-delivery.js'
 import { invalidRequestError } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
 import type { StreamDefinition, StreamRecord } from './stream-record.js'
-import {
-  STREAM_FEATURE_VERSION,
-  type StreamChange,
-  StreamEntry,
-  StreamKeyKind,
-  StreamState
-} from './stream-state.js'
+import { type StreamChange, StreamEntry, StreamKeyKind, StreamState } from './stream-state.js'
 import type { PersistentStreamSummary, SegmentStatus } from './stream-summary.js'
 
 /** The initial position that the Java connector sends to request only new events. */
@@ -41,10 +35,9 @@ export class StreamApi {
     this.deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
   }
 
-  /** Resolves once this node has caught up with all stream changes. Rejects while any member lacks support for persistent streams. */
+  /** Resolves once this node has caught up with all stream changes. */
   async ready(): Promise<void> {
     await this.store.caughtUp()
-    await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
   /** Creates a stream. Returns false, and changes nothing, if it already exists. */
@@ -218,7 +211,6 @@ export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,
   keyKinds: StreamKeyKind,
-  featureVersion: STREAM_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   serve: (store, state, deps: { readonly options: StreamOptions }) =>
     new StreamApi(store, state, deps.options),

@@ -20,9 +20,6 @@ export const StreamEntry = { change: 40 } as const
 /** The state store key kinds for streams. Suffix: stream id. Value: JSON. Positions change constantly, so they have their own key. */
 export const StreamKeyKind = { record: 0x74, positions: 0x75 } as const
 
-/** The feature version that introduced persistent streams. */
-export const STREAM_FEATURE_VERSION = 3
-
 /** Other contexts are served while one is being opened, so records are loaded a few at a time. */
 const RECORDS_PER_PAGE = 16
 

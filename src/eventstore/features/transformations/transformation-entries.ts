@@ -3,9 +3,6 @@ import { encodeEntry, entryBody } from '../../core/entry.js'
 import { type ApiServices, throwIfServerError } from '../../core/feature.js'
 import type { ChangeBounds, RequestPrecondition } from './transformation.js'
 
-/** The feature version that introduced transformations. */
-export const TRANSFORMATION_FEATURE_VERSION = 3
-
 /** The log entry kind for transformations. Body: `u32 length`, a `TransformationStep` as JSON, and the frames of its events. */
 export const TransformationEntry = { step: 50 } as const
 

@@ -17,7 +17,7 @@ import {
   type Transformation,
   transformationError
 } from './transformation.js'
-import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
+import { proposeStep, TransformationEntry } from './transformation-entries.js'
 import {
   type SavedTransformations,
   TransformationState,
@@ -150,7 +150,6 @@ export class TransformationApi {
 
   async #awaitReadiness(): Promise<void> {
     const { store } = this
-    await store.requireFeatureVersion(TRANSFORMATION_FEATURE_VERSION, 'Transformations')
     for (let waitedMs = 0; this.#state.isCompacting; waitedMs += POLL_INTERVAL_MS) {
       if (waitedMs >= COMPACTION_WAIT_MS)
         throw transformationError(
@@ -200,7 +199,6 @@ export const transformationFeature = defineFeature({
   interceptedKinds: [TransformationEntry.step],
   keyKinds: TransformationKeyKind,
   eventKeyKinds: [TransformationKeyKind.transformation],
-  featureVersion: TRANSFORMATION_FEATURE_VERSION,
   async open(context, saved: SavedTransformations | undefined, deps: TransformationStateDeps) {
     const state = new TransformationState(context, saved, deps)
     if (saved !== undefined) await removeTemporaryFile(context.options)

@@ -336,7 +336,7 @@ export class FeatureRecoveryCoordinator {
     return this.#recoveries.size > 0
   }
 
-  /** The epoch for restored entries. Earlier releases can read them unless the context has had plugins. */
+  /** The epoch for restored entries. */
   get epoch(): number {
     return [...this.#recoveries.values()].some(({ bypassesFence }) => bypassesFence) ? ANY_EPOCH : 0
   }

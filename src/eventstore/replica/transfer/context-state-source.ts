@@ -6,7 +6,7 @@ import type { ContextOptions } from '../../core/event-store-options.js'
 import type { PinnedContext, PinnedSegment } from '../backup/pinned-state.js'
 import { encodeChunk } from './chunks.js'
 import { KeySpaceScan } from './key-space-scan.js'
-import { decodeInventory, encodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
+import { decodeInventory, encodeManifest, MANIFEST_FORMAT } from './manifest.js'
 
 const CHUNK_BYTES = 512 * 1024
 /** Maximum wait for a file to be verified. The sender is silent meanwhile, so this must stay well below the receiver's timeout. */
@@ -35,7 +35,7 @@ export class ContextStateSource implements StateSource {
     this.#releaseFiles = pinned.hold()
     this.position = pinned.position
     this.manifest = encodeManifest({
-      format: Math.max(MANIFEST_FORMAT_DEFAULT, schema.manifestFormat(checkpoint)),
+      format: MANIFEST_FORMAT,
       contextId,
       segments: segments.map(({ summary }) => summary),
       dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),

@@ -27,10 +27,8 @@ export interface ReceiverInventory {
   readonly ranges: readonly KeyRangeDigest[]
 }
 
-/** The format that is sent by default. Since format 2, the keys may hold extent indexes. Older formats are still accepted. */
-export const MANIFEST_FORMAT_DEFAULT = 2
-/** The highest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
-export const MANIFEST_FORMAT_MAX = 4
+/** The format that this build sends, and the highest that it accepts. The previous release also sends formats 2 and 3. */
+export const MANIFEST_FORMAT = 4
 
 /** Maximum number of ranges in an inventory. The keys of any further ranges are sent again. */
 const RANGES_MAX = 8192
@@ -43,10 +41,10 @@ export function encodeManifest(manifest: TransferManifest): Buffer {
 /** Parses a manifest. Throws AXONIQ-2200 if its format is newer than this build supports. */
 export function decodeManifest(bytes: Buffer): TransferManifest {
   const manifest = JSON.parse(bytes.toString('utf8')) as TransferManifest
-  if (manifest.format <= MANIFEST_FORMAT_MAX) return manifest
+  if (manifest.format <= MANIFEST_FORMAT) return manifest
   throw new ServerError(
     'AXONIQ-2200',
-    `A peer offered a state transfer in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT_MAX}. Upgrade both nodes to the same version`
+    `A peer offered a state transfer in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT}. Upgrade both nodes to the same version`
   )
 }
 

@@ -54,7 +54,7 @@ class UncheckpointedSearch {
   readonly #segments = new Set<number>()
   #newest: UncheckpointedTransactions['newest'] | undefined
   readonly #chain = new RunningChecksum()
-  /** False while `#end` is a checkpoint without a checksum, as written by older releases. */
+  /** False while `#end` is a checkpoint without a checksum, which upgraded data may still have. */
   #isChainKnown = true
   /** Whether the file ends at `#end`, so that there is nothing to read. This is the case for every idle context. */
   #isAtFileEnd = false

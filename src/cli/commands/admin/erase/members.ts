@@ -50,7 +50,7 @@ export async function fetchMemberProgress(
         node,
         oldContent: own?.oldContent ?? 'unknown',
         eventsLeft: own?.eventsLeft ?? 0,
-        obstacle: own === undefined ? 'it is down or behind, or runs an older release' : own.obstacle
+        obstacle: own === undefined ? 'it is down or behind' : own.obstacle
       }
     })
 }
