@@ -2,10 +2,9 @@ import { randomUUID } from 'node:crypto'
 import { connect, rpcs } from '../../src/client/entry.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
-import { classicEvent, RunningCommand } from '../../test/cli/import-export/fixture.js'
+import { classicEvent, RunningCommand, withoutAppendAt } from '../../test/cli/import-export/fixture.js'
 import { collect } from '../../test/client/support/helpers.js'
 import { ServerProcess, type ServerProcessOptions } from '../../test/support/server-process.js'
-import { releaseServer } from '../../test/upgrade/last-release.js'
 import { timed } from '../measuring/load.js'
 import type { Run } from '../measuring/run.js'
 import { withSystems } from '../systems/system.js'
@@ -21,7 +20,7 @@ export function importRate(run: Run): Promise<void> {
     const server = await ServerProcess.start(options)
     return { server, stop: () => server.remove() }
   }
-  return withSystems([start({ checkout: releaseServer('0.3.0') }), start()], async ([source, target]) => {
+  return withSystems([start({ checkout: withoutAppendAt() }), start()], async ([source, target]) => {
     await fill(source!.server, events)
     const command = new RunningCommand(
       target!.server.directory,

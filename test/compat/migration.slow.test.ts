@@ -1,11 +1,16 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { rpcs } from '../../src/client/entry.js'
-import { Context, classicEvent, RunningCommand, startServer } from '../cli/import-export/fixture.js'
+import {
+  Context,
+  classicEvent,
+  RunningCommand,
+  startServer,
+  withoutAppendAt
+} from '../cli/import-export/fixture.js'
 import { missingProgram } from '../support/client-checks.js'
 import { taggedEvent } from '../support/dcb-messages.js'
 import { JAVA_21, javaProject } from '../support/java-project.js'
-import { releaseServer } from '../upgrade/last-release.js'
 import { counterProgram } from './support/counter-program.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
@@ -27,7 +32,7 @@ for (const { kind, project, version, events } of CASES)
       const isDcb = kind === 'DCB'
       const classPath = await javaProject(project)
       const [source, target] = await Promise.all([
-        startServer(t, { checkout: releaseServer('0.3.0') }),
+        startServer(t, { checkout: withoutAppendAt() }),
         startServer(t)
       ])
       const [original, copy] = [

@@ -28,7 +28,7 @@ for (const released of [0, 2]) {
     t.teardown(() => {
       for (const client of clients) client.close()
     })
-    // Linearizable reads prove that neither survivor is behind. An older node with the longest log would wait for its timeout.
+    // Linearizable reads prove that neither survivor is behind.
     for (const client of clients) t.equal(await client.lastToken(DEADLINE_MS), -1)
 
     await nodes.kill(leader)
@@ -38,7 +38,6 @@ for (const released of [0, 2]) {
       t.equal(code, '', 'and accepts an append')
     }
     const { output } = await nodes.run(NODES[2], 'contexts')
-    const keepsPin = released === 0 || LAST_RELEASE !== '0.3.0'
-    t.equal(output.includes(`(leader pinned to ${leader})`), keepsPin, 'release 0.3.0 keeps no pin')
+    t.match(output, `(leader pinned to ${leader})`)
   })
 }

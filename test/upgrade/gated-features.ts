@@ -120,5 +120,5 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   }
 ]
 
-/** The plugin that the nodes load, from release 0.4.0 on. */
+/** The plugin that the nodes load. */
 export const IDLE_PLUGIN = `export default { name: 'idle', version: '1.0.0', kernel: '*', perContext: { intercept: () => ({ append() {} }) } }`

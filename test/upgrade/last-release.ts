@@ -9,11 +9,13 @@ import { repository } from '../support/repository.js'
 
 const RELEASES = join(repository, 'test/upgrade/releases')
 
-/** The releases whose data this version must be able to open. */
-export const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
+const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
 
 /** The release before this version, with which it must be able to share a cluster. */
 export const LAST_RELEASE = semver.maxSatisfying(SAVED_RELEASES, `<${readProduct().version}`)!
+
+/** The releases before that one. This version opens their data only after the last release has started on it. */
+export const OLDER_RELEASES = SAVED_RELEASES.filter(release => semver.lt(release, LAST_RELEASE))
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 

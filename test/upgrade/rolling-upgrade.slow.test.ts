@@ -31,7 +31,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   const checkout = releaseServer(LAST_RELEASE)
   const properties = {
     ...autocluster((await nodes.ports(NODES[0])).internal),
-    ...(isReleased({ since: '0.4.0' }) && plugins)
+    ...plugins
   }
   const startRelease = (name: string) => nodes.start(name, { checkout, properties })
   await Promise.all(NODES.map(startRelease))
@@ -62,6 +62,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
       await checkGatedFeatures(t, nodes, upgraded, leader)
     }
     await checkCommands(t, nodes, upgraded)
+    await checkCommandLine(t, nodes)
     await checkCluster(t, nodes, LAST_RELEASE)
   }
 
@@ -117,4 +118,11 @@ async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): P
       await until(`${name} is handled`, async () => (await sender.send(command({ name }))) === '')
   }
   await Promise.all(applications.map(application => application.close()))
+}
+
+/** Checks that this version's commands work on the node that is upgraded last, also where a name has changed. */
+async function checkCommandLine(t: Test, nodes: ClusterProcesses): Promise<void> {
+  t.match(await nodes.run(NODES[2], 'status'), { output: /^(OK|WARNING) - / })
+  for (const flag of ['--forget-directories', '--forget-folders'])
+    t.match(await nodes.run(NODES[2], 'repair', '-c', 'default', flag), { exitCode: 0 }, flag)
 }

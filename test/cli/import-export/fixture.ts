@@ -1,5 +1,8 @@
+import assert from 'node:assert'
 import { spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import type { Test } from 'tap'
 import { type Client, type ConnectOptions, connect, type Rpc, rpcs } from '../../../src/client/entry.js'
 import { Event } from '../../../src/wire/generated/event.js'
@@ -9,6 +12,7 @@ import { until } from '../../support/cluster-processes.js'
 import type { Outcome } from '../../support/command-line.js'
 import { type PlainEvent, taggedEvent, tagText } from '../../support/dcb-messages.js'
 import { killOnExit } from '../../support/process-guard.js'
+import { repository } from '../../support/repository.js'
 import {
   inheritedEnvironment,
   ServerProcess,
@@ -22,6 +26,26 @@ export async function startServer(t: Test, options?: ServerProcessOptions): Prom
   const server = await ServerProcess.start(options)
   t.teardown(() => server.remove())
   return server
+}
+
+/**
+ * Returns a `checkout` that stands in for Axon Server: a copy of this build that does not serve Myelin's own import rpc. The copy is removed
+ * when this process exits.
+ */
+export function withoutAppendAt(): string {
+  shippedServer()
+  const checkout = mkdtempSync(join(tmpdir(), 'myelin-stand-in-'))
+  process.once('exit', () => rmSync(checkout, { recursive: true, force: true }))
+  for (const path of ['package.json', 'bin', 'dist/bundle'])
+    cpSync(join(repository, path), join(checkout, path), { recursive: true })
+  for (const path of ['node_modules', 'dist/engines'])
+    symlinkSync(join(repository, path), join(checkout, path))
+  const plugin = join(checkout, 'dist/bundle/plugins/eventstore/index.js')
+  const code = readFileSync(plugin, 'utf8')
+  const { path } = rpcs.EventImport.AppendAt
+  assert(code.includes(path), `${plugin} serves ${path}`)
+  writeFileSync(plugin, code.replaceAll(path, `${path}Hidden`))
+  return checkout
 }
 
 /** A `myelin` command that a test can watch and signal while it runs. */

@@ -3,20 +3,20 @@ import { rpcs } from '../../../src/client/entry.js'
 import { until } from '../../support/cluster-processes.js'
 import { myelin } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
-import { releaseServer } from '../../upgrade/last-release.js'
 import {
   Context,
   classicEvent,
   createMixedContext,
   RunningCommand,
   START_MS,
-  startServer
+  startServer,
+  withoutAppendAt
 } from './fixture.js'
 
 const directory = testDirectory(t)
 const [source, target] = await Promise.all([
   // The low limit makes the search for snapshots fail, as it does with very many of them.
-  startServer(t, { checkout: releaseServer('0.3.0'), properties: { 'myelin.search.rows-max': '10' } }),
+  startServer(t, { checkout: withoutAppendAt(), properties: { 'myelin.search.rows-max': '10' } }),
   startServer(t, {
     properties: {
       'axoniq.axonserver.max-events-per-transaction': '300',
