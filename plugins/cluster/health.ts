@@ -90,7 +90,7 @@ export function upgradeHealth({ reports }: Pick<Cluster, 'reports'>): HealthChec
       const versions = reports.versions().sort((a, b) => (a.node < b.node ? -1 : 1))
       const releases = [...groupBy(versions, ({ version }) => version)].map(
         ([version, same]) =>
-          `${formatList(same.map(({ node }) => node))} ${same.length === 1 ? 'runs' : 'run'} ${version ?? 'an unknown release'}`
+          `${formatList(same.map(({ node }) => node))} ${same.length === 1 ? 'runs' : 'run'} ${version ?? 'an earlier release'}`
       )
       const problem: Problem = {
         kind: 'upgradeUnfinished',

@@ -8,7 +8,7 @@ export interface StoreMarker {
   /** Version of the data format: the key layout and the value checksums. */
   readonly format: number
   readonly family: EngineFamily
-  readonly binding: BindingName | typeof RETIRED_BINDING
+  readonly binding: BindingName
   readonly bindingVersion: string
   readonly engineVersion?: string | undefined
   readonly createdBy: string
@@ -19,8 +19,6 @@ export interface StoreMarker {
 /** The data format version that this release reads and writes. */
 export const MARKER_FORMAT = 1
 
-/** Releases up to 0.2.0 could use `@nxtedition/rocksdb` (RocksDB 9.7.4). The `harperfast` binding can open those stores. */
-const RETIRED_BINDING = 'nxtedition'
 const MARKER_FILE = 'store.json'
 const MARKER_BYTES_MAX = 64 * 1024
 const ENGINE_DIRECTORY = 'db'
@@ -76,7 +74,7 @@ function validate(
   }
   const isComplete =
     (family === 'rocksdb' || family === 'leveldb') &&
-    (binding === RETIRED_BINDING || findBindingByName(binding ?? '') !== undefined) &&
+    findBindingByName(binding ?? '') !== undefined &&
     typeof bindingVersion === 'string' &&
     typeof isInitialized === 'boolean'
   if (!isComplete) throw unreadableError(directory)

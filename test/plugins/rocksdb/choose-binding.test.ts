@@ -7,9 +7,8 @@ import { findInstalledBinding, type InstalledBinding } from '../../../plugins/ro
 import { type ProbeResult, probeBinding } from '../../../plugins/rocksdb/probe.js'
 import { ProbeCache } from '../../../plugins/rocksdb/probe-cache.js'
 import { currentRuntime, describeRuntime, type Runtime } from '../../../plugins/rocksdb/runtime.js'
-import { readMarker, type StoreMarker, writeMarker } from '../../../plugins/rocksdb/store-marker.js'
+import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
 import { verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
-import { NodeFileSystem } from '../../../src/storage/index.js'
 import { temporaryDirectory } from './support/state-stores.js'
 
 const NODE_20: Runtime = {
@@ -150,18 +149,6 @@ t.test('one of the installed bindings is chosen', async t => {
       })
     }
   )
-
-  await t.test('only harperfast can open a directory written by the retired nxtedition binding', async t => {
-    const directory = await temporaryDirectory(t)
-    const written = { binding: 'nxtedition', bindingVersion: '12.2.12', engineVersion: '9.7.4' } as const
-    const fs = new NodeFileSystem()
-    await writeMarker(fs, directory, markerOf('rocksdb', { ...written, isInitialized: false }))
-    const marker = (await readMarker(fs, directory))!
-    t.equal(await chosen({ marker }), 'harperfast')
-    await t.rejects(choose({ marker, missing: ['harperfast'] }), {
-      message: /written by nxtedition 12\.2\.12.*On Node 22\.18 or later, Myelin can open/
-    })
-  })
 
   await t.test('an older release of the same binding is rejected', async t => {
     const older = installed('harperfast', { version: '2.14.0', engineVersion: '11.12.0' })
