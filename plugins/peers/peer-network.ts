@@ -22,7 +22,7 @@ import type { InboundStats } from './inbound/inbound-connection.js'
 import { InboundLanes } from './inbound/inbound-lanes.js'
 import { PeerListener } from './inbound/peer-listener.js'
 import { PeerTransport } from './raft/peer-transport.js'
-import type { LocalIdentity } from './sockets/identity.js'
+import type { LocalIdentity } from './sockets/handshake.js'
 import type { ConnectionOptions, TargetAddress } from './sockets/peer-connection.js'
 
 export interface PeerNetworkOptions {

@@ -4,14 +4,12 @@ export {
   type CallCounters,
   type CallLimits
 } from './calls/call-channel.js'
-export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
-export { OutboundCalls } from './calls/outbound-calls.js'
-export { RejectedCall } from './calls/rejected-call.js'
+export { OutboundCalls, RejectedCall } from './calls/outbound-calls.js'
 export { CallForwarder } from './forwarding/call-forwarder.js'
 export { isLeadershipError, noRouteError } from './forwarding/forwarding-errors.js'
-export type { ForwardingOptions } from './forwarding/forwarding-state.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
+export type { ForwardingOptions } from './forwarding/target-resolver.js'
 export * from './frames/index.js'
 export {
   type NodeCallListener,
@@ -23,5 +21,13 @@ export {
 } from './node-calls.js'
 export { PeerConnectivity, type PeerHandshake, type PeerInfo } from './peer-connectivity.js'
 export { RefusalLog } from './refusal-log.js'
-export { defineRpc, RAW_BYTES, RpcClient, type RpcMethod, rpcHandler } from './rpc.js'
+export {
+  callNode,
+  defineRpc,
+  NodeCallError,
+  RAW_BYTES,
+  RpcClient,
+  type RpcMethod,
+  rpcHandler
+} from './rpc.js'
 export { ClientMethods, NodeService, ServedMethods } from './served-methods.js'

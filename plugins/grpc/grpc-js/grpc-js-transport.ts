@@ -1,10 +1,18 @@
+import type { ServerHttp2Session } from 'node:http2'
 import type { Duplex } from 'node:stream'
-import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-js'
+import {
+  type ConnectionInjector,
+  Server,
+  ServerCredentials,
+  ServerInterceptingCall,
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor
+} from '@grpc/grpc-js'
 import { counter, type Measurement } from '../../../src/kernel/index.js'
 import type { MethodTable } from '../method-table.js'
 import type { Transport, TransportOptions } from '../transport.js'
-import { callInterceptor } from './call-interceptor.js'
-import { getHttp2Server } from './internals.js'
+import { GrpcJsCall, STREAM_WINDOW_BYTES } from './grpc-js-call.js'
+import { getHttp2Server, takeOverStream } from './internals.js'
 import { SessionWatchdog } from './session-watchdog.js'
 
 /** Per-connection stream limit. It is high because every command, query and append uses its own stream. */
@@ -60,4 +68,47 @@ export class GrpcJsTransport implements Transport {
 /** grpc-js requires a handler and two codecs for each path, but the interceptor takes over every call first. */
 function neverCalled(): never {
   throw new Error('The interceptor did not take over the call')
+}
+
+type Listener = Parameters<ServerInterceptingCallInterface['start']>[0]
+
+/** Creates an interceptor that takes over every call before grpc-js invokes its handler. */
+function callInterceptor(options: TransportOptions): ServerInterceptor {
+  return ({ path }, call) => {
+    const intercepted = new ServerInterceptingCall(call)
+    intercepted.start = () => call.start(takeoverListener(call, path, options))
+    return intercepted
+  }
+}
+
+/** Receives headers and cancellation from grpc-js. Messages and the half-close are read directly from the stream. */
+function takeoverListener(
+  call: ServerInterceptingCallInterface,
+  path: string,
+  options: TransportOptions
+): Listener {
+  let taken: GrpcJsCall | undefined
+  return {
+    onReceiveMetadata(metadata) {
+      const raw = takeOverStream(call)
+      enlargeWindows(raw.stream.session as ServerHttp2Session | undefined)
+      taken = new GrpcJsCall(raw, metadata, options)
+      options.serve(path, taken)
+    },
+    onReceiveMessage() {},
+    onReceiveHalfClose() {},
+    onCancel: () => taken?.onTransportClosed()
+  }
+}
+
+const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
+
+const enlarged = new WeakSet<ServerHttp2Session>()
+
+/** Enlarges the flow-control windows of a connection on its first call. */
+function enlargeWindows(session: ServerHttp2Session | undefined): void {
+  if (session === undefined || enlarged.has(session) || session.destroyed) return
+  enlarged.add(session)
+  session.settings({ initialWindowSize: STREAM_WINDOW_BYTES })
+  session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
 }

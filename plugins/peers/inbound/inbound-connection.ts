@@ -16,7 +16,7 @@ import {
 } from '../../../src/peers/index.js'
 import type { PortTls } from '../../../src/wire/index.js'
 import { FrameSocket } from '../sockets/frame-socket.js'
-import type { LocalIdentity } from '../sockets/identity.js'
+import type { LocalIdentity } from '../sockets/handshake.js'
 
 /** Handles the frames of an inbound connection after the handshake. */
 export interface LaneHandler {

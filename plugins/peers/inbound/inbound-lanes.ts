@@ -1,19 +1,22 @@
-import type { TransportReceiver } from '../../../src/consensus/index.js'
-import type { Clock, Logger } from '../../../src/kernel/index.js'
+import { FrameAssembler, type GroupMessage, type TransportReceiver } from '../../../src/consensus/index.js'
+import type { Clock, Logger, Timer } from '../../../src/kernel/index.js'
 import {
   type CallCounters,
   encodeMemberNotFound,
+  FrameKind,
+  type GroupMember,
   type Hello,
+  InboundCalls,
+  type InboundCallsOptions,
   Lane,
+  type ParsedFrame,
   type ServedMethods
 } from '../../../src/peers/index.js'
 import { type CallStats, sumCallStats } from '../calls/call-stats.js'
 import { TransferStream } from '../raft/transfer-stream.js'
 import type { FrameSocket } from '../sockets/frame-socket.js'
-import type { LocalIdentity } from '../sockets/identity.js'
-import { InboundCallLane } from './inbound-call-lane.js'
+import type { LocalIdentity } from '../sockets/handshake.js'
 import type { InboundStats, LaneHandler } from './inbound-connection.js'
-import { InboundRaftLane, type InboundRaftLaneOptions } from './inbound-raft-lane.js'
 
 export interface InboundLanesOptions extends InboundRaftLaneOptions {
   readonly identity: LocalIdentity
@@ -70,5 +73,117 @@ function serveTransfer(
     onFrame: frame => stream.onFrame(frame),
     onDrain: () => stream.onDrain(),
     onEnd: () => stream.abort(new Error(`The state transfer stream from node ${node} was interrupted`))
+  }
+}
+
+interface InboundCallLaneOptions extends InboundCallsOptions {
+  readonly clock: Clock
+  /** The connection is closed if the caller sends nothing for this long. Callers ping at a shorter interval. */
+  readonly silentMsMax: number
+}
+
+const CHECKS = 3
+
+/** Serves the calls that a peer makes on one inbound connection. */
+class InboundCallLane extends InboundCalls implements LaneHandler {
+  readonly #idleTimer: Timer
+  #bytesRead = 0
+  #silentChecks = 0
+
+  constructor(
+    private readonly frames: FrameSocket,
+    options: InboundCallLaneOptions,
+    private readonly onClosed: (lane: InboundCallLane) => void
+  ) {
+    super({ write: buffers => frames.writeAll(buffers) }, options)
+    this.#idleTimer = options.clock.every(options.silentMsMax / CHECKS, () => this.#check())
+  }
+
+  onEnd(): void {
+    this.#idleTimer.cancel()
+    this.onBroken('the connection was closed')
+    this.onClosed(this)
+  }
+
+  /** Closes a silent connection. It takes several idle checks in a row, so that a pause of this process is not blamed on the caller. */
+  #check(): void {
+    const { bytesRead } = this.frames
+    if (bytesRead > this.#bytesRead) this.#silentChecks = 0
+    else if (++this.#silentChecks >= CHECKS)
+      this.frames.refuse(new Error('The connection timed out because the caller sent nothing'))
+    this.#bytesRead = bytesRead
+  }
+}
+
+interface InboundRaftLaneOptions {
+  /** Returns the receiver of Raft messages, if there currently is one. */
+  readonly receiver: () => TransportReceiver | undefined
+  /** Called after the last message of a connection from `node`. */
+  readonly onRaftLaneClosed: (node: string) => void
+  /** Maximum size of a message that arrives in chunks. */
+  readonly messageBytesMax: number
+}
+
+interface Replies {
+  readonly stats: InboundStats
+  refuse(members: readonly GroupMember[]): void
+}
+
+/** Unknown member ids are remembered so that each is reported to the sender only once. The set is cleared when it reaches this size. */
+const REFUSED_MAX = 1024
+
+/** Passes the Raft messages that a peer sends on one lane to the Raft driver. */
+class InboundRaftLane implements LaneHandler {
+  readonly #assembler: FrameAssembler
+  readonly #refused = new Set<string>()
+
+  constructor(
+    private readonly node: string,
+    private readonly options: InboundRaftLaneOptions,
+    private readonly replies: Replies
+  ) {
+    this.#assembler = new FrameAssembler(options)
+  }
+
+  onFrame(frame: ParsedFrame): void {
+    const { stats } = this.replies
+    stats.frames++
+    stats.bytes += frame.length
+    const messages = this.#dropMisaddressed(this.#read(frame))
+    if (messages.length === 0) return
+    stats.messages += messages.length
+    this.options.receiver()?.received(this.node, messages)
+  }
+
+  onEnd(): void {
+    this.options.onRaftLaneClosed(this.node)
+  }
+
+  #read({ kind, body, bytes }: ParsedFrame): readonly GroupMessage[] {
+    if (kind === FrameKind.messages) return this.#assembler.messages(body, bytes)
+    if (kind !== FrameKind.chunk) return []
+    const message = this.#assembler.chunk(body)
+    return message === undefined ? [] : [message]
+  }
+
+  /** Drops messages addressed to a former member, so that this node's current member never sees them. Notifies the sender. */
+  #dropMisaddressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
+    const receiver = this.options.receiver()
+    const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true
+    if (messages.every(isMember)) return messages
+    const misaddressed = messages.filter(message => !isMember(message))
+    const members = misaddressed
+      .map(({ group, message }) => ({ group, id: message.to }))
+      .filter(member => this.#isNew(member))
+    if (members.length > 0) this.replies.refuse(members)
+    return messages.filter(isMember)
+  }
+
+  #isNew({ group, id }: GroupMember): boolean {
+    const key = `${group}/${id}`
+    if (this.#refused.has(key)) return false
+    if (this.#refused.size >= REFUSED_MAX) this.#refused.clear()
+    this.#refused.add(key)
+    return true
   }
 }

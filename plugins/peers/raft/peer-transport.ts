@@ -1,7 +1,7 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
 import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { RaftPeer } from './raft-peer.js'
-import { TransferOpener } from './transfer-opener.js'
+import { TransferOpener } from './transfer-stream.js'
 
 export interface PeerTransportOptions extends OutboundOptions {
   /** Maximum bytes queued for one peer. Beyond that, appends are dropped and Raft is notified. */

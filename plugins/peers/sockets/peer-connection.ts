@@ -10,8 +10,7 @@ import {
   type PeerAddress
 } from '../../../src/peers/index.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
-import { createHello, type HelloTarget, type LocalIdentity } from './identity.js'
-import { OutboundHandshake } from './outbound-handshake.js'
+import { createHello, type HelloTarget, type LocalIdentity, OutboundHandshake } from './handshake.js'
 
 export interface TargetAddress extends PeerAddress {
   /** If set, only this incarnation of the node is accepted. */

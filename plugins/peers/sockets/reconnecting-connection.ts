@@ -6,7 +6,7 @@ import {
   type ParsedFrame,
   type Welcome
 } from '../../../src/peers/index.js'
-import type { LocalIdentity } from './identity.js'
+import type { LocalIdentity } from './handshake.js'
 import {
   type ConnectionOptions,
   type DisconnectKind,

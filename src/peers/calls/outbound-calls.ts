@@ -1,13 +1,11 @@
-import type { Reservation } from '../../kernel/index.js'
+import { type Clock, type Reservation, systemClock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { FrameKind } from '../frames/frame.js'
 import type { ParsedFrame } from '../frames/index.js'
 import type { NodeCallListener, NodeCallRequest, OutgoingCall } from '../node-calls.js'
-import { CallChannel, type ChannelCall } from './call-channel.js'
-import { readFailure, writeFailure } from './call-failure.js'
+import { CallChannel, type ChannelCall, readFailure, writeFailure } from './call-channel.js'
 import { MessageReceiver } from './message-receiver.js'
 import { MessageSender } from './message-sender.js'
-import { RejectedCall } from './rejected-call.js'
 
 const OPEN_HEAD_BYTES = 32
 
@@ -199,4 +197,29 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     this.receiver.close()
     this.channel.forget(this.id)
   }
+}
+
+/** A call that could not be opened. As with any call, its listener is notified asynchronously, unless it is cancelled first. */
+export class RejectedCall implements OutgoingCall {
+  #isCancelled = false
+
+  constructor(listener: NodeCallListener, error: ServerError, clock: Clock = systemClock) {
+    clock.defer(() => {
+      if (!this.#isCancelled) listener.onFail(error, true)
+    })
+  }
+
+  write(): boolean {
+    return true
+  }
+
+  end(): void {}
+
+  cancel(): void {
+    this.#isCancelled = true
+  }
+
+  pause(): void {}
+
+  resume(): void {}
 }

@@ -1,12 +1,10 @@
 import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { CALL_LIMITS } from '../calls/call-channel.js'
-import type { ForwardingOptions, ForwardingState } from './forwarding-state.js'
-import { retryableClientStream } from './retryable-stream.js'
-import { retryableUnary } from './retryable-unary.js'
-import { RouteWatcher } from './route-watcher.js'
+import { retryableClientStream, retryableUnary } from './retryable-call.js'
+import { ProxiedStreams, RouteWatcher } from './route-watcher.js'
 import { routedStream } from './routed-stream.js'
-import { ProxiedStreams } from './stream-proxy.js'
+import type { ForwardingOptions, ForwardingState } from './target-resolver.js'
 
 /**
  * Lets clients call a service on any node. Each call is routed to the node that serves it, which may be the local node. Calls from peers

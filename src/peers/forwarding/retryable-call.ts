@@ -1,8 +1,16 @@
-import type { ServerCall } from '../../wire/grpc/index.js'
-import { CallDecorator } from '../../wire/grpc/index.js'
+import {
+  CallDecorator,
+  type CallRoute,
+  type IdempotentRetry,
+  type ServerCall,
+  type StreamCall,
+  type StreamListener,
+  type StreamMethod,
+  type UnaryCall,
+  type UnaryMethod
+} from '../../wire/grpc/index.js'
 import { overloadError, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
-import { forwardCall } from './forward-call.js'
 import {
   isConnectionFailure,
   isLeadershipError,
@@ -13,8 +21,7 @@ import {
   noRouteError,
   outcomeUnknownError
 } from './forwarding-errors.js'
-import type { ForwardingState } from './forwarding-state.js'
-import type { TargetResolver } from './target-resolver.js'
+import { type ForwardingState, forwardCall, TargetResolver } from './target-resolver.js'
 
 /** Calls larger than this use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
@@ -25,7 +32,7 @@ const MESSAGE_OVERHEAD_BYTES = 128
  * A call with a single response. Its request messages are retained until the response arrives. If it is certain that the leader did not
  * execute the call, the messages are resent to the next leader. A local service receives this object in place of the client's call.
  */
-export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
+abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
   readonly #forwarding: ForwardingState
   #remote: OutgoingCall | undefined
   #retainedBytes = 0
@@ -180,5 +187,181 @@ export abstract class RetryableCall<Call extends ServerCall> extends CallDecorat
     // The retry deadline has passed. If the last failure was a lost connection, report that no node is available.
     if (!isScheduled)
       this.finish(isConnectionFailure(reason) ? noRouteError(this.context, this.search.route) : reason)
+  }
+}
+
+/** Wraps a client-streaming method so that its calls are routed to the serving node and retried where that is safe. */
+export function retryableClientStream(
+  method: StreamMethod,
+  route: CallRoute,
+  forwarding: ForwardingState
+): StreamMethod {
+  return {
+    ...method,
+    open: call => new RetryableStream(method, call, new TargetResolver(call.context, route, forwarding))
+  }
+}
+
+/**
+ * A client stream whose messages are committed when the client half-closes it. The stream is therefore forwarded to a peer only once it is
+ * complete. A local service receives each message immediately.
+ */
+class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, StreamListener {
+  protected readonly messages: Buffer[] = []
+  #bytes = 0
+  #isComplete = false
+  #service: StreamListener | undefined
+  readonly #repeatable: IdempotentRetry | undefined
+  /** The error from the first attempt that ended with an unknown outcome. */
+  #unknown: unknown
+
+  constructor(
+    private readonly method: StreamMethod,
+    call: StreamCall,
+    search: TargetResolver
+  ) {
+    super(call, search)
+    this.#repeatable = method.repeatable?.(call)
+    if (this.search.isLocal) this.#service = method.open(this)
+  }
+
+  onMessage(message: Buffer): void {
+    if (this.isEnded) return
+    this.messages.push(message)
+    if (this.#service !== undefined) {
+      this.#service.onMessage(message)
+      return
+    }
+    this.#bytes += message.length
+    const refusal = this.method.refuseSize?.(this.messages.length, this.#bytes)
+    if (refusal === undefined) this.retain([message])
+    else this.finish(refusal)
+  }
+
+  onHalfClose(): void {
+    if (this.isEnded) return
+    this.#isComplete = true
+    if (this.#service === undefined) this.deliver()
+    else this.#service.onHalfClose()
+  }
+
+  onCancel(): void {
+    this.release()
+    this.#service?.onCancel()
+  }
+
+  onDrain(): void {
+    this.#service?.onDrain?.()
+  }
+
+  write(message: Buffer): boolean {
+    return this.call.write(message)
+  }
+
+  end(): void {
+    this.release()
+    this.call.end()
+  }
+
+  override fail(error: unknown): void {
+    if (this.#isComplete) super.fail(error)
+    else this.finish(error)
+  }
+
+  pause(): void {
+    this.call.pause()
+  }
+
+  resume(): void {
+    this.call.resume()
+  }
+
+  protected override prepareRetry(unknown: unknown): boolean {
+    if (this.#repeatable === undefined) return false
+    if (this.#unknown === undefined) this.messages.push(this.#repeatable.mark())
+    this.#unknown ??= unknown
+    return true
+  }
+
+  /** If an earlier attempt had an unknown outcome, reports that error. A later "no leader" would wrongly imply that nothing was stored. */
+  protected override finish(error: unknown): void {
+    super.finish(
+      this.#unknown === undefined || this.#repeatable?.provesFailure(error) ? error : this.#unknown
+    )
+  }
+
+  protected serve(): void {
+    const service = this.method.open(this)
+    this.#service = service
+    try {
+      for (const message of this.messages) service.onMessage(message)
+      if (!this.isEnded) service.onHalfClose()
+    } catch (error) {
+      // Cancel the call so that the service releases its resources. An unwrapped call is also cancelled when its service throws.
+      this.#service = undefined
+      service.onCancel()
+      throw error
+    }
+  }
+
+  protected respond(message: Buffer): void {
+    this.call.write(message)
+    this.call.end()
+  }
+}
+
+/** Wraps a unary method so that its calls are routed to the serving node and retried where that is safe. */
+export function retryableUnary(
+  method: UnaryMethod,
+  route: CallRoute,
+  forwarding: ForwardingState
+): UnaryMethod {
+  return {
+    ...method,
+    handle(request, call) {
+      const search = new TargetResolver(call.context, route, forwarding)
+      // The local replica can respond, so the call never needs to be forwarded.
+      if (route === 'store' && search.isLocal) method.handle(request, call)
+      else new RetryableUnary(method, call, search, request).start()
+    }
+  }
+}
+
+class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
+  protected readonly messages: readonly Buffer[]
+
+  constructor(
+    private readonly method: UnaryMethod,
+    call: UnaryCall,
+    search: TargetResolver,
+    request: Buffer
+  ) {
+    super(call, search)
+    this.messages = [request]
+  }
+
+  start(): void {
+    this.call.onCancel(() => this.release())
+    this.deliver()
+  }
+
+  reply(message: Buffer): void {
+    this.release()
+    this.call.reply(message)
+  }
+
+  onCancel(listener: () => void): void {
+    this.call.onCancel(() => {
+      this.release()
+      listener()
+    })
+  }
+
+  protected serve(): void {
+    this.method.handle(this.messages[0]!, this)
+  }
+
+  protected respond(message: Buffer): void {
+    this.call.reply(message)
   }
 }

@@ -40,3 +40,28 @@ export class RouteWatcher {
     this.#watched.delete(context)
   }
 }
+
+/** Tracks the streams that this node proxies to peers. No local service owns them, so this class ends them on shutdown. */
+export class ProxiedStreams {
+  readonly #ends = new Set<() => void>()
+  #isStopping = false
+
+  /** Registers `end` to run on shutdown. Returns a function that unregisters it. */
+  add(end: () => void): () => void {
+    this.#ends.add(end)
+    // Deferred, because the stream is still being opened.
+    if (this.#isStopping) setImmediate(() => this.#endAll())
+    return () => this.#ends.delete(end)
+  }
+
+  stop(): void {
+    this.#isStopping = true
+    this.#endAll()
+  }
+
+  #endAll(): void {
+    const ends = [...this.#ends]
+    this.#ends.clear()
+    for (const end of ends) end()
+  }
+}

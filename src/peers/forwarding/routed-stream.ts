@@ -1,6 +1,6 @@
 import type { CallRoute, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
 import type { ServerError } from '../../wire/index.js'
-import { forwardCall } from './forward-call.js'
+import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
 import {
   isConnectionFailure,
   isSafeToRetry,
@@ -8,10 +8,8 @@ import {
   streamLostError,
   streamMovedError
 } from './forwarding-errors.js'
-import type { ForwardingState } from './forwarding-state.js'
 import { ObservedStream } from './observed-stream.js'
-import { StreamProxy } from './stream-proxy.js'
-import { TargetResolver } from './target-resolver.js'
+import { type ForwardingState, forwardCall, TargetResolver } from './target-resolver.js'
 
 /** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
@@ -159,5 +157,48 @@ class RoutedStream implements StreamListener {
     }
     this.#stopWatching = stop
     return watched
+  }
+}
+
+interface StreamProxyOptions {
+  readonly call: StreamCall
+  open(listener: NodeCallListener): OutgoingCall
+  failed(error: ServerError, isUnprocessed: boolean): void
+}
+
+/** Proxies a stream to another node, propagating backpressure in both directions. */
+class StreamProxy implements StreamListener {
+  readonly #remote: OutgoingCall
+  readonly #call: StreamCall
+  /** Whether the peer has sent at least one response. */
+  hasResponded = false
+
+  constructor({ call, open, failed }: StreamProxyOptions) {
+    this.#call = call
+    this.#remote = open({
+      onMessage: message => {
+        this.hasResponded = true
+        if (!call.write(message)) this.#remote.pause()
+      },
+      onEnd: () => call.end(),
+      onFail: failed,
+      onDrain: () => call.resume()
+    })
+  }
+
+  onMessage(message: Buffer): void {
+    if (!this.#remote.write(message)) this.#call.pause()
+  }
+
+  onHalfClose(): void {
+    this.#remote.end()
+  }
+
+  onCancel(): void {
+    this.#remote.cancel()
+  }
+
+  onDrain(): void {
+    this.#remote.resume()
   }
 }

@@ -1,5 +1,36 @@
-import type { CallRoute } from '../../wire/grpc/index.js'
-import type { ForwardingState } from './forwarding-state.js'
+import type { AdmissionControl, Clock, SharedResource } from '../../kernel/index.js'
+import type { CallRoute, RouteResolver, ServerCall } from '../../wire/grpc/index.js'
+import { encodeCaller, overloadError } from '../../wire/index.js'
+import { RejectedCall } from '../calls/outbound-calls.js'
+import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall } from '../node-calls.js'
+import type { ProxiedStreams, RouteWatcher } from './route-watcher.js'
+
+export interface ForwardingOptions {
+  readonly routes: RouteResolver
+  readonly calls: NodeCalls
+  readonly clock: Clock
+  /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
+  readonly waitForLeaderMs: number
+  readonly admission?: AdmissionControl
+}
+
+/** State shared by all forwarded calls. */
+export interface ForwardingState extends ForwardingOptions {
+  /** The calls that are open on other nodes. A peer connection carries a limited number, which one context must not use up. */
+  readonly slots: SharedResource
+  readonly watcher: RouteWatcher
+  readonly proxied: ProxiedStreams
+  readonly counts: ForwardingCounts
+}
+
+interface ForwardingCounts {
+  /** Calls forwarded to other nodes. */
+  sent: number
+  /** Calls retried, on any node, after an earlier attempt failed. */
+  retried: number
+  /** Calls currently waiting for a node that can serve them. */
+  waiting: number
+}
 
 /** Delay before retrying a node that rejected the call, unless the route changes sooner. */
 const RETRY_MS = 100
@@ -61,5 +92,50 @@ export class TargetResolver {
     return this.hasMovedFrom(rejectedBy)
       ? Promise.resolve()
       : routes.changed(this.context, Math.min(RETRY_MS, leftMs))
+  }
+}
+
+/**
+ * Opens a call to `node` on behalf of a client's call. The client is charged for the buffered messages, and for one of the node's forwarded
+ * calls. If it has used up its share of those, the listener receives AXONIQ-1900.
+ */
+export function forwardCall(
+  { calls, slots, counts, clock }: ForwardingState,
+  call: ServerCall,
+  { node, lane }: { readonly node: string; readonly lane: NonNullable<NodeCallRequest['lane']> },
+  listener: NodeCallListener
+): OutgoingCall {
+  const { path, context, memory } = call
+  const slot = slots.reserve(memory.owner)
+  if (!slot.tryCharge(1)) {
+    const error = overloadError(slot, 1)
+    slot.close()
+    return new RejectedCall(listener, error, clock)
+  }
+  counts.sent++
+  const remote = calls.open(
+    node,
+    { path, context, lane, caller: encodeCaller(call), memory },
+    {
+      ...listener,
+      onEnd() {
+        slot.close()
+        listener.onEnd()
+      },
+      onFail(error, isUnprocessed) {
+        slot.close()
+        listener.onFail(error, isUnprocessed)
+      }
+    }
+  )
+  return {
+    write: message => remote.write(message),
+    end: () => remote.end(),
+    pause: () => remote.pause(),
+    resume: () => remote.resume(),
+    cancel() {
+      slot.close()
+      remote.cancel()
+    }
   }
 }

@@ -1,7 +1,7 @@
 export { type ConnectionOptions, Http2Connection } from './connection.js'
 export { type ConnectionCloseReason, Http2Counters, type RefusalReason } from './counters.js'
 export { BufferPool, type ByteSink } from './frame-writer.js'
-export type { GrpcCall } from './grpc/grpc-call.js'
+export type { GrpcCall } from './grpc/grpc-connection.js'
 export { GrpcConnection, type GrpcOptions } from './grpc/grpc-connection.js'
 export { mayBeNodeJsClient } from './grpc/grpc-headers.js'
 export {

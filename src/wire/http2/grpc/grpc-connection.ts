@@ -1,14 +1,23 @@
+import type { Reservation } from '../../../kernel/index.js'
 import { unauthenticatedOwner } from '../../admission.js'
+import {
+  type CallListener,
+  type CallMetadata,
+  type GrpcMethod,
+  MESSAGE_PREFIX_BYTES,
+  type MessageBatch,
+  type OversizeReader,
+  type TransportCall
+} from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { type ConnectionOptions, Http2Connection } from '../connection.js'
 import type { ByteSink } from '../frame-writer.js'
 import type { RequestHead } from '../request-head.js'
-import type { Http2Stream } from '../stream.js'
+import type { Http2Stream, Http2StreamListener } from '../stream.js'
 import type { RequestHandler } from '../stream-manager.js'
-import { type CallOwner, GrpcCall } from './grpc-call.js'
 import { GrpcHeaders } from './grpc-headers.js'
-import type { DeframerOptions } from './message-deframer.js'
-import { httpStatusHeaders } from './response-headers.js'
+import { type DeframerOptions, MessageDeframer, type MessageSink } from './message-deframer.js'
+import { errorTrailers, httpStatusHeaders, okTrailers, responseHeaders } from './response-headers.js'
 
 export interface GrpcOptions extends DeframerOptions, Omit<ConnectionOptions, 'owner'> {
   /** Called for each new call. Invoke `start` on the call to serve it, or `finish` to reject it. */
@@ -73,5 +82,156 @@ export class GrpcConnection implements RequestHandler, CallOwner {
     const tasks = this.#ackedTasks
     this.#ackedTasks = []
     for (const task of tasks) task()
+  }
+}
+
+/** What a call needs from its connection. */
+interface CallOwner {
+  readonly peer: string
+  readonly options: DeframerOptions
+  afterRoundTrip(task: () => void): void
+  /** Called when the call has ended. */
+  onCallEnded(call: GrpcCall): void
+}
+
+/** The message prefix. All calls can share this buffer because a stream copies it on write. */
+const PREFIX = Buffer.alloc(MESSAGE_PREFIX_BYTES)
+const NO_PREFIX = Buffer.alloc(0)
+
+/** One gRPC call on an HTTP/2 stream. */
+export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink {
+  readonly #deframer: MessageDeframer
+  #listener: CallListener | undefined
+  #kind: GrpcMethod['kind'] = 'unary'
+  #hasResponded = false
+
+  constructor(
+    private readonly stream: Http2Stream,
+    private readonly head: GrpcHeaders,
+    private readonly owner: CallOwner
+  ) {
+    this.#deframer = new MessageDeframer(this, owner.options, head.encoding, stream.memory)
+    stream.listener = this
+  }
+
+  get metadata(): CallMetadata {
+    return this.head
+  }
+
+  get peer(): string {
+    return this.owner.peer
+  }
+
+  get memory(): Reservation {
+    return this.stream.memory
+  }
+
+  get isAborted(): boolean {
+    return this.stream.isClosed
+  }
+
+  get unsentBytes(): number {
+    return this.stream.queuedBytes
+  }
+
+  start(listener: CallListener, kind: GrpcMethod['kind'], messageBytesMax?: number): void {
+    this.#listener = listener
+    this.#kind = kind
+    if (messageBytesMax !== undefined) this.#deframer.limit(messageBytesMax)
+  }
+
+  pause(isUnauthenticated?: boolean): void {
+    this.#deframer.pause(isUnauthenticated)
+  }
+
+  resume(): void {
+    this.#deframer.resume()
+    this.stream.hold(this.#deframer.heldBytes)
+  }
+
+  write(message: Buffer): boolean {
+    this.#respond()
+    PREFIX.writeUInt32BE(message.length, 1)
+    return this.stream.write(PREFIX, message)
+  }
+
+  writeBatch({ bytes }: MessageBatch): boolean {
+    this.#respond()
+    return this.stream.write(NO_PREFIX, bytes)
+  }
+
+  finish(status: GrpcStatus, description: string, errorCode?: string): void {
+    this.#close()
+    if (status === GrpcStatus.OK) {
+      this.#respond()
+      this.stream.end(okTrailers)
+    } else this.stream.end(errorTrailers(status, description, errorCode, !this.#hasResponded))
+  }
+
+  evict(): void {
+    this.stream.evict()
+  }
+
+  release(): void {
+    this.stream.release()
+  }
+
+  /** Fails the call with DEADLINE_EXCEEDED. */
+  expire(): void {
+    const listener = this.#listener
+    this.finish(GrpcStatus.DEADLINE_EXCEEDED, 'The call exceeded its deadline')
+    if (listener?.onAbort()) this.stream.abandon()
+  }
+
+  onData(bytes: Buffer, from: number, to: number): void {
+    this.#deframer.push(bytes, from, to)
+    const { heldBytes } = this.#deframer
+    if (heldBytes !== this.stream.heldBytes) this.stream.hold(heldBytes)
+  }
+
+  onEnd(): void {
+    this.#deframer.end()
+  }
+
+  onMessage(message: Buffer): void {
+    this.#listener?.onMessage(message)
+  }
+
+  /** Called when END_STREAM has arrived and all messages have been delivered. */
+  onComplete(): void {
+    // This half-close commits the call. A Node.js client also half-closes when it cancels, so wait for a possible RST_STREAM.
+    if (this.#kind === 'clientStream' && this.head.mayBeNodeJsClient)
+      this.owner.afterRoundTrip(() => this.#listener?.onEnd())
+    else this.#listener?.onEnd()
+  }
+
+  onOversize(error: Error): OversizeReader | undefined {
+    return this.#listener?.onOversize?.(error)
+  }
+
+  onError(error: Error): void {
+    this.#listener?.onError(error)
+  }
+
+  onAbort(): boolean {
+    const listener = this.#listener
+    this.#close()
+    return listener?.onAbort() ?? false
+  }
+
+  onDrain(): void {
+    this.#listener?.onDrain()
+  }
+
+  #respond(): void {
+    if (this.#hasResponded) return
+    this.#hasResponded = true
+    this.stream.respond(responseHeaders)
+  }
+
+  #close(): void {
+    this.#listener = undefined
+    this.#deframer.close()
+    this.owner.onCallEnded(this)
   }
 }
