@@ -55,20 +55,6 @@ class NamedContextStream implements StreamListener {
       call.fail(error)
       this.onCancel()
     })
-    return method.open(new CallInContext(call, context, this.#unwatchRights))
-  }
-}
-
-class CallInContext extends ObservedStream {
-  constructor(
-    call: StreamCall,
-    private readonly named: string,
-    onEnded: () => void
-  ) {
-    super(call, onEnded)
-  }
-
-  override get context(): string {
-    return this.named
+    return method.open(new ObservedStream(call, this.#unwatchRights, undefined, context))
   }
 }

@@ -16,13 +16,17 @@ export function peerMetrics(network: PeerNetwork): MetricsSource {
         )
       for (const peer of network.transport.peers) yield* raftMeasurements(peer)
       for (const [node, stats] of network.calls.stats) yield* callMeasurements(stats, { node })
-      const { frames, messages, bytes, refused } = network.inbound
+      const { frames, messages, bytes, refused } = network.listener.stats
       yield counter('myelin.peer.received.frames', 'Raft frames received from peers', frames)
       yield counter('myelin.peer.received.messages', 'Raft messages received from peers', messages)
       yield counter('myelin.peer.received.bytes', 'Raft bytes received from peers', bytes, {}, 'bytes')
       yield counter('myelin.peer.refused', 'Inbound connections that were rejected or evicted', refused)
-      yield gauge('myelin.peer.connections', 'Open inbound connections from peers', network.openConnections)
-      const { openCalls, calls, failed, waitingBytes, heldBytes } = network.inboundCalls
+      yield gauge(
+        'myelin.peer.connections',
+        'Open inbound connections from peers',
+        network.listener.openConnections
+      )
+      const { openCalls, calls, failed, waitingBytes, heldBytes } = network.lanes.callStats
       yield gauge('myelin.peer.served.open', 'Open calls from peers', openCalls)
       yield counter('myelin.peer.served.calls', 'Calls received from peers', calls)
       yield counter('myelin.peer.served.failed', 'Calls from peers that failed', failed)

@@ -3,6 +3,7 @@ import {
   defaultNumber,
   formatAddress,
   type Logger,
+  lruCache,
   reasonOf,
   type Timer
 } from '../../src/kernel/index.js'
@@ -15,10 +16,7 @@ import {
   ServedMethods
 } from '../../src/peers/index.js'
 import type { PortTls } from '../../src/wire/index.js'
-import { AddressBook } from './address-book.js'
-import type { CallStats } from './calls/call-stats.js'
 import { PeerCalls } from './calls/peer-calls.js'
-import type { InboundStats } from './inbound/inbound-connection.js'
 import { InboundLanes } from './inbound/inbound-lanes.js'
 import { PeerListener } from './inbound/peer-listener.js'
 import { PeerTransport } from './raft/peer-transport.js'
@@ -53,7 +51,7 @@ export interface PeerNetworkOptions {
   readonly openSocket?: ConnectionOptions['openSocket']
   /** TLS configuration of the internal port, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
-  /** Overrides the address book. */
+  /** Overrides the addresses from the cluster metadata and from handshakes. */
   readonly addressOf?: (node: string) => TargetAddress | undefined
 }
 
@@ -68,18 +66,22 @@ const DEFAULTS = {
 }
 
 const SWEEP_MS = 60_000
+/** Maximum number of addresses learned from handshakes. At the limit, the oldest address is evicted. */
+const LEARNED_MAX = 1000
 
 /** All connections between this node and its peers. Raft messages, state transfers and calls share one port and one handshake. */
 export class PeerNetwork implements PeerConnectivity {
   readonly transport: PeerTransport
   readonly calls: PeerCalls
   readonly methods: ServedMethods
+  readonly listener: PeerListener
+  readonly lanes: InboundLanes
   /** Why peers cannot reach this node, or undefined if they can. */
   problem: string | undefined = 'This node is not yet listening on its internal port'
   readonly #options: PeerNetworkOptions & typeof DEFAULTS
-  readonly #addresses = new AddressBook()
-  readonly #listener: PeerListener
-  readonly #lanes: InboundLanes
+  /** The addresses in the cluster metadata. They take precedence over those that were advertised in handshakes. */
+  #members: ReadonlyMap<string, PeerAddress> = new Map()
+  readonly #learned = lruCache<string, PeerAddress>(LEARNED_MAX)
   readonly #identity: LocalIdentity
   #lastFromMember: PeerHandshake | undefined
   readonly #handshakeListeners: ((handshake: PeerHandshake) => void)[] = []
@@ -94,21 +96,22 @@ export class PeerNetwork implements PeerConnectivity {
     this.#options = { ...DEFAULTS, ...options }
     this.#identity = this.#identify()
     this.methods = new ServedMethods(options.node)
-    const addressOf = options.addressOf ?? ((node: string) => this.#addresses.find(node))
+    const addressOf =
+      options.addressOf ?? ((node: string) => this.#members.get(node) ?? this.#learned.peek(node))
     const onChange = (node: string) => this.#update(node)
     const shared = { ...this.#options, identity: this.#identity, addressOf, onChange }
     this.transport = new PeerTransport(shared)
     this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts() })
     const receiver = () => this.transport.receiver
     const onRaftLaneClosed = (node: string) => this.transport.inboundClosed(node)
-    this.#lanes = new InboundLanes({ ...shared, methods: this.methods, receiver, onRaftLaneClosed })
-    this.#listener = new PeerListener({
+    this.lanes = new InboundLanes({ ...shared, methods: this.methods, receiver, onRaftLaneClosed })
+    this.listener = new PeerListener({
       ...this.#options,
       identity: this.#identity,
-      hostOf: node => this.#addresses.known.get(node)?.host,
-      isKnown: node => this.#addresses.known.has(node),
+      hostOf: node => this.#members.get(node)?.host,
+      isKnown: node => this.#members.has(node),
       onHandshake: hello => this.#onHello(hello),
-      serve: (hello, socket) => this.#lanes.serve(hello, socket, this.inbound)
+      serve: (hello, socket) => this.lanes.serve(hello, socket, this.listener.stats)
     })
     this.#sweepTimer = this.#options.clock.every(SWEEP_MS, () => this.#sweep())
   }
@@ -117,7 +120,7 @@ export class PeerNetwork implements PeerConnectivity {
   async listen(): Promise<void> {
     const { log } = this.#options
     try {
-      await this.#listener.listen()
+      await this.listener.listen()
       this.problem = undefined
       log.info({ port: this.port }, 'listening for other nodes')
     } catch (error) {
@@ -127,26 +130,17 @@ export class PeerNetwork implements PeerConnectivity {
   }
 
   get port(): number {
-    return this.#listener.port
-  }
-
-  get inbound(): InboundStats {
-    return this.#listener.stats
-  }
-
-  get openConnections(): number {
-    return this.#listener.openConnections
-  }
-
-  get inboundCalls(): CallStats {
-    return this.#lanes.callStats
+    return this.listener.port
   }
 
   setMembers(nodes: ReadonlyMap<string, PeerAddress>): void {
     const others = new Map(nodes)
     others.delete(this.#identity.node)
-    for (const node of this.#addresses.setMembers(others)) this.#forget(node)
-    this.#listener.knownNodes = others.size
+    const removed = [...this.#members.keys()].filter(node => !others.has(node))
+    this.#members = others
+    for (const node of removed) this.#learned.delete(node)
+    for (const node of removed) this.#forget(node)
+    this.listener.knownNodes = others.size
     for (const node of others.keys()) {
       this.transport.connect(node)
       this.calls.connect(node)
@@ -155,17 +149,17 @@ export class PeerNetwork implements PeerConnectivity {
 
   setCluster(cluster: string | undefined): void {
     this.#cluster = cluster
-    this.#listener.revalidate((node, other) => this.#refusalOf(node, other))
+    this.listener.revalidate((node, other) => this.#refusalOf(node, other))
   }
 
   peers(): readonly PeerInfo[] {
-    const nodes = new Set([...this.#addresses.known.keys(), ...this.transport.nodes, ...this.calls.nodes])
+    const nodes = new Set([...this.#members.keys(), ...this.transport.nodes, ...this.calls.nodes])
     return [...nodes].map(node => ({ node, isConnected: this.#isConnected(node) }))
   }
 
   /** Returns whether a node is a member. A removed or joining node remains in `peers` for up to two minutes without a connection. */
   isMember(node: string): boolean {
-    return this.#addresses.known.has(node)
+    return this.#members.has(node)
   }
 
   onHandshake(listener: (handshake: PeerHandshake) => void): void {
@@ -181,12 +175,12 @@ export class PeerNetwork implements PeerConnectivity {
     this.#sweepTimer.cancel()
     this.calls.close()
     await this.transport.close()
-    await this.#listener.close()
+    await this.listener.close()
   }
 
   #identify(): LocalIdentity {
     const { node, incarnation, tokens = [], advertisedHost, port } = this.#options
-    const portOf = () => this.#listener.port || port
+    const portOf = () => this.listener.port || port
     const clusterOf = () => this.#cluster
     return {
       node,
@@ -220,7 +214,7 @@ export class PeerNetwork implements PeerConnectivity {
         ? `Node ${node} connected to itself. If this node is meant to bootstrap the cluster, set axoniq.axonserver.autocluster.first to its own internal address, ${formatAddress(own.host, own.port)}. Otherwise, specify another node`
         : `Two nodes are named ${node}. Give each a unique axoniq.axonserver.name.`
     const { address, cluster, target } = hello
-    this.#addresses.learn(hello.node, address)
+    this.#learned.set(hello.node, address)
     const handshake = { node: hello.node, address, cluster, target }
     if (cluster !== undefined && target === node) this.#lastFromMember = handshake
     for (const listener of this.#handshakeListeners) listener(handshake)
@@ -244,7 +238,7 @@ export class PeerNetwork implements PeerConnectivity {
 
   /** Stops reconnecting to a non-member node if it was disconnected at both this sweep and the previous one. */
   #sweep(): void {
-    const lost = this.peers().filter(peer => !peer.isConnected && !this.#addresses.known.has(peer.node))
+    const lost = this.peers().filter(peer => !peer.isConnected && !this.#members.has(peer.node))
     for (const { node } of lost) if (this.#lost.has(node)) this.#forget(node)
     this.#lost = new Set(lost.map(({ node }) => node))
   }

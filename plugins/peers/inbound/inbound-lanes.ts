@@ -18,12 +18,18 @@ import type { FrameSocket } from '../sockets/frame-socket.js'
 import type { LocalIdentity } from '../sockets/handshake.js'
 import type { InboundStats, LaneHandler } from './inbound-connection.js'
 
-export interface InboundLanesOptions extends InboundRaftLaneOptions {
+export interface InboundLanesOptions {
+  /** Returns the receiver of Raft messages, if there currently is one. */
+  readonly receiver: () => TransportReceiver | undefined
+  /** Called after the last message of a connection from `node`. */
+  readonly onRaftLaneClosed: (node: string) => void
+  /** Maximum size of a message that arrives in chunks. */
+  readonly messageBytesMax: number
   readonly identity: LocalIdentity
   readonly clock: Clock
   readonly log: Logger
   readonly methods: ServedMethods
-  /** A call connection is closed if the caller sends nothing for this long. */
+  /** A call connection is closed if the caller sends nothing for this long. Callers ping at a shorter interval. */
   readonly silentMsMax: number
 }
 
@@ -42,11 +48,7 @@ export class InboundLanes {
     const { lane } = hello
     if (lane === Lane.snapshot) return serveTransfer(frames, hello, this.options.receiver())
     if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello.node, frames)
-    const { node, incarnation } = this.options.identity
-    return new InboundRaftLane(hello.node, this.options, {
-      stats,
-      refuse: members => void frames.write(encodeMemberNotFound({ node, incarnation, members }))
-    })
+    return new InboundRaftLane(hello.node, frames, stats, this.options)
   }
 
   #serveCalls(node: string, frames: FrameSocket): LaneHandler {
@@ -76,12 +78,6 @@ function serveTransfer(
   }
 }
 
-interface InboundCallLaneOptions extends InboundCallsOptions {
-  readonly clock: Clock
-  /** The connection is closed if the caller sends nothing for this long. Callers ping at a shorter interval. */
-  readonly silentMsMax: number
-}
-
 const CHECKS = 3
 
 /** Serves the calls that a peer makes on one inbound connection. */
@@ -92,7 +88,7 @@ class InboundCallLane extends InboundCalls implements LaneHandler {
 
   constructor(
     private readonly frames: FrameSocket,
-    options: InboundCallLaneOptions,
+    options: InboundCallsOptions & InboundLanesOptions,
     private readonly onClosed: (lane: InboundCallLane) => void
   ) {
     super({ write: buffers => frames.writeAll(buffers) }, options)
@@ -115,20 +111,6 @@ class InboundCallLane extends InboundCalls implements LaneHandler {
   }
 }
 
-interface InboundRaftLaneOptions {
-  /** Returns the receiver of Raft messages, if there currently is one. */
-  readonly receiver: () => TransportReceiver | undefined
-  /** Called after the last message of a connection from `node`. */
-  readonly onRaftLaneClosed: (node: string) => void
-  /** Maximum size of a message that arrives in chunks. */
-  readonly messageBytesMax: number
-}
-
-interface Replies {
-  readonly stats: InboundStats
-  refuse(members: readonly GroupMember[]): void
-}
-
 /** Unknown member ids are remembered so that each is reported to the sender only once. The set is cleared when it reaches this size. */
 const REFUSED_MAX = 1024
 
@@ -139,14 +121,15 @@ class InboundRaftLane implements LaneHandler {
 
   constructor(
     private readonly node: string,
-    private readonly options: InboundRaftLaneOptions,
-    private readonly replies: Replies
+    private readonly frames: FrameSocket,
+    private readonly stats: InboundStats,
+    private readonly options: InboundLanesOptions
   ) {
     this.#assembler = new FrameAssembler(options)
   }
 
   onFrame(frame: ParsedFrame): void {
-    const { stats } = this.replies
+    const { stats } = this
     stats.frames++
     stats.bytes += frame.length
     const messages = this.#dropMisaddressed(this.#read(frame))
@@ -175,7 +158,8 @@ class InboundRaftLane implements LaneHandler {
     const members = misaddressed
       .map(({ group, message }) => ({ group, id: message.to }))
       .filter(member => this.#isNew(member))
-    if (members.length > 0) this.replies.refuse(members)
+    const { node, incarnation } = this.options.identity
+    if (members.length > 0) this.frames.write(encodeMemberNotFound({ node, incarnation, members }))
     return messages.filter(isMember)
   }
 

@@ -35,42 +35,40 @@ export interface HelloTarget {
 
 const EMPTY = Buffer.alloc(0)
 
-/** Builds the first frame of a handshake, with a fresh nonce if this node has a token. */
-export function createHello(identity: LocalIdentity, destination: HelloTarget): Hello {
-  const { node, incarnation, tokens, address, cluster } = identity
-  const { lane, target, targetIncarnation = 0, header = EMPTY } = destination
-  const nonce = tokens.length === 0 ? undefined : newNonce()
-  return { lane, node, incarnation, target, targetIncarnation, header, nonce, address, cluster }
-}
-
 /** The caller's side of the handshake. It proves knowledge of the internal token when challenged, and verifies the peer's proof. */
 export class OutboundHandshake {
+  /** The first frame of the handshake, with a fresh nonce if this node has a token. */
+  readonly hello: Hello
+  readonly #tokens: readonly string[]
   #transcript: HandshakeTranscript | undefined
 
-  constructor(
-    private readonly hello: Hello,
-    private readonly tokens: readonly string[]
-  ) {}
+  constructor(identity: LocalIdentity, destination: HelloTarget) {
+    const { node, incarnation, tokens, address, cluster } = identity
+    const { lane, target, targetIncarnation = 0, header = EMPTY } = destination
+    const nonce = tokens.length === 0 ? undefined : newNonce()
+    this.#tokens = tokens
+    this.hello = { lane, node, incarnation, target, targetIncarnation, header, nonce, address, cluster }
+  }
 
   /** Returns the response to a challenge. Throws if this node has no token. */
   respond(body: ByteReader, binding: string): Buffer {
     const transcript = { hello: this.hello, challenge: decodeChallenge(body), binding }
-    if (this.tokens.length === 0)
+    if (this.#tokens.length === 0)
       throw new Error(
         'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Enable or disable access control on both nodes'
       )
     this.#transcript = transcript
-    return encodeProofs(this.tokens.map(token => computeProof(token, 'caller', transcript)))
+    return encodeProofs(this.#tokens.map(token => computeProof(token, 'caller', transcript)))
   }
 
   /** Verifies the peer's welcome. Throws if this node has an internal token and the peer has not proved that it knows that token. */
   check(body: ByteReader): void {
-    if (this.tokens.length === 0) return
+    if (this.#tokens.length === 0) return
     const { node, proof } = decodeWelcome(body)
     const proofs = proof === undefined ? [] : [proof]
     if (
       this.#transcript !== undefined &&
-      findTokenForProof(this.tokens, proofs, 'listener', this.#transcript) !== undefined
+      findTokenForProof(this.#tokens, proofs, 'listener', this.#transcript) !== undefined
     )
       return
     throw new Error(

@@ -10,7 +10,7 @@ import {
   type PeerAddress
 } from '../../../src/peers/index.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
-import { createHello, type HelloTarget, type LocalIdentity, OutboundHandshake } from './handshake.js'
+import { type HelloTarget, type LocalIdentity, OutboundHandshake } from './handshake.js'
 
 export interface TargetAddress extends PeerAddress {
   /** If set, only this incarnation of the node is accepted. */
@@ -76,9 +76,8 @@ export class PeerConnection {
 
   /** Starts the handshake. Must be called before any other frame is written. */
   startHandshake(identity: LocalIdentity, destination: HelloTarget): void {
-    const hello = createHello(identity, destination)
-    this.#handshake = new OutboundHandshake(hello, identity.tokens)
-    this.frames.write(encodeHello(hello))
+    this.#handshake = new OutboundHandshake(identity, destination)
+    this.frames.write(encodeHello(this.#handshake.hello))
   }
 
   /** Closes the connection after all written data has been sent, or after `graceMs` at the latest. */

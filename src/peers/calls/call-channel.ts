@@ -57,9 +57,19 @@ export interface ChannelCall {
   onBroken(reason: string): void
 }
 
+/** The error with which a call failed on the peer. */
+interface CallFailure {
+  readonly error: ServerError
+  /** Whether the request is guaranteed to have had no effect, because no service was invoked. */
+  readonly isUnprocessed: boolean
+}
+
 /** Frame flag: more fragments of this message follow. */
 const IS_MORE = 1
 const MESSAGE_HEAD_BYTES = 16
+const CODE_BYTES_MAX = 64
+const TEXT_CHARACTERS_MAX = 4096
+const FAILURE_HEAD_BYTES = 32 + CODE_BYTES_MAX
 /** Messages up to this size, such as acknowledgments, may use the reserve in `hasCapacityFor`. */
 const SHORT_BYTES_MAX = 1024
 
@@ -171,6 +181,22 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.schedule()
   }
 
+  /** Sends a `callFail` frame. If `failure` is undefined, the frame cancels the call. */
+  sendFail(id: number, failure: CallFailure | undefined): void {
+    const { code = '', message = '', status, description = '' } = failure?.error ?? {}
+    const text = message.slice(0, TEXT_CHARACTERS_MAX)
+    const exact = description.slice(0, TEXT_CHARACTERS_MAX)
+    const writer = this.batch.begin(FrameKind.callFail, FAILURE_HEAD_BYTES + (text.length + exact.length) * 3)
+    writer.varint(id)
+    writer.u8(failure?.isUnprocessed ? 1 : 0)
+    writer.text(code)
+    writer.varint(status ?? 0)
+    writer.text(text)
+    if (exact !== '') writer.text(exact)
+    this.batch.end()
+    this.schedule()
+  }
+
   sendCredit(id: number, bytes: number): void {
     const writer = this.batch.begin(FrameKind.callCredit, MESSAGE_HEAD_BYTES)
     writer.varint(id)
@@ -206,33 +232,6 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.writes++
     this.#isBackpressured = !this.link.write(this.batch.take())
   }
-}
-
-/** The error with which a call failed on the peer. */
-export interface CallFailure {
-  readonly error: ServerError
-  /** Whether the request is guaranteed to have had no effect, because no service was invoked. */
-  readonly isUnprocessed: boolean
-}
-
-const CODE_BYTES_MAX = 64
-const TEXT_CHARACTERS_MAX = 4096
-const HEAD_BYTES = 32 + CODE_BYTES_MAX
-
-/** Writes a `callFail` frame. If `failure` is undefined, the frame cancels the call. */
-export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure | undefined): void {
-  const { code = '', message = '', status, description = '' } = failure?.error ?? {}
-  const text = message.slice(0, TEXT_CHARACTERS_MAX)
-  const exact = description.slice(0, TEXT_CHARACTERS_MAX)
-  const writer = batch.begin(FrameKind.callFail, HEAD_BYTES + (text.length + exact.length) * 3)
-  writer.varint(id)
-  writer.u8(failure?.isUnprocessed ? 1 : 0)
-  writer.text(code)
-  writer.varint(status ?? 0)
-  writer.text(text)
-  // Version 0.2 ignores this trailing field.
-  if (exact !== '') writer.text(exact)
-  batch.end()
 }
 
 export function readFailure(body: ByteReader): CallFailure {

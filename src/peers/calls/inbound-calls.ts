@@ -11,13 +11,7 @@ import {
 import { type CallRights, ENCODED_CALLER_BYTES_MAX, GrpcStatus, ServerError } from '../../wire/index.js'
 import { beginFrame, FrameKind, type ParsedFrame } from '../frames/index.js'
 import type { AcceptedCall, ServedMethods } from '../served-methods.js'
-import {
-  CallChannel,
-  type CallChannelOptions,
-  type ChannelCall,
-  type FrameSink,
-  writeFailure
-} from './call-channel.js'
+import { CallChannel, type CallChannelOptions, type ChannelCall, type FrameSink } from './call-channel.js'
 import { MessageReceiver } from './message-receiver.js'
 import { MessageSender } from './message-sender.js'
 
@@ -44,10 +38,9 @@ export class InboundCalls extends CallChannel<InboundCall> {
     this.#host = { log: options.log, authorize() {} }
   }
 
-  sendFailure(id: number, error: ServerError, isUnprocessed: boolean): void {
+  failCall(id: number, error: ServerError, isUnprocessed: boolean): void {
     this.counters.failed++
-    writeFailure(this.batch, id, { error, isUnprocessed })
-    this.schedule()
+    this.sendFail(id, { error, isUnprocessed })
   }
 
   /** Encodes the goodbye frame that a node sends at shutdown, with the ID of the last call received. Do not call `onFrame` after it. */
@@ -74,7 +67,7 @@ export class InboundCalls extends CallChannel<InboundCall> {
     } catch (error) {
       if (error instanceof SyntaxError) body.fail('the caller is not valid JSON')
       if (!(error instanceof ServerError)) throw error
-      this.sendFailure(id, error, true)
+      this.failCall(id, error, true)
       return
     }
     const call = new InboundCall(this, id, accepted)
@@ -90,11 +83,6 @@ export class InboundCalls extends CallChannel<InboundCall> {
       `The limit of ${callsMax} concurrent calls from one node has been reached`
     )
   }
-}
-
-/** What an inbound call needs from its channel. */
-interface InboundChannel extends CallChannel<InboundCall> {
-  sendFailure(id: number, error: ServerError, isUnprocessed: boolean): void
 }
 
 /** Estimated memory of an open call. */
@@ -117,7 +105,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   #requestBytes = 0
 
   constructor(
-    private readonly channel: InboundChannel,
+    private readonly channel: InboundCalls,
     private readonly id: number,
     private readonly accepted: AcceptedCall
   ) {
@@ -233,7 +221,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
 
   #sendOutcome(error: ServerError | undefined): void {
     if (error === undefined) this.channel.sendEnd(this.id)
-    else this.channel.sendFailure(this.id, error, false)
+    else this.channel.failCall(this.id, error, false)
     this.#forget()
   }
 

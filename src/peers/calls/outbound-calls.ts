@@ -3,7 +3,7 @@ import { ServerError } from '../../wire/index.js'
 import { FrameKind } from '../frames/frame.js'
 import type { ParsedFrame } from '../frames/index.js'
 import type { NodeCallListener, NodeCallRequest, OutgoingCall } from '../node-calls.js'
-import { CallChannel, type ChannelCall, readFailure, writeFailure } from './call-channel.js'
+import { CallChannel, type ChannelCall, readFailure } from './call-channel.js'
 import { MessageReceiver } from './message-receiver.js'
 import { MessageSender } from './message-sender.js'
 
@@ -44,11 +44,6 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
   /** Returns whether the peer has shut down and reported that it never received this call. */
   wasNeverReceived(id: number): boolean {
     return id > this.#lastReceivedId
-  }
-
-  sendCancel(id: number): void {
-    writeFailure(this.batch, id, undefined)
-    this.schedule()
   }
 
   /** Logs an exception thrown by a listener, which indicates a bug in this node. */
@@ -117,7 +112,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     this.#isFailurePending = false
     if (this.#isClosed) return
     this.#close()
-    this.channel.sendCancel(this.id)
+    this.channel.sendFail(this.id, undefined)
   }
 
   pause(): void {

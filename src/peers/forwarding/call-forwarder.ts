@@ -2,7 +2,7 @@ import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource 
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { CALL_LIMITS } from '../calls/call-channel.js'
 import { retryableClientStream, retryableUnary } from './retryable-call.js'
-import { ProxiedStreams, RouteWatcher } from './route-watcher.js'
+import { RouteWatcher } from './route-watcher.js'
 import { routedStream } from './routed-stream.js'
 import type { ForwardingOptions, ForwardingState } from './target-resolver.js'
 
@@ -21,7 +21,6 @@ export class CallForwarder implements MetricsSource {
         max: CALL_LIMITS.callsMax
       }),
       watcher: new RouteWatcher(options.routes),
-      proxied: new ProxiedStreams(),
       counts: { sent: 0, retried: 0, waiting: 0 }
     }
   }
@@ -38,7 +37,7 @@ export class CallForwarder implements MetricsSource {
 
   /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
   drain(): void {
-    this.#context.proxied.stop()
+    this.#context.watcher.stop()
   }
 
   *measurements(): Iterable<Measurement> {

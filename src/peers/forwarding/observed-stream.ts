@@ -6,9 +6,10 @@ export class ObservedStream extends CallDecorator<StreamCall> implements StreamC
   constructor(
     call: StreamCall,
     private readonly onEnded: () => void,
-    private readonly finalResponses?: FinalResponseTracker
+    private readonly finalResponses?: FinalResponseTracker,
+    context?: string
   ) {
-    super(call)
+    super(call, context)
   }
 
   get unsentBytes(): number | undefined {

@@ -21,7 +21,7 @@ import {
   noRouteError,
   outcomeUnknownError
 } from './forwarding-errors.js'
-import { type ForwardingState, forwardCall, TargetResolver } from './target-resolver.js'
+import { type ForwardingState, TargetResolver } from './target-resolver.js'
 
 /** Calls larger than this use the data lane, so that they do not delay small messages. */
 const SMALL_BYTES = 64 * 1024
@@ -33,7 +33,6 @@ const MESSAGE_OVERHEAD_BYTES = 128
  * execute the call, the messages are resent to the next leader. A local service receives this object in place of the client's call.
  */
 abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
-  readonly #forwarding: ForwardingState
   #remote: OutgoingCall | undefined
   #retainedBytes = 0
   #isEnded = false
@@ -43,7 +42,6 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
     protected readonly search: TargetResolver
   ) {
     super(call)
-    this.#forwarding = search.forwarding
   }
 
   protected get isEnded(): boolean {
@@ -62,15 +60,16 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
 
   /** Handles a rejection or failure from the local service. */
   fail(error: unknown): void {
-    if (isLeadershipError(error) || isNotServed(error)) this.#onRejected(this.#forwarding.routes.node, error)
-    else this.#retryOrFinish(this.#forwarding.routes.node, error)
+    if (isLeadershipError(error) || isNotServed(error))
+      this.#onRejected(this.search.forwarding.routes.node, error)
+    else this.#retryOrFinish(this.search.forwarding.routes.node, error)
   }
 
   /** Sends the complete call to the node that currently serves it. */
   protected deliver(): void {
     const { node } = this.search
     if (node === undefined) this.#scheduleRetry(undefined, noRouteError(this.context, this.search.route))
-    else if (node === this.#forwarding.routes.node) this.#serve()
+    else if (node === this.search.forwarding.routes.node) this.#serve()
     else this.#send(node)
   }
 
@@ -119,23 +118,18 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
       while (written < messages.length) if (!remote.write(messages[written++]!)) return
       if (isCurrent()) remote.end()
     }
-    const remote = forwardCall(
-      this.#forwarding,
-      this,
-      { node, lane },
-      {
-        onMessage: response => {
-          if (isCurrent()) this.#onResponse(response)
-        },
-        onEnd: () => {
-          if (isCurrent()) this.#onResponse(undefined)
-        },
-        onFail: (error, isUnprocessed) => {
-          if (isCurrent()) this.#failed(node, error, isUnprocessed)
-        },
-        onDrain: write
-      }
-    )
+    const remote = this.search.forward(this, node, lane, {
+      onMessage: response => {
+        if (isCurrent()) this.#onResponse(response)
+      },
+      onEnd: () => {
+        if (isCurrent()) this.#onResponse(undefined)
+      },
+      onFail: (error, isUnprocessed) => {
+        if (isCurrent()) this.#failed(node, error, isUnprocessed)
+      },
+      onDrain: write
+    })
     this.#remote = remote
     write()
   }

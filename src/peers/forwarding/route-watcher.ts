@@ -9,15 +9,41 @@ interface WatchedRoute {
 /** Maximum duration of one wait, so that the loop exits soon after the last stream has ended. */
 const WAIT_MS_MAX = 10_000
 
-/** Notifies streams when their route moves to another node. All streams of a context share one wait loop. */
+/**
+ * Notifies a stream when it should move to another node. All streams of a context share one wait loop. A stream must move when:
+ * - it reads from the leader, and the leader changes;
+ * - it reads from the local replica, and that replica stops following the leader;
+ * - this node is proxying it and shuts down. No local service owns such a stream, so nothing else would end it.
+ */
 export class RouteWatcher {
   readonly #watched = new Map<string, Set<WatchedRoute>>()
+  readonly #proxied = new Set<WatchedRoute>()
+  #isStopping = false
 
   constructor(private readonly routes: RouteResolver) {}
 
-  /** Runs `onMoved` once when `node` no longer serves the route. Returns a function that cancels the watch. */
-  watch(context: string, { route, node, onMoved }: WatchedRoute): () => void {
-    const entry = { route, node, onMoved }
+  /** Runs `onMoved` when the stream should leave `node`. Returns a function that cancels the watch. */
+  watch(context: string, entry: WatchedRoute): () => void {
+    const isLocal = entry.node === this.routes.node
+    if (isLocal || entry.route === 'leader') this.#add(context, entry)
+    if (!isLocal) this.#proxied.add(entry)
+    // Deferred, because the stream is still being opened.
+    if (!isLocal && this.#isStopping) setImmediate(() => this.stop())
+    return () => {
+      this.#watched.get(context)?.delete(entry)
+      this.#proxied.delete(entry)
+    }
+  }
+
+  /** Moves the proxied streams, including those that are opened later. */
+  stop(): void {
+    this.#isStopping = true
+    const proxied = [...this.#proxied]
+    this.#proxied.clear()
+    for (const { onMoved } of proxied) onMoved()
+  }
+
+  #add(context: string, entry: WatchedRoute): void {
     const known = this.#watched.get(context)
     if (known !== undefined) known.add(entry)
     else {
@@ -25,7 +51,6 @@ export class RouteWatcher {
       this.#watched.set(context, entries)
       void this.#follow(context, entries)
     }
-    return () => this.#watched.get(context)?.delete(entry)
   }
 
   async #follow(context: string, entries: Set<WatchedRoute>): Promise<void> {
@@ -38,30 +63,5 @@ export class RouteWatcher {
       }
     }
     this.#watched.delete(context)
-  }
-}
-
-/** Tracks the streams that this node proxies to peers. No local service owns them, so this class ends them on shutdown. */
-export class ProxiedStreams {
-  readonly #ends = new Set<() => void>()
-  #isStopping = false
-
-  /** Registers `end` to run on shutdown. Returns a function that unregisters it. */
-  add(end: () => void): () => void {
-    this.#ends.add(end)
-    // Deferred, because the stream is still being opened.
-    if (this.#isStopping) setImmediate(() => this.#endAll())
-    return () => this.#ends.delete(end)
-  }
-
-  stop(): void {
-    this.#isStopping = true
-    this.#endAll()
-  }
-
-  #endAll(): void {
-    const ends = [...this.#ends]
-    this.#ends.clear()
-    for (const end of ends) end()
   }
 }

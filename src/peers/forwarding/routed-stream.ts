@@ -9,7 +9,7 @@ import {
   streamMovedError
 } from './forwarding-errors.js'
 import { ObservedStream } from './observed-stream.js'
-import { type ForwardingState, forwardCall, TargetResolver } from './target-resolver.js'
+import { type ForwardingState, TargetResolver } from './target-resolver.js'
 
 /** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
@@ -94,15 +94,11 @@ class RoutedStream implements StreamListener {
   }
 
   #proxy(node: string, call: StreamCall): StreamProxy {
-    const proxy: StreamProxy = new StreamProxy({
-      call,
-      open: listener => forwardCall(this.search.forwarding, call, { node, lane: 'data' }, listener),
-      failed: (error, isUnprocessed) => {
-        const mayRetry = this.method.kind === 'serverStream' && !proxy.hasResponded
-        if (mayRetry && (isConnectionFailure(error) || isSafeToRetry(error, isUnprocessed)))
-          this.#scheduleRetry(node, error)
-        else call.fail(isConnectionFailure(error) ? streamLostError(node, error) : error)
-      }
+    const proxy: StreamProxy = new StreamProxy(this.search, call, node, (error, isUnprocessed) => {
+      const mayRetry = this.method.kind === 'serverStream' && !proxy.hasResponded
+      if (mayRetry && (isConnectionFailure(error) || isSafeToRetry(error, isUnprocessed)))
+        this.#scheduleRetry(node, error)
+      else call.fail(isConnectionFailure(error) ? streamLostError(node, error) : error)
     })
     return proxy
   }
@@ -129,65 +125,46 @@ class RoutedStream implements StreamListener {
     }
   }
 
-  /**
-   * Wraps the call so that it fails when the stream should move to another node. The client then reopens the stream. A stream must move
-   * when:
-   * - it reads from the leader, and the leader changes;
-   * - it reads from the local replica, and that replica stops following the leader;
-   * - this node is proxying it and shuts down.
-   */
+  /** Wraps the call so that it fails when the stream should move to another node. The client then reopens the stream. */
   #watched(node: string): StreamCall {
-    const { watcher, proxied, routes } = this.search.forwarding
-    const { route } = this.search
+    const { forwarding, route } = this.search
     const watched = new ObservedStream(this.call, () => stop(), this.method.finalAnswers?.())
-    const end = () => {
+    const onMoved = () => {
       if (this.#isEnded) return
       this.onCancel()
       watched.fail(streamMovedError(this.call.context))
     }
-    const isLocal = node === routes.node
-    const unwatch =
-      isLocal || route === 'leader'
-        ? watcher.watch(this.call.context, { route, node, onMoved: end })
-        : undefined
-    const leave = isLocal ? undefined : proxied.add(end)
-    const stop = () => {
-      unwatch?.()
-      leave?.()
-    }
+    const stop = forwarding.watcher.watch(this.call.context, { route, node, onMoved })
     this.#stopWatching = stop
     return watched
   }
 }
 
-interface StreamProxyOptions {
-  readonly call: StreamCall
-  open(listener: NodeCallListener): OutgoingCall
-  failed(error: ServerError, isUnprocessed: boolean): void
-}
-
 /** Proxies a stream to another node, propagating backpressure in both directions. */
 class StreamProxy implements StreamListener {
   readonly #remote: OutgoingCall
-  readonly #call: StreamCall
   /** Whether the peer has sent at least one response. */
   hasResponded = false
 
-  constructor({ call, open, failed }: StreamProxyOptions) {
-    this.#call = call
-    this.#remote = open({
+  constructor(
+    search: TargetResolver,
+    private readonly call: StreamCall,
+    node: string,
+    onFail: NodeCallListener['onFail']
+  ) {
+    this.#remote = search.forward(call, node, 'data', {
       onMessage: message => {
         this.hasResponded = true
         if (!call.write(message)) this.#remote.pause()
       },
       onEnd: () => call.end(),
-      onFail: failed,
+      onFail,
       onDrain: () => call.resume()
     })
   }
 
   onMessage(message: Buffer): void {
-    if (!this.#remote.write(message)) this.#call.pause()
+    if (!this.#remote.write(message)) this.call.pause()
   }
 
   onHalfClose(): void {

@@ -2,8 +2,8 @@ import type { AdmissionControl, Clock, SharedResource } from '../../kernel/index
 import type { CallRoute, RouteResolver, ServerCall } from '../../wire/grpc/index.js'
 import { encodeCaller, overloadError } from '../../wire/index.js'
 import { RejectedCall } from '../calls/outbound-calls.js'
-import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall } from '../node-calls.js'
-import type { ProxiedStreams, RouteWatcher } from './route-watcher.js'
+import type { NodeCallListener, NodeCalls, OutgoingCall } from '../node-calls.js'
+import type { RouteWatcher } from './route-watcher.js'
 
 export interface ForwardingOptions {
   readonly routes: RouteResolver
@@ -19,7 +19,6 @@ export interface ForwardingState extends ForwardingOptions {
   /** The calls that are open on other nodes. A peer connection carries a limited number, which one context must not use up. */
   readonly slots: SharedResource
   readonly watcher: RouteWatcher
-  readonly proxied: ProxiedStreams
   readonly counts: ForwardingCounts
 }
 
@@ -86,56 +85,57 @@ export class TargetResolver {
     return true
   }
 
+  /**
+   * Opens a call to `node` on behalf of a client's call. The client is charged for the buffered messages, and for one of the node's forwarded
+   * calls. If it has used up its share of those, the listener receives AXONIQ-1900.
+   */
+  forward(
+    call: ServerCall,
+    node: string,
+    lane: 'messages' | 'data',
+    listener: NodeCallListener
+  ): OutgoingCall {
+    const { calls, slots, counts, clock } = this.forwarding
+    const { path, context, memory } = call
+    const slot = slots.reserve(memory.owner)
+    if (!slot.tryCharge(1)) {
+      const error = overloadError(slot, 1)
+      slot.close()
+      return new RejectedCall(listener, error, clock)
+    }
+    counts.sent++
+    const remote = calls.open(
+      node,
+      { path, context, lane, caller: encodeCaller(call), memory },
+      {
+        ...listener,
+        onEnd() {
+          slot.close()
+          listener.onEnd()
+        },
+        onFail(error, isUnprocessed) {
+          slot.close()
+          listener.onFail(error, isUnprocessed)
+        }
+      }
+    )
+    return {
+      write: message => remote.write(message),
+      end: () => remote.end(),
+      pause: () => remote.pause(),
+      resume: () => remote.resume(),
+      cancel() {
+        slot.close()
+        remote.cancel()
+      }
+    }
+  }
+
   #waitForRouteChange(rejectedBy: string | undefined, leftMs: number): Promise<void> {
     const { routes } = this.forwarding
     if (rejectedBy === undefined) return routes.changed(this.context, leftMs)
     return this.hasMovedFrom(rejectedBy)
       ? Promise.resolve()
       : routes.changed(this.context, Math.min(RETRY_MS, leftMs))
-  }
-}
-
-/**
- * Opens a call to `node` on behalf of a client's call. The client is charged for the buffered messages, and for one of the node's forwarded
- * calls. If it has used up its share of those, the listener receives AXONIQ-1900.
- */
-export function forwardCall(
-  { calls, slots, counts, clock }: ForwardingState,
-  call: ServerCall,
-  { node, lane }: { readonly node: string; readonly lane: NonNullable<NodeCallRequest['lane']> },
-  listener: NodeCallListener
-): OutgoingCall {
-  const { path, context, memory } = call
-  const slot = slots.reserve(memory.owner)
-  if (!slot.tryCharge(1)) {
-    const error = overloadError(slot, 1)
-    slot.close()
-    return new RejectedCall(listener, error, clock)
-  }
-  counts.sent++
-  const remote = calls.open(
-    node,
-    { path, context, lane, caller: encodeCaller(call), memory },
-    {
-      ...listener,
-      onEnd() {
-        slot.close()
-        listener.onEnd()
-      },
-      onFail(error, isUnprocessed) {
-        slot.close()
-        listener.onFail(error, isUnprocessed)
-      }
-    }
-  )
-  return {
-    write: message => remote.write(message),
-    end: () => remote.end(),
-    pause: () => remote.pause(),
-    resume: () => remote.resume(),
-    cancel() {
-      slot.close()
-      remote.cancel()
-    }
   }
 }

@@ -4,30 +4,21 @@ import type { CallMetadata, ServerCall } from './service-api.js'
 
 /** Base class for call decorators, which intercept a service's responses before they reach the caller. */
 export abstract class CallDecorator<Call extends ServerCall> implements ServerCall {
-  constructor(protected readonly call: Call) {}
+  readonly path: string
+  readonly metadata: CallMetadata
+  readonly rights: CallRights
+  readonly peer: string
+  readonly memory: Reservation
 
-  get path(): string {
-    return this.call.path
-  }
-
-  get metadata(): CallMetadata {
-    return this.call.metadata
-  }
-
-  get context(): string {
-    return this.call.context
-  }
-
-  get rights(): CallRights {
-    return this.call.rights
-  }
-
-  get peer(): string {
-    return this.call.peer
-  }
-
-  get memory(): Reservation {
-    return this.call.memory
+  constructor(
+    protected readonly call: Call,
+    readonly context = call.context
+  ) {
+    this.path = call.path
+    this.metadata = call.metadata
+    this.rights = call.rights
+    this.peer = call.peer
+    this.memory = call.memory
   }
 
   get cancelled(): boolean {

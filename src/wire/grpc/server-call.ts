@@ -64,6 +64,9 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
 {
   readonly path: string
   readonly context: string
+  readonly metadata: CallMetadata
+  readonly peer: string
+  readonly memory: Reservation
   /** `CallHost.authorize` sets them, unless the transport knows them. */
   rights: CallRights
   protected isPaused = false
@@ -79,21 +82,12 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   ) {
     this.path = method.path
     this.context = readContext(transport.metadata)
+    this.metadata = transport.metadata
+    this.peer = transport.peer
+    this.memory = transport.memory
     this.rights = transport.rights ?? NO_RIGHTS
     counters.calls++
     counters.active++
-  }
-
-  get metadata(): CallMetadata {
-    return this.transport.metadata
-  }
-
-  get peer(): string {
-    return this.transport.peer
-  }
-
-  get memory(): Reservation {
-    return this.transport.memory
   }
 
   get cancelled(): boolean {

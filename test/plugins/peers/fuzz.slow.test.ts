@@ -161,7 +161,10 @@ t.test('garbage and corrupt streams do not affect other connections', async t =>
   t.ok(responses > 50, `${responses} responses`)
   t.equal(a.transport.peers[0]!.losses, 0)
   t.strictSame(a.recorder.unreachables, [])
-  await until('only the connections of the legitimate peer remain', () => b.network.openConnections <= 4)
-  const { openCalls: open, waitingBytes, heldBytes } = b.network.inboundCalls
+  await until(
+    'only the connections of the legitimate peer remain',
+    () => b.network.listener.openConnections <= 4
+  )
+  const { openCalls: open, waitingBytes, heldBytes } = b.network.lanes.callStats
   t.equal(open + waitingBytes + heldBytes, 0)
 })

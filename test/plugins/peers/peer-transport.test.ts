@@ -44,11 +44,11 @@ t.test('heartbeats of 500 groups are sent in one frame', async t => {
   const b = await startNode(t, 'b', addresses)
   a.transport.send('b', [vote(1, 1)])
   await until('connected', () => b.recorder.messages.length === 1)
-  const before = b.network.inbound.frames
+  const before = b.network.listener.stats.frames
   const beats = Array.from({ length: 500 }, (_, group) => heartbeat(group, 1000 + group))
   a.transport.send('b', beats)
   await until('all have arrived', () => b.recorder.messages.length === 501)
-  t.equal(b.network.inbound.frames - before, 1)
+  t.equal(b.network.listener.stats.frames - before, 1)
   t.strictSame(b.recorder.batches, [1, 500])
   t.ok(b.recorder.messages.slice(1).every(({ message }, group) => message.commit === 1000 + group))
 })
@@ -77,7 +77,7 @@ t.test('a message over the size limit closes only its own connection', async t =
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses, { messageBytesMax: 3 * MiB })
   a.transport.send('b', [append(1, 1, Buffer.alloc(4 * MiB))])
-  await until('the message is rejected', () => b.network.inbound.refused === 1)
+  await until('the message is rejected', () => b.network.listener.stats.refused === 1)
   await until('the sender is notified', () => a.recorder.unreachables.length === 1)
   await until('connected again', () => a.transport.peers[0]!.connected)
   a.transport.send('b', [append(1, 2)])

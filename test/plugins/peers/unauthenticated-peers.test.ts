@@ -54,7 +54,7 @@ t.test('rejects a connection that does not start with a hello, and sends the rea
     await until(`the connection is rejected with ${pattern}`, () => received.ended)
     t.match(received.reason, pattern)
   }
-  t.equal(b.network.inbound.refused, cases.length)
+  t.equal(b.network.listener.stats.refused, cases.length)
 })
 
 t.test('a malformed frame closes only its own connection', async t => {
@@ -81,7 +81,7 @@ t.test('ignores frames from a newer version', async t => {
   connection.frames.write(encodeStreamChunk(Buffer.from('not for this lane')))
   await until('welcome', () => received.kinds.length === 1)
   t.equal(received.ended, false)
-  t.equal(b.network.inbound.refused, 0)
+  t.equal(b.network.listener.stats.refused, 0)
 })
 
 t.test('a second connection from the same node on the same lane replaces the first', async t => {
@@ -119,7 +119,7 @@ t.test('a caller that reaches the wrong node is notified, and disconnected if it
     if (!socket.destroyed) send(encodePing())
     return socket.destroyed
   })
-  t.equal(b.network.inbound.refused, 1)
+  t.equal(b.network.listener.stats.refused, 1)
 })
 
 t.test('idle connections from one address do not evict those from another', async t => {
@@ -131,9 +131,9 @@ t.test('idle connections from one address do not evict those from another', asyn
     return socket
   }
   const node = dial('127.0.0.1')
-  await until('the node is connected', () => b.network.openConnections === 1)
+  await until('the node is connected', () => b.network.listener.openConnections === 1)
   for (let i = 0; i < 100; i++) dial('127.0.0.2')
-  await until('the excess connections are evicted', () => b.network.inbound.refused === 37)
+  await until('the excess connections are evicted', () => b.network.listener.stats.refused === 37)
   t.notOk(node.closed)
   node.write(Buffer.concat([lengthPrefix(encodeHello(helloFrame)), encodeHello(helloFrame)]))
   const [response] = await once(node, 'data')

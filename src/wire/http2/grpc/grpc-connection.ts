@@ -2,7 +2,6 @@ import type { Reservation } from '../../../kernel/index.js'
 import { unauthenticatedOwner } from '../../admission.js'
 import {
   type CallListener,
-  type CallMetadata,
   type GrpcMethod,
   MESSAGE_PREFIX_BYTES,
   type MessageBatch,
@@ -25,7 +24,7 @@ export interface GrpcOptions extends DeframerOptions, Omit<ConnectionOptions, 'o
 }
 
 /** The server side of one gRPC connection. Turns HTTP/2 requests into calls and enforces their deadlines. */
-export class GrpcConnection implements RequestHandler, CallOwner {
+export class GrpcConnection implements RequestHandler {
   readonly http2: Http2Connection
   /** Deadlines of the calls that have one, on the `nowMs` clock. */
   readonly #deadlines = new Map<GrpcCall, number>()
@@ -85,21 +84,14 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   }
 }
 
-/** What a call needs from its connection. */
-interface CallOwner {
-  readonly peer: string
-  readonly options: DeframerOptions
-  afterRoundTrip(task: () => void): void
-  /** Called when the call has ended. */
-  onCallEnded(call: GrpcCall): void
-}
-
 /** The message prefix. All calls can share this buffer because a stream copies it on write. */
 const PREFIX = Buffer.alloc(MESSAGE_PREFIX_BYTES)
 const NO_PREFIX = Buffer.alloc(0)
 
 /** One gRPC call on an HTTP/2 stream. */
 export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink {
+  readonly peer: string
+  readonly memory: Reservation
   readonly #deframer: MessageDeframer
   #listener: CallListener | undefined
   #kind: GrpcMethod['kind'] = 'unary'
@@ -107,23 +99,13 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
 
   constructor(
     private readonly stream: Http2Stream,
-    private readonly head: GrpcHeaders,
-    private readonly owner: CallOwner
+    readonly metadata: GrpcHeaders,
+    private readonly connection: GrpcConnection
   ) {
-    this.#deframer = new MessageDeframer(this, owner.options, head.encoding, stream.memory)
+    this.peer = connection.peer
+    this.memory = stream.memory
+    this.#deframer = new MessageDeframer(this, connection.options, metadata.encoding, stream.memory)
     stream.listener = this
-  }
-
-  get metadata(): CallMetadata {
-    return this.head
-  }
-
-  get peer(): string {
-    return this.owner.peer
-  }
-
-  get memory(): Reservation {
-    return this.stream.memory
   }
 
   get isAborted(): boolean {
@@ -200,8 +182,8 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   /** Called when END_STREAM has arrived and all messages have been delivered. */
   onComplete(): void {
     // This half-close commits the call. A Node.js client also half-closes when it cancels, so wait for a possible RST_STREAM.
-    if (this.#kind === 'clientStream' && this.head.mayBeNodeJsClient)
-      this.owner.afterRoundTrip(() => this.#listener?.onEnd())
+    if (this.#kind === 'clientStream' && this.metadata.mayBeNodeJsClient)
+      this.connection.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
   }
 
@@ -232,6 +214,6 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   #close(): void {
     this.#listener = undefined
     this.#deframer.close()
-    this.owner.onCallEnded(this)
+    this.connection.onCallEnded(this)
   }
 }
