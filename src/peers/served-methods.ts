@@ -10,6 +10,7 @@ import {
   ownerOf,
   ServerError
 } from '../wire/index.js'
+import { withCurrentNames } from './forwarding/call-forwarder.js'
 
 /**
  * A service that only other nodes may call. Its methods are ordinary `GrpcMethod`s, with `call.peer` set to the name of the calling node.
@@ -72,7 +73,7 @@ export class ServedMethods implements ClientMethods {
     memory?: SharedResource
   ): void {
     this.#memory = memory
-    this.#forClients = indexByPath(methods)
+    this.#forClients = indexByPath(methods.map(withCurrentNames))
     this.#gate = gate
     this.#access = access
   }

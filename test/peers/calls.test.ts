@@ -392,3 +392,12 @@ t.test('a caller that is not valid JSON makes the frame malformed', async t => {
     name: 'MalformedFrameError'
   })
 })
+
+t.test('a forwarded call carries events if its method declares a route under the former name', async t => {
+  const nodes = linkNodes(['a', 'b'])
+  const uses: string[] = []
+  const method = unaryMethod(path, request => request, { place: 'store' })
+  nodes.methodsOf('b').serve([method], { refusal: (_context, use) => void uses.push(use) })
+  await callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 5000 })
+  t.strictSame(uses, ['events'])
+})

@@ -53,7 +53,7 @@ export class CallForwarder implements MetricsSource {
 }
 
 /** A plugin may still declare its route under the names that release 0.4 used. */
-function withCurrentNames(method: GrpcMethod): GrpcMethod {
+export function withCurrentNames(method: GrpcMethod): GrpcMethod {
   if (method.place === undefined) return method
   const routeOf = method.kind === 'unary' ? undefined : method.placeOf
   return { ...method, route: method.place, ...(routeOf && { routeOf }) }
