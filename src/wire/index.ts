@@ -74,7 +74,7 @@ export { InterceptorStats } from './intercept/interceptor-stats.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
 export { requestDecoder } from './request-decoder.js'
-export { retainableSlice, SlicePacker } from './retainable-slice.js'
+export { retainableSlice } from './retainable-slice.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   EventScanner,
