@@ -11,7 +11,8 @@ import {
   MetricsSource,
   optional,
   provide,
-  type Resolved
+  type Resolved,
+  SchedulerToken
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
@@ -64,9 +65,10 @@ export default definePlugin({
         administration: Administration,
         wait: optional(FormationStatus),
         clock: Clock,
-        collector: StatsCollector
+        collector: StatsCollector,
+        scheduler: SchedulerToken
       },
-      ({ collector, ...sources }) => new StateRoutes(sources, collector)
+      ({ collector, scheduler, ...sources }) => new StateRoutes(sources, collector, scheduler)
     ),
     contribute(HttpRoutes, ClusterReader, reader => ({ routes: [...fileRoutes(), eventRoute(reader)] })),
     contribute(HttpRoutes, StateRoutes),

@@ -1,5 +1,11 @@
 import { Type } from '../../src/api/index.js'
-import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
+import {
+  counter,
+  gauge,
+  type Measurement,
+  type MetricsSource,
+  type Scheduler
+} from '../../src/kernel/index.js'
 import {
   BadRequest,
   defineRoute,
@@ -62,6 +68,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   constructor(
     private readonly sources: StateSources,
     private readonly collector: StatsCollector,
+    private readonly scheduler: Scheduler,
     private readonly streamsMax = STREAMS_MAX
   ) {}
 
@@ -94,8 +101,10 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     }
   }
 
-  async #state({ rights, query }: StateRequest): Promise<SentState> {
+  async #state({ rights, query, memory, signal }: StateRequest): Promise<SentState> {
     const stats = await this.collector.latest()
+    // All requests of a round resume together, and a state can be megabytes long.
+    await this.scheduler.nextTurn(memory.owner, signal)
     const state = buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
     return { ...state, verdict: state.health }
   }

@@ -1,4 +1,4 @@
-import type { Hooks, InterceptedEvent } from '../../src/plugin-api.js'
+import type { Hooks, InterceptedEvent, RequestScope, Scheduler } from '../../src/plugin-api.js'
 import {
   encryptFields,
   findEncryptedFields,
@@ -9,15 +9,14 @@ import {
 } from './ciphertext.js'
 import { findFields } from './fields.js'
 import { PayloadError } from './json-tree.js'
-import { type KeyStore, SHREDDED, type Throttle } from './key-store.js'
+import { type ForEach, type KeyStore, SHREDDED } from './key-store.js'
 import type { Rule } from './rules.js'
-import type { TimeSlicer } from './time-slicer.js'
 
 export interface HookOptions {
   readonly rules: ReadonlyMap<string, readonly Rule[]>
   readonly keyStore: KeyStore
   readonly ignoresLostKeys: boolean
-  readonly slicer: TimeSlicer
+  readonly scheduler: Scheduler
 }
 
 const NULL = Buffer.from('null')
@@ -27,36 +26,34 @@ const TRANSACTION_FIELDS_MAX = 50_000
 /** Returns the hooks that encrypt and decrypt. They are synchronous for a batch that needs no key. */
 export function encryptionHooks(options: HookOptions): Hooks {
   return {
-    append(events, { signal }) {
+    append(events, scope) {
       // Otherwise a client could have a copied ciphertext decrypted, or store an event that nobody can read.
       events.find(isMarked)?.refuse(`The metadata key ${MARKER_KEY} is reserved for the plugin encryption`)
       const selected = events.filter(({ payload }) => options.rules.has(payload.type))
-      return selected.length > 0 && encrypt(selected, options, createThrottle(options.slicer, signal))
+      return selected.length > 0 && encrypt(selected, options, inTurns(options.scheduler, scope))
     },
-    read(events, { signal }) {
+    read(events, scope) {
       const marked = events.filter(isMarked)
-      return marked.length > 0 && decrypt(marked, options, createThrottle(options.slicer, signal))
+      return marked.length > 0 && decrypt(marked, options, inTurns(options.scheduler, scope))
     }
   }
 }
 
-async function encrypt(events: InterceptedEvent[], { rules, keyStore }: HookOptions, throttle: Throttle) {
-  const found = []
+async function encrypt(events: InterceptedEvent[], { rules, keyStore }: HookOptions, forEach: ForEach) {
+  const found: ({ event: InterceptedEvent } & ReturnType<typeof findFields>)[] = []
   let fieldCount = 0
-  for (const event of events) {
-    await throttle()
+  await forEach(events, event => {
     const { text, fields } = findOrRefuse(event, rules.get(event.payload.type)!)
     if (fields.length > 0) found.push({ event, text, fields })
     fieldCount += fields.length
     if (fieldCount > TRANSACTION_FIELDS_MAX)
       refuse(event, `its transaction has more than ${TRANSACTION_FIELDS_MAX} fields to encrypt`)
-  }
+  })
   if (found.length === 0) return
 
   const subjects = new Set(found.flatMap(({ fields }) => fields.map(({ subject }) => subject)))
-  const keys = await keyStore.obtain(subjects, throttle)
-  for (const { event, text, fields } of found) {
-    await throttle()
+  const keys = await keyStore.obtain(subjects, forEach)
+  await forEach(found, ({ event, text, fields }) => {
     const keyOf = (subject: string): SubjectKey => {
       const key = keys.get(subject)!
       return key === SHREDDED
@@ -66,18 +63,17 @@ async function encrypt(events: InterceptedEvent[], { rules, keyStore }: HookOpti
     const { marker, data } = encryptFields(text, fields, keyOf)
     event.setPayload({ data })
     event.setMetaData(MARKER_KEY, marker)
-  }
+  })
 }
 
-async function decrypt(events: InterceptedEvent[], options: HookOptions, throttle: Throttle) {
+async function decrypt(events: InterceptedEvent[], options: HookOptions, forEach: ForEach) {
   const found = events.map(event => {
     const marker = event.metaData.get(MARKER_KEY) ?? ''
     return { event, marker, fields: findEncryptedFields(event.payload.data, marker) }
   })
   const ids = new Set(found.flatMap(({ fields }) => fields.map(({ keyId }) => keyId)))
-  const keys = await options.keyStore.find(ids, throttle)
-  for (const { event, marker, fields } of found) {
-    await throttle()
+  const keys = await options.keyStore.find(ids, forEach)
+  await forEach(found, ({ event, marker, fields }) => {
     const data = replaceFields(event.payload.data, fields, ({ keyId, sealed }) => {
       const key = keys.get(keyId)
       const plaintext = key === SHREDDED ? NULL : key && unseal(key, sealed, marker)
@@ -89,7 +85,7 @@ async function decrypt(events: InterceptedEvent[], options: HookOptions, throttl
     })
     event.setPayload({ data })
     event.setMetaData(MARKER_KEY, undefined)
-  }
+  })
 }
 
 function isMarked({ metaData }: InterceptedEvent): boolean {
@@ -109,9 +105,10 @@ function refuse(event: InterceptedEvent, reason: string): never {
   return event.refuse(`The plugin encryption cannot encrypt ${event.payload.type}, because ${reason}`)
 }
 
-function createThrottle(slicer: TimeSlicer, signal: AbortSignal): Throttle {
-  return () => {
-    signal.throwIfAborted()
-    return slicer.pause()
-  }
+function inTurns(scheduler: Scheduler, { context, rights, signal }: RequestScope): ForEach {
+  return (items, visit) =>
+    scheduler.forEach({ context, caller: rights.identity.id }, items, item => {
+      signal.throwIfAborted()
+      visit(item)
+    })
 }

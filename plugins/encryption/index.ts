@@ -7,14 +7,13 @@ import {
   HttpRoutes,
   PluginState,
   PluginStates,
-  provide,
+  Scheduler,
   withTimeout
 } from '../../src/plugin-api.js'
 import { encryptionHooks } from './hooks.js'
 import { KeyStore } from './key-store.js'
 import { parseRules } from './rules.js'
 import { shredRoute } from './shred-route.js'
-import { TimeSlicer } from './time-slicer.js'
 
 const SECRET_LENGTH_MIN = 32
 const HEADER_TIMEOUT_MS = 1000
@@ -24,10 +23,7 @@ export default definePlugin({
   name: 'encryption',
   version: '1.0.0',
   kernel: '*',
-  services: [
-    provide(TimeSlicer, Clock, clock => new TimeSlicer(clock)),
-    contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))
-  ],
+  services: [contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))],
   perContext: {
     config: [
       {
@@ -54,11 +50,11 @@ export default definePlugin({
       config: ContextConfig,
       context: ContextInfo,
       state: PluginState,
-      slicer: TimeSlicer,
+      scheduler: Scheduler,
       clock: Clock
     },
     validate: config => void parseRules(config.list('fields')),
-    async intercept({ config, context, state, slicer, clock }) {
+    async intercept({ config, context, state, scheduler, clock }) {
       const secret = config.string('key')!
       if (secret.length < SECRET_LENGTH_MIN)
         throw new Error(
@@ -72,7 +68,12 @@ export default definePlugin({
       )
       if (typeof header === 'string') keyStore.unlock(header)
       const rules = parseRules(config.list('fields'))
-      return encryptionHooks({ rules, keyStore, slicer, ignoresLostKeys: config.boolean('ignore-lost-keys') })
+      return encryptionHooks({
+        rules,
+        keyStore,
+        scheduler,
+        ignoresLostKeys: config.boolean('ignore-lost-keys')
+      })
     }
   }
 })

@@ -7,8 +7,8 @@ export const SHREDDED = 'shredded'
 /** `unknown` means that the subject has no key. */
 export type ShredOutcome = 'shredded' | 'already-shredded' | 'unknown'
 
-/** Awaited before each slice of work, so that other calls can run. Throws once the work is no longer needed. */
-export type Throttle = () => Promise<void> | undefined
+/** Calls `visit` with each item, and lets other calls run in between. Rejects once the work is no longer needed. */
+export type ForEach = <T>(items: Iterable<T>, visit: (item: T) => void) => Promise<void>
 
 /** The state's entry `SALT:CHECK`, which is written before the first key and never changes. Every other entry is named by a key id. */
 const HEADER = 'header'
@@ -44,36 +44,37 @@ export class KeyStore {
   }
 
   /** Returns the key of each subject, and creates those that do not exist. */
-  async obtain(subjects: ReadonlySet<string>, throttle: Throttle) {
+  async obtain(subjects: ReadonlySet<string>, forEach: ForEach) {
     const { salt, wrappingKey } = this.unlock((await this.readHeader()) ?? (await this.#createHeader()))
     const keys = new Map<string, SubjectKey | typeof SHREDDED>()
     for (const slice of slices(subjects)) {
-      await throttle()
-      const ids = slice.map(subject => keyIdOf(salt, subject))
+      const ids: string[] = []
+      await forEach(slice, subject => ids.push(keyIdOf(salt, subject)))
       const stored = await this.state.get(ids)
-      const missing = ids.filter((_, i) => stored[i] === undefined)
+      const missing = new Map<string, string>()
+      await forEach(ids.entries(), ([i, id]) => {
+        if (stored[i] === undefined) missing.set(id, seal(wrappingKey, randomBytes(KEY_BYTES), id))
+      })
       // Concurrent appends may both create a key, so only the result of this write may be used.
-      const created = await this.state.putIfAbsent(
-        new Map(missing.map(id => [id, seal(wrappingKey, randomBytes(KEY_BYTES), id)]))
-      )
-      for (const [i, id] of ids.entries()) {
+      const created = await this.state.putIfAbsent(missing)
+      await forEach(ids.entries(), ([i, id]) => {
         const bytes = unwrap(wrappingKey, id, stored[i] ?? created.get(id)!)
         keys.set(slice[i]!, bytes === SHREDDED ? SHREDDED : { id, bytes })
-      }
+      })
     }
     return keys
   }
 
   /** Returns the keys with these ids. One that the context does not have is left out. */
-  async find(ids: ReadonlySet<string>, throttle: Throttle) {
+  async find(ids: ReadonlySet<string>, forEach: ForEach) {
     const keys = new Map<string, Buffer | typeof SHREDDED>()
     for (const slice of slices(ids)) {
-      await throttle()
       const [header, ...stored] = await this.state.get([HEADER, ...slice])
       if (header === undefined) break
       const { wrappingKey } = this.unlock(header)
-      for (const [i, id] of slice.entries())
+      await forEach(slice.entries(), ([i, id]) => {
         if (stored[i] !== undefined) keys.set(id, unwrap(wrappingKey, id, stored[i]))
+      })
     }
     return keys
   }

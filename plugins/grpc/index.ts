@@ -11,6 +11,7 @@ import {
   parseBindAddress,
   provide,
   type Resolved,
+  SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
 import { LocalTransportToken } from '../../src/local-client/index.js'
@@ -65,12 +66,20 @@ export default definePlugin({
   services: [
     provide(
       GrpcPort,
-      { tls: optional(Tls), admission: Admission, settings: Settings, clock: Clock, log: Logger },
-      ({ tls, admission, settings, clock, log }) =>
+      {
+        tls: optional(Tls),
+        admission: Admission,
+        settings: Settings,
+        clock: Clock,
+        scheduler: SchedulerToken,
+        log: Logger
+      },
+      ({ tls, admission, settings, clock, scheduler, log }) =>
         new GrpcPort({
           ...readOptions(settings),
           tls: resolvePortTls(tls, settings, 'grpc'),
           clock,
+          scheduler,
           admission,
           log: log.child({ logger: 'io.axoniq.axonserver.grpc.Gateway' })
         })
@@ -106,7 +115,7 @@ async function open(deps: Resolved<typeof OPENING>): Promise<void> {
   deps.forwarded?.serve(methods, gate, access, admission.memory)
 }
 
-function readOptions(settings: Settings): Omit<GrpcPortOptions, 'clock' | 'log' | 'admission'> {
+function readOptions(settings: Settings): Omit<GrpcPortOptions, 'clock' | 'scheduler' | 'log' | 'admission'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
     host: parseBindAddress(settings.string('myelin.grpc.bind-address')),

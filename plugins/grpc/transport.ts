@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import type { Clock, Logger, Measurement, Owner, SharedResource } from '../../src/kernel/index.js'
+import type { Clock, Logger, Measurement, Owner, Scheduler, SharedResource } from '../../src/kernel/index.js'
 import type { TransportCall } from '../../src/wire/grpc/index.js'
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
@@ -14,6 +14,8 @@ export interface Transport {
 
 export interface TransportOptions {
   readonly clock: Clock
+  /** Must run on `clock`. */
+  readonly scheduler: Scheduler
   readonly log: Logger
   /** Dispatches a call. Returns false if the method does not exist. */
   readonly serve: (path: string, call: TransportCall) => boolean

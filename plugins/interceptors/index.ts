@@ -8,6 +8,7 @@ import {
   lazy,
   MetricsSource,
   provide,
+  SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
 import { messageBytesMax } from '../../src/wire/grpc/index.js'
@@ -28,12 +29,19 @@ export default definePlugin({
     provide(
       InterceptionToken,
       // The plugins that contribute interceptors may depend on the services that are intercepted.
-      { nodeWide: lazy(all(Interceptor)), stats: InterceptorStats, settings: Settings, clock: Clock },
-      ({ nodeWide, stats, settings, clock }) =>
+      {
+        nodeWide: lazy(all(Interceptor)),
+        stats: InterceptorStats,
+        settings: Settings,
+        clock: Clock,
+        scheduler: SchedulerToken
+      },
+      ({ nodeWide, stats, settings, clock, scheduler }) =>
         new Interception(nodeWide(), {
           messageBytesMax: messageBytesMax(settings),
           timeoutMs: settings.number('myelin.interceptor.timeout'),
           clock,
+          scheduler,
           idleMs: () => performance.nodeTiming.idleTime,
           stats
         })

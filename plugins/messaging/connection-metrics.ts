@@ -2,7 +2,7 @@ import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
 /** Returns the metrics of connected applications. */
-export function connectionMetrics({ clients, instructions, scheduler, topology }: Messaging): MetricsSource {
+export function connectionMetrics({ clients, instructions, topology }: Messaging): MetricsSource {
   return {
     *measurements() {
       const { connects, disconnects, connectedMs, longestMs } = clients.stats
@@ -34,11 +34,6 @@ export function connectionMetrics({ clients, instructions, scheduler, topology }
         'myelin.instructions.awaited',
         'Outstanding client responses to instructions',
         instructions.awaited
-      )
-      yield gauge(
-        'myelin.messaging.deferred',
-        'Registrations, reports and lists waiting for a later event loop tick',
-        scheduler.waiting
       )
       yield gauge(
         'myelin.topology.subscribers',

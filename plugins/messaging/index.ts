@@ -11,6 +11,7 @@ import {
   optional,
   provide,
   type Resolved,
+  SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
@@ -32,6 +33,7 @@ import { handlerRoutes } from './routes/handler-routes.js'
 import { processorRoutes } from './routes/processor-routes.js'
 
 const MESSAGING = {
+  scheduler: SchedulerToken,
   calls: optional(NodeCalls),
   // The gRPC port serves this plugin's services, so it starts later.
   endpoint: lazy(optional(GrpcEndpoint)),
@@ -91,10 +93,12 @@ function createMessaging({
   admission,
   settings,
   clock,
+  scheduler,
   log
 }: Resolved<typeof MESSAGING>): Messaging {
   const messaging = new Messaging(messagingOptions(settings), {
     clock,
+    scheduler,
     log: log.child({ logger: 'io.axoniq.axonserver.message' }),
     randomId: randomUUID,
     random: Math.random,

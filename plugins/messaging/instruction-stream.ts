@@ -1,5 +1,5 @@
-import type { Logger } from '../../src/kernel/index.js'
-import { checkName, type FairScheduler, peekName } from '../../src/messaging/index.js'
+import type { Logger, Scheduler } from '../../src/kernel/index.js'
+import { checkName, peekName } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { OversizeReader, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import {
@@ -50,7 +50,7 @@ export interface InstructionStreamOptions {
   readonly fields: InstructionFieldNumbers
   readonly nodeName: string
   readonly log: Logger
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
   /** Returns whether the `oneof` member with the number `field` is cheap and on the path of a message, so that it bypasses the scheduler. */
   readonly isUrgent: (field: number) => boolean
   /** The kind of client, for log messages; for example `command handler`. */
@@ -176,7 +176,7 @@ export class InstructionStream implements StreamListener {
   }
 
   #runNext(): void {
-    this.options.scheduler.run(this.options.call.context, () => {
+    this.options.scheduler.run(this.options.call.memory.owner, () => {
       try {
         this.#backlog[0]!()
       } catch (error) {

@@ -5,15 +5,12 @@ import {
   defineRoute,
   type HttpRoute,
   rpcs,
-  Type,
-  yieldToEventLoop
+  type Scheduler,
+  Type
 } from '../../src/plugin-api.js'
 import { call, singleResponse } from './calls.js'
 import { encodeEvent, type LosslessMessage, parseLossless } from './message-json.js'
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
-
-/** Encoding this many events takes a few milliseconds. */
-export const EVENTS_PER_SLICE = 500
 
 export const APPEND = {
   method: 'POST',
@@ -33,7 +30,7 @@ export const APPEND = {
 } as const
 
 /** Returns the routes that append events and snapshots. */
-export function appendRoutes(clients: Clients, clock: Clock): HttpRoute[] {
+export function appendRoutes(clients: Clients, clock: Clock, scheduler: Scheduler): HttpRoute[] {
   const snapshotRoute = (path: string, summary: string) =>
     defineRoute({
       ...APPEND,
@@ -66,10 +63,9 @@ export function appendRoutes(clients: Clients, clock: Clock): HttpRoute[] {
       async handle(request) {
         const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text)
         const events: Buffer[] = []
-        for (const [i, json] of request.body.messages.entries()) {
-          if (i % EVENTS_PER_SLICE === EVENTS_PER_SLICE - 1) await yieldToEventLoop(clock)
+        await scheduler.forEach(request.memory.owner, request.body.messages.entries(), ([i, json]) =>
           events.push(encodeEvent(json, () => exact().messages[i]!, clock.now()))
-        }
+        )
         await singleResponse(call(clients, request, rpcs.EventStore.AppendEvent, events))
         return {}
       }

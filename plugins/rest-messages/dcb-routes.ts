@@ -7,10 +7,10 @@ import {
   Protobuf,
   type RouteRequest,
   rpcs,
-  Type,
-  yieldToEventLoop
+  type Scheduler,
+  Type
 } from '../../src/plugin-api.js'
-import { APPEND, EVENTS_PER_SLICE } from './append-routes.js'
+import { APPEND } from './append-routes.js'
 import { call, encode, singleResponse } from './calls.js'
 import {
   CriteriaJson,
@@ -32,8 +32,6 @@ import { clampInteger } from './message-json.js'
 const { Append, GetTags, Source } = rpcs.DcbEventStore
 /** Protobuf tags of `SourceEventsResponse` in dcb.proto. */
 const SourceTag = { event: 10, marker: 16 } as const
-/** A read lets other work run after this time. Events and their labels are often in memory, so awaiting them does not. */
-const SLICE_MS = 5
 const GROUP = 'DCB events'
 
 const EXAMPLE_EVENT = {
@@ -79,7 +77,7 @@ const SourceQuery = Type.Object({
 type SourceRequest = RouteRequest<unknown, typeof SourceQuery, typeof CriteriaJson>
 
 /** Returns the routes that append and read the events of a DCB context. */
-export function dcbRoutes(clients: Clients, clock: Clock): HttpRoute[] {
+export function dcbRoutes(clients: Clients, clock: Clock, scheduler: Scheduler): HttpRoute[] {
   return [
     defineRoute({
       ...APPEND,
@@ -97,7 +95,7 @@ export function dcbRoutes(clients: Clients, clock: Clock): HttpRoute[] {
         }
       },
       async handle(request) {
-        const messages = await encodeAppend(request, clock)
+        const messages = await encodeAppend(request, clock, scheduler)
         const response = await singleResponse(call(clients, request, Append, messages))
         const { sequenceOfTheFirstEvent, consistencyMarker } = Append.response.decode(response)
         return { json: { firstSequence: sequenceOfTheFirstEvent, consistencyMarker } }
@@ -131,7 +129,7 @@ export function dcbRoutes(clients: Clients, clock: Clock): HttpRoute[] {
       },
       handle(request) {
         checkExpandedSize(request.body)
-        return { type: 'application/json; charset=utf-8', body: sourceAsJson(request, clients, clock) }
+        return { type: 'application/json; charset=utf-8', body: sourceAsJson(request, clients) }
       }
     })
   ]
@@ -139,8 +137,9 @@ export function dcbRoutes(clients: Clients, clock: Clock): HttpRoute[] {
 
 /** Encodes one message per event, because the limit on a message is lower than the limit on a transaction. */
 async function encodeAppend(
-  { body: { events, condition }, text }: RouteRequest<unknown, unknown, typeof AppendBody>,
-  clock: Clock
+  { body: { events, condition }, text, memory }: RouteRequest<unknown, unknown, typeof AppendBody>,
+  clock: Clock,
+  scheduler: Scheduler
 ): Promise<Buffer[]> {
   checkExpandedSize([...events, ...events.map(({ event }) => event), ...(condition?.criteria ?? [])])
   const sources = findPayloadSources(text)
@@ -149,16 +148,15 @@ async function encodeAppend(
     criterion: toCriteria(condition.criteria)
   }
   const messages: Buffer[] = []
-  for (const [index, json] of events.entries()) {
-    if (index % EVENTS_PER_SLICE === EVENTS_PER_SLICE - 1) await yieldToEventLoop(clock)
+  await scheduler.forEach(memory.owner, events.entries(), ([index, json]) => {
     const event = toTaggedEvent(json, { index, payloadSource: sources[index], nowMs: clock.now() })
     messages.push(encode(Append, { condition: index === 0 ? encodedCondition : undefined, event: [event] }))
-  }
+  })
   return messages
 }
 
 /** Yields nothing before the first response of the call, so that an early error determines the HTTP status. */
-function sourceAsJson(request: SourceRequest, clients: Clients, clock: Clock): AsyncGenerator<string> {
+function sourceAsJson(request: SourceRequest, clients: Clients): AsyncGenerator<string> {
   const { query, context, rights, memory } = request
   const wantsLabels = query.labels && rights.may(context, 'GET_TAGS')
   // A client lives as long as the request, so all events share one.
@@ -166,7 +164,6 @@ function sourceAsJson(request: SourceRequest, clients: Clients, clock: Clock): A
   const readLabels = async (sequence: number) =>
     labelsJson(await singleResponse(client.call(GetTags.path, [encode(GetTags, { sequence })])))
   let isFirst = true
-  let sliceEndMs = clock.monotonicMs() + SLICE_MS
 
   async function* toChunks(response: Buffer): AsyncGenerator<string> {
     const fields = new Protobuf.LastFields(response)
@@ -175,10 +172,6 @@ function sourceAsJson(request: SourceRequest, clients: Clients, clock: Clock): A
     if (!fields.has(SourceTag.event)) {
       yield `${opening}],"consistencyMarker":${fields.int64(SourceTag.marker)}}`
       return
-    }
-    if (clock.monotonicMs() > sliceEndMs) {
-      await yieldToEventLoop(clock)
-      sliceEndMs = clock.monotonicMs() + SLICE_MS
     }
     const event = fields.message(SourceTag.event)
     const labels = wantsLabels ? await readLabels(sequenceOf(event)) : undefined

@@ -1,4 +1,4 @@
-import { Clients, Clock, contribute, definePlugin, HttpRoutes } from '../../src/plugin-api.js'
+import { Clients, Clock, contribute, definePlugin, HttpRoutes, Scheduler } from '../../src/plugin-api.js'
 import { appendRoutes } from './append-routes.js'
 import { dcbRoutes } from './dcb-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
@@ -12,10 +12,14 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   services: [
-    contribute(HttpRoutes, { clients: Clients, clock: Clock }, ({ clients, clock }) => ({
-      routes: [readRoutes, appendRoutes, dcbRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(
-        routes => routes(clients, clock)
-      )
-    }))
+    contribute(
+      HttpRoutes,
+      { clients: Clients, clock: Clock, scheduler: Scheduler },
+      ({ clients, clock, scheduler }) => ({
+        routes: [readRoutes, appendRoutes, dcbRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(
+          routes => routes(clients, clock, scheduler)
+        )
+      })
+    )
   ]
 })

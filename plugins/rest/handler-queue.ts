@@ -1,75 +1,49 @@
 import type { ServerResponse } from 'node:http'
-import { type Clock, yieldToEventLoop } from '../../src/kernel/index.js'
+import type { Owner, Scheduler } from '../../src/kernel/index.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 
-/** No further handler starts in an event loop iteration once this much time has been spent on starting others. */
-const SLICE_MS = 10
-/** A caller keeps its turn for this long. With one request per turn, cheap requests would be paced by the costliest. */
-const TURN_MS = 4
-
 /**
- * Decides when the handlers of one port start, so that a burst of costly requests cannot stall the node. Callers take turns. The queue
- * holds at most one request per connection, which stays charged to its caller.
+ * Starts the handlers of one port, and sends their responses, when it is their caller's turn. At most one request per connection waits. It
+ * stays charged to its caller, and is dropped if the caller disconnects.
  */
 export class HandlerQueue {
-  /** The waiting requests of each caller, in the order of the callers' next turns. */
-  readonly #callers = new Map<string, Set<() => void>>()
-  /** The time that the first of `#callers` has used in its turn. */
-  #turnSpentMs = 0
-  #isRunning = false
-
   constructor(
-    private readonly clock: Clock,
+    private readonly scheduler: Scheduler,
     private readonly meters: LimitMeters
   ) {}
 
-  /** Calls `start` when it is the request's turn, unless the caller disconnects first. */
-  add(caller: string, response: ServerResponse, start: () => void): void {
+  /** Calls `start` in turn. An idle node does so at once, so that it responds before it reads the FIN of a client that half-closes. */
+  async start(owner: Owner, response: ServerResponse, start: () => void): Promise<void> {
     // A pipelined request must wait until the socket is assigned to its response. If its handler started earlier, a disconnect would not
     // emit the `close` event that stops the handler.
-    if (response.socket === null) {
-      response.once('socket', () => this.add(caller, response, start))
-      return
-    }
-    if (response.socket.destroyed) return
-    const waiting = this.#callers.get(caller) ?? new Set()
-    const leave = () => {
-      response.off('close', leave)
-      waiting.delete(takeTurn)
-      this.meters.waiting--
-    }
-    const takeTurn = () => {
-      leave()
-      start()
-    }
-    response.on('close', leave)
-    this.#callers.set(caller, waiting.add(takeTurn))
+    if (response.socket === null) await new Promise(resolve => response.once('socket', resolve))
+    if (response.req.socket.destroyed) return
+    if (this.scheduler.mayStart()) return start()
     this.meters.waiting++
-    if (!this.#isRunning) void this.#run()
+    const hasTurn = await this.#nextTurn(owner, response)
+    this.meters.waiting--
+    if (hasTurn) start()
   }
 
-  /** The first slice starts at once, so that an idle node responds before it reads the FIN of a client that half-closes. */
-  async #run(): Promise<void> {
-    this.#isRunning = true
-    while (this.#callers.size > 0) {
-      const untilMs = this.clock.monotonicMs() + SLICE_MS
-      while (this.#callers.size > 0 && this.clock.monotonicMs() < untilMs) await this.#startNext()
-      await yieldToEventLoop(this.clock)
+  /** Calls `send` in turn, because handlers that wait for the same thing all return at once. Returns false if the request was dropped. */
+  async respond(owner: Owner, response: ServerResponse, send: () => void): Promise<boolean> {
+    const hasTurn = this.scheduler.mayFinish() || (await this.#nextTurn(owner, response))
+    if (hasTurn) send()
+    return hasTurn
+  }
+
+  /** Returns false if the caller has disconnected first. */
+  async #nextTurn(owner: Owner, response: ServerResponse): Promise<boolean> {
+    const closed = new AbortController()
+    const abort = () => closed.abort()
+    response.on('close', abort)
+    try {
+      await this.scheduler.nextTurn(owner, closed.signal)
+      return true
+    } catch {
+      return false
+    } finally {
+      response.off('close', abort)
     }
-    this.#isRunning = false
-  }
-
-  async #startNext(): Promise<void> {
-    const [caller, waiting] = this.#callers.entries().next().value!
-    const [takeTurn] = waiting
-    const startMs = this.clock.monotonicMs()
-    takeTurn?.()
-    // A handler does its work in microtasks, all of which run before the next tick.
-    await new Promise(resolve => process.nextTick(resolve))
-    this.#turnSpentMs += this.clock.monotonicMs() - startMs
-    if (waiting.size > 0 && this.#turnSpentMs < TURN_MS) return
-    this.#turnSpentMs = 0
-    this.#callers.delete(caller)
-    if (waiting.size > 0) this.#callers.set(caller, waiting)
   }
 }

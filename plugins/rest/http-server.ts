@@ -6,7 +6,9 @@ import {
   type Clock,
   type Logger,
   reasonOf,
+  type Scheduler,
   systemClock,
+  systemScheduler,
   type TrustedProxies
 } from '../../src/kernel/index.js'
 import {
@@ -58,7 +60,14 @@ export interface HttpServerOptions {
   /** How long a client may take to send the headers of a request, including the first request on a connection. */
   readonly headersTimeoutMs?: number
   readonly clock?: Clock
+  readonly scheduler?: Scheduler
 }
+
+/** The options with their defaults, and what the steps of a request share. */
+type StepOptions = HttpServerOptions &
+  Required<Pick<HttpServerOptions, 'admission' | 'limitMeters' | 'scheduler'>> & {
+    readonly handlers: HandlerQueue
+  }
 
 const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTION_IDLE_MS = 60_000
@@ -96,14 +105,25 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
       delete raw.headers['x-forwarded-for']
       done()
     })
-  const { admission = new AdmissionControl() } = options
-  observeRequests(app, options, admission)
-  protectRoutes(app, options, admission)
+  const {
+    admission = new AdmissionControl(),
+    limitMeters = new LimitMeters(),
+    scheduler = systemScheduler
+  } = options
+  const steps = {
+    ...options,
+    admission,
+    limitMeters,
+    scheduler,
+    handlers: new HandlerQueue(scheduler, limitMeters)
+  }
+  observeRequests(app, steps)
+  protectRoutes(app, steps)
   app.setErrorHandler(sendError)
   app.setNotFoundHandler((request, reply) => send(reply, errors.forUnmatched(incoming(request))))
   app.register(
     async scope => {
-      for (const route of routes) mount(scope, route, options.log)
+      for (const route of routes) mount(scope, route, steps)
     },
     { prefix: options.contextPath }
   )
@@ -111,12 +131,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
-function observeRequests(
-  app: FastifyInstance,
-  options: HttpServerOptions,
-  admission: AdmissionControl
-): void {
-  const { guard, audit, requests } = options
+function observeRequests(app: FastifyInstance, { guard, audit, requests, admission }: StepOptions): void {
   const auditRequest = audit && requestAuditor(audit, guard !== undefined)
   app.decorateRequest('route').decorateRequest('rights').decorateRequest('memory')
   app.addHook('onRequest', (request, reply, done) => {
@@ -132,13 +147,19 @@ function observeRequests(
   })
 }
 
-function protectRoutes(app: FastifyInstance, options: HttpServerOptions, admission: AdmissionControl): void {
-  const { guard, allowedHosts = [], clock = systemClock, limitMeters = new LimitMeters() } = options
-  const pacer = new InputPacer(app.server, admission.memory, limitMeters)
+function protectRoutes(app: FastifyInstance, options: StepOptions): void {
+  const {
+    guard,
+    allowedHosts = [],
+    clock = systemClock,
+    admission,
+    limitMeters,
+    scheduler,
+    handlers
+  } = options
+  const pacer = new InputPacer(app.server, admission.memory, scheduler, limitMeters)
   const limits = new RequestLimits(clock, limitMeters)
-  const handlers = new HandlerQueue(clock, limitMeters)
   limits.limitPipelining(app.server)
-  app.addHook('onRequest', ({ socket }, _reply, done) => limits.pace(socket, done))
   if (guard === undefined) {
     // Without access control, all requests are allowed except those that a cross-origin page sends from a user's browser.
     app.addHook('onRequest', async request => {
@@ -155,9 +176,9 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions, admissi
     limits.limitBody(fastifyRequest.raw, request)
     done(null, payload)
   })
-  app.addHook('preValidation', (request, reply, done) =>
-    handlers.add(incoming(request).memory.owner.caller, reply.raw, done)
-  )
+  app.addHook('preValidation', (request, reply, done) => {
+    void handlers.start(incoming(request).memory.owner, reply.raw, done)
+  })
   app.addHook('preHandler', async request => {
     const { memory, body } = incoming(request)
     if (body) admit(memory, estimateParsedBytes(body))
@@ -182,7 +203,7 @@ function authorizeRequests(app: FastifyInstance, guard: AuthGuard, limits: Reque
   })
 }
 
-function mount(app: FastifyInstance, route: HttpRoute, log: Logger): void {
+function mount(app: FastifyInstance, route: HttpRoute, options: StepOptions): void {
   const { method, path, operation } = route
   try {
     if (!Object.hasOwn(OPERATIONS, operation))
@@ -194,8 +215,11 @@ function mount(app: FastifyInstance, route: HttpRoute, log: Logger): void {
       url: path,
       config: { route },
       async handler(request, reply) {
-        const response = await runRoute(incoming(request), reply.raw, log)
-        return response === undefined ? reply.hijack() : send(reply, response)
+        const response = await runRoute(incoming(request), reply.raw, options)
+        const { owner } = incoming(request).memory
+        const isSent =
+          response && (await options.handlers.respond(owner, reply.raw, () => send(reply, response)))
+        return isSent ? reply : reply.hijack()
       }
     })
   } catch (cause) {

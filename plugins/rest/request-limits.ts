@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Clock, TickBudget } from '../../src/kernel/index.js'
+import type { Clock } from '../../src/kernel/index.js'
 import { NO_RIGHTS } from '../../src/wire/index.js'
 import type { IncomingRequest } from './incoming-request.js'
 import type { LimitMeters } from './meters/limit-meters.js'
@@ -13,13 +13,10 @@ const PIPELINED_MAX = 64
 const UNTHROTTLED_PER_SECOND = 200
 const DELAY_MS = 100
 const LINGER_MS = 10_000
-/** A request takes about 0.2 ms of CPU time, and one event loop iteration can read tens of thousands of pipelined ones. */
-const STARTED_PER_ITERATION_MAX = 64
 
 /** Bounds the resources that requests can consume on one port, regardless of their route. */
 export class RequestLimits {
   readonly #throttled = new WeakSet<Socket>()
-  readonly #budget = new TickBudget(STARTED_PER_ITERATION_MAX)
   #second = 0
   #responses = 0
 
@@ -38,15 +35,6 @@ export class RequestLimits {
       if (count <= PIPELINED_MAX) return
       this.meters.limited.pipelining++
       socket.destroy()
-    })
-  }
-
-  /** Calls `proceed` now, or later if this event loop iteration has started too many requests. A request is charged while it waits. */
-  pace(socket: Socket, proceed: () => void): void {
-    this.#budget.run(() => {
-      if (socket.destroyed) return
-      this.#budget.spend(1)
-      proceed()
     })
   }
 

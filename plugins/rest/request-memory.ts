@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
-import type { Owner, Reservation, SharedResource } from '../../src/kernel/index.js'
+import type { Owner, Reservation, Scheduler, SharedResource } from '../../src/kernel/index.js'
 import { ownerOf, unauthenticatedOwner } from '../../src/wire/index.js'
 import { type IncomingRequest, requestedContextName } from './incoming-request.js'
 
@@ -74,11 +74,12 @@ export function estimateParsedBytes(text: string): number {
   return 2 * text.length + values * JSON_VALUE_BYTES
 }
 
-/** Returns a stream of the chunks that charges `memory` for as long as they have not been sent. */
+/** Returns a stream of the chunks that charges `memory` for as long as they have not been sent. The chunks are produced in turns. */
 export function chargedStream(
   chunks: AsyncIterable<string | Buffer>,
   response: ServerResponse,
-  memory: Reservation
+  memory: Reservation,
+  scheduler: Scheduler
 ): Readable {
   let chargedBytes = 0
   let lastChunkBytes = 0
@@ -92,6 +93,7 @@ export function chargedStream(
       lastChunkBytes = Buffer.byteLength(chunk)
       update(lastChunkBytes)
       yield chunk
+      if (scheduler.isSpent) await scheduler.nextTurn(memory.owner)
     }
   }
   const stream = Readable.from(charged(), { highWaterMark: 1 })

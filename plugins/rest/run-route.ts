@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
-import type { Logger } from '../../src/kernel/index.js'
+import type { Logger, Scheduler } from '../../src/kernel/index.js'
 import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from '../../src/wire/index.js'
 import { checkPermission, contextsToCheck } from './access/guard.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
@@ -17,7 +17,7 @@ const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type'
 export async function runRoute(
   request: IncomingRequest,
   raw: ServerResponse,
-  log: Logger
+  { log, scheduler }: { readonly log: Logger; readonly scheduler: Scheduler }
 ): Promise<HttpResponse | undefined> {
   const input = await validateRequest(request)
   // The permission may have been revoked while the request waited for its turn.
@@ -33,7 +33,7 @@ export async function runRoute(
   if (response.json !== undefined || body === undefined || typeof body === 'string' || Buffer.isBuffer(body))
     return result
 
-  const stream = body instanceof Readable ? body : chargedStream(body, raw, request.memory)
+  const stream = body instanceof Readable ? body : chargedStream(body, raw, request.memory, scheduler)
   raw.once('close', () => stream.destroy())
   stream.on('error', error => {
     if (raw.headersSent && !signal.aborted)

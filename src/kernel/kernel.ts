@@ -1,4 +1,5 @@
 import { Admission, AdmissionControl, readAdmissionOptions } from './admission/admission.js'
+import { Scheduler, SchedulerToken, systemScheduler } from './async/scheduler.js'
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { declaredSettings } from './config/declared-settings.js'
@@ -170,11 +171,14 @@ export class Kernel {
     const { clock = systemClock, fatal = createProcessFatal(logger), services = [] } = this.options
     const log = logger.child({ logger: 'io.axoniq.axonserver.admission' })
     const admission = new AdmissionControl({ ...readAdmissionOptions(this.settings), clock, log })
+    const scheduler = clock === systemClock ? systemScheduler : new Scheduler(clock)
     container.addInstance(Settings, this.settings)
     container.addInstance(ConfigurationReport, this.configuration)
     container.addInstance(Logger, logger)
     container.addInstance(LoggerControl, this.logging)
     container.addInstance(Clock, clock)
+    container.addInstance(SchedulerToken, scheduler)
+    container.addInstance(MetricsSource, scheduler)
     container.addInstance(Fatal, fatal)
     container.addInstance(KernelInfo, this.#describe())
     container.addInstance(Admission, admission)

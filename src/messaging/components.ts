@@ -1,7 +1,6 @@
-import type { Clock } from '../kernel/index.js'
+import type { Clock, Scheduler } from '../kernel/index.js'
 import type { ClientRegistry } from './clients/client-registry.js'
 import type { CommandRouter } from './command/command-router.js'
-import type { FairScheduler } from './flow/fair-scheduler.js'
 import type { ServedContexts } from './peers/served-contexts.js'
 import type { Platform } from './platform/platform.js'
 import type { QueryRouter } from './query/query-router.js'
@@ -10,7 +9,7 @@ import type { ShutdownGate } from './shutdown-gate.js'
 /** The messaging components that every node has. Dependent code selects the components that it needs with `Pick`. */
 export interface MessagingComponents {
   readonly clock: Clock
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
   readonly served: ServedContexts
   readonly admission: ShutdownGate
   readonly clients: ClientRegistry

@@ -2,6 +2,7 @@ import {
   AdmissionControl,
   type Clock,
   type Logger,
+  type Scheduler,
   type SharedResource,
   type Timer,
   token
@@ -11,7 +12,6 @@ import { ClusterActivity } from './activity/cluster-activity.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
 import { contextMovedReason, contextRemovedReason } from './context-close-reason.js'
-import { FairScheduler } from './flow/fair-scheduler.js'
 import type { RouterOptions } from './handlers/router-state.js'
 import { drainNode } from './node-drain.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
@@ -58,6 +58,7 @@ export interface MessagingOptions {
 
 export interface MessagingDeps {
   readonly clock: Clock
+  readonly scheduler: Scheduler
   readonly log: Logger
   readonly randomId: () => string
   /** Returns a number in [0, 1). */
@@ -76,7 +77,7 @@ export class Messaging {
   readonly served: ServedContexts
   readonly admission: ShutdownGate
   readonly clients: ClientRegistry
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
   readonly topology: TopologyPublisher
   readonly commands: CommandRouter
   readonly queries: QueryRouter
@@ -102,7 +103,7 @@ export class Messaging {
     this.served = new ServedContexts(node.name)
     this.admission = new ShutdownGate(this.served)
     this.clients = new ClientRegistry(randomId, clock, options.entriesPerContextMax)
-    this.scheduler = new FairScheduler(clock)
+    this.scheduler = deps.scheduler
     this.topology = new TopologyPublisher(clock, this.scheduler)
     const { served, admission, clients, topology, scheduler } = this
     const routerDeps = {
@@ -203,7 +204,7 @@ export class Messaging {
   /** Moves clients to other nodes if this node no longer serves their context. */
   #moveUnservedClients(): void {
     const unserved = [...this.clients.all()].filter(({ context }) => !this.served.serves(context))
-    this.scheduler.forEach('<moves>', unserved, ({ clientId, context }) => {
+    void this.scheduler.forEach('<moves>', unserved, ({ clientId, context }) => {
       if (this.served.serves(context) || this.clients.isMoving(clientId)) return
       this.#moves.move(clientId, `this node no longer serves clients of context ${context}`, context)
     })

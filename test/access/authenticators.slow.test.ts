@@ -17,6 +17,7 @@ import {
 } from '../plugins/grpc/fixture.js'
 import { accessControl } from '../support/access-control.js'
 import { MIB, smallAdmission, testOwner } from '../support/admission.js'
+import { unhurriedScheduler } from '../support/scheduler.js'
 
 const GUEST: Principal = { name: 'guest', roles: ['READ_EVENTS@default'] }
 const never = () => new Promise<never>(() => {})
@@ -256,7 +257,12 @@ t.test('limits the bytes buffered for calls that are waiting for an authenticato
   const memory = smallAdmission().memory.reserve(testOwner())
   const faults: Error[] = []
   const sink = { onMessage() {}, onComplete() {}, onError: (fault: Error) => void faults.push(fault) }
-  const deframer = new MessageDeframer(sink, { messageBytesMax: MIB }, 'identity', memory)
+  const deframer = new MessageDeframer(
+    sink,
+    { scheduler: unhurriedScheduler(), messageBytesMax: MIB },
+    'identity',
+    memory
+  )
   deframer.pause(true)
   deframer.push(Buffer.alloc(MIB), 0, MIB)
   t.match(faults, [{ message: /has reached its limit/ }])

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { EventTracker } from '../../src/eventstore/core/read/event-tracker.js'
-import { SendScheduler, TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
+import { EventSendQueue, TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
 import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'
@@ -225,7 +225,7 @@ t.test('closing the context completes the stream with OK', async t => {
 })
 
 t.test('streams send large events one at a time, yielding to the event loop in between', async t => {
-  const scheduler = new SendScheduler(systemClock)
+  const scheduler = new EventSendQueue(systemClock)
   let order = ''
   const plan = (name: string) =>
     scheduler.add(() => {
@@ -241,7 +241,7 @@ t.test('streams send large events one at a time, yielding to the event loop in b
 })
 
 t.test('live streams send before replays, which still get one turn in each tick', async t => {
-  const scheduler = new SendScheduler(systemClock)
+  const scheduler = new EventSendQueue(systemClock)
   let order = ''
   for (const name of 'ABCabcd')
     scheduler.add(() => {

@@ -15,7 +15,6 @@ import {
   sleep,
   Throttle,
   TIMED_OUT,
-  TickBudget,
   withTimeout,
   yieldToEventLoop
 } from '../../src/kernel/index.js'
@@ -562,20 +561,4 @@ t.test('InFlight.idle waits for failing operations, and for those that start mea
   t.notOk(isIdle, 'the second operation is still in progress')
   settle[1]!()
   await idle
-})
-
-t.test('TickBudget spreads a burst over event loop iterations, in order', async t => {
-  const budget = new TickBudget(4)
-  const done: number[] = []
-  for (let i = 0; i < 5; i++)
-    budget.run(() => {
-      budget.spend(2)
-      done.push(i)
-    })
-  t.same(done, [0, 1])
-  await tick()
-  t.same(done, [0, 1, 2, 3])
-  await tick()
-  t.same(done, [0, 1, 2, 3, 4])
-  t.notOk(budget.isExhausted)
 })

@@ -18,6 +18,7 @@ import { Command, CommandProviderInbound, CommandResponse } from '../../src/wire
 import type { MetaDataValue } from '../../src/wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { unhurriedScheduler } from '../support/scheduler.js'
 
 /** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
@@ -120,7 +121,7 @@ export function messagingWith(
   const randomId = () => `id-${++ids}`
   const messaging = new Messaging(
     { ...defaultOptions, ...changes },
-    { clock, log, randomId, random: Math.random, node, memory }
+    { clock, scheduler: unhurriedScheduler(), log, randomId, random: Math.random, node, memory }
   )
   return { messaging, clock }
 }

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, silentLogger, systemClock } from '../../src/kernel/index.js'
+import { type Clock, type Logger, Scheduler, silentLogger, systemClock } from '../../src/kernel/index.js'
 import { type Hooks, Interception, InterceptorStats } from '../../src/wire/index.js'
 
 export const HOOK_TIMEOUT_MS = 5000
@@ -27,6 +27,7 @@ export function createInterception(all: readonly Hooks[], fixture: InterceptionF
       messageBytesMax,
       timeoutMs: HOOK_TIMEOUT_MS,
       clock,
+      scheduler: new Scheduler(clock),
       idleMs,
       stats
     })

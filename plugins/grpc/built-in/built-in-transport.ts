@@ -5,7 +5,6 @@ import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
 import { BulkThrottle } from './bulk-throttle.js'
 import { FlushScheduler } from './flush-scheduler.js'
-import { ReadBudget } from './read-budget.js'
 import { SocketConnection, type SocketConnectionOptions } from './socket-connection.js'
 import { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
@@ -28,7 +27,7 @@ export class BuiltInTransport implements Transport {
       buffers: new BufferPool(),
       flushScheduler: new FlushScheduler(),
       throttle: new UnauthenticatedThrottle(),
-      readBudget: new ReadBudget(),
+      queued: { connections: 0 },
       bulkThrottle: new BulkThrottle(),
       nowMs: () => clock.monotonicMs(),
       // A client that never sends a preface gets the same timeout as a client that stops responding to keepalive pings.
@@ -71,7 +70,7 @@ export class BuiltInTransport implements Transport {
     yield gauge(
       'grpc.server.connections.waiting',
       'Connections whose input is waiting for its turn on the main thread',
-      this.#options.readBudget.waiting
+      this.#options.queued.connections
     )
     yield counter(
       'grpc.server.bulk.paused',

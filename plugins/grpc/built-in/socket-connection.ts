@@ -1,18 +1,18 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Clock, Logger, Owner, Reservation } from '../../../src/kernel/index.js'
+import { type Clock, type Logger, type Owner, type Reservation, TURN_MS } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
 import { InputCharge } from '../../../src/wire/index.js'
 import type { BulkThrottle } from './bulk-throttle.js'
 import type { FlushScheduler } from './flush-scheduler.js'
-import { type ReadBudget, SLICE_MS } from './read-budget.js'
 import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 export interface SocketConnectionOptions extends GrpcOptions {
   readonly log: Logger
   readonly flushScheduler: FlushScheduler
   readonly throttle: UnauthenticatedThrottle
-  readonly readBudget: ReadBudget
+  /** Counts the connections that wait in the scheduler. */
+  readonly queued: { connections: number }
   readonly bulkThrottle: BulkThrottle
   readonly clock: Clock
   readonly ownerOf: (peer: string) => Owner
@@ -103,15 +103,15 @@ export class SocketConnection implements ByteSink {
 
   /** One chunk can start hundreds of calls. If they take too long, the connection waits for its turns in later iterations. */
   #readAuthenticated(chunk: Buffer): void {
-    const { readBudget, bulkThrottle, nowMs } = this.options
+    const { scheduler, bulkThrottle, nowMs } = this.options
     const { http2 } = this.#grpc
-    const { allowanceMs } = readBudget
     const { lastStreamId } = http2
     const isBulk = this.#addToBurst(chunk) >= BULK_BYTES
     const startMs = nowMs()
+    const allowanceMs = scheduler.inputAllowanceMs(startMs)
     if (allowanceMs === 0 || (isBulk && bulkThrottle.isContended(this.#context, startMs)))
       http2.enqueue(chunk)
-    else if (this.#receive(chunk, allowanceMs) && !(isBulk && readBudget.isExhausted)) {
+    else if (this.#receive(chunk, allowanceMs) && !(isBulk && allowanceMs <= TURN_MS)) {
       if (isBulk || http2.lastStreamId === lastStreamId) return
       const endMs = nowMs()
       bulkThrottle.recordSmallCall(this.#context, endMs, endMs - startMs)
@@ -132,12 +132,13 @@ export class SocketConnection implements ByteSink {
   }
 
   #awaitTurn(isBulk: boolean): void {
-    const { bulkThrottle, clock, nowMs } = this.options
+    const { bulkThrottle, scheduler, clock, nowMs } = this.options
     if (!isBulk || !bulkThrottle.isContended(this.#context, nowMs())) {
-      this.#queueTurn(() => this.#takeTurn(isBulk, SLICE_MS))
+      this.#queueTurn(() => this.#takeTurn(isBulk, TURN_MS))
       return
     }
-    const queue = () => this.#queueTurn(() => this.#takeTurn(isBulk, CONTENDED_SLICE_MS))
+    const turn = () => this.#takeTurn(isBulk, CONTENDED_SLICE_MS)
+    const queue = () => (scheduler.isSpent ? this.#queueTurn(turn) : turn())
     clock.defer(() => {
       const pauseMs = bulkThrottle.reservePause(this.#context, nowMs())
       if (pauseMs > 0) clock.after(pauseMs, queue)
@@ -159,15 +160,20 @@ export class SocketConnection implements ByteSink {
   }
 
   #queueTurn(turn: () => void): void {
-    this.options.readBudget.run(turn, this.#context)
+    const { scheduler, queued, ownerOf } = this.options
+    queued.connections++
+    scheduler.enqueue(ownerOf(this.#grpc.peer), () => {
+      queued.connections--
+      turn()
+    })
   }
 
   #readUnauthenticated(chunk: Buffer): void {
-    const { readBudget, throttle, isUnauthenticated } = this.options
+    const { scheduler, throttle, isUnauthenticated, nowMs } = this.options
     let rest = chunk
     while (rest.length > 0 && isUnauthenticated(this.#grpc.peer)) {
       const isThrottled = throttle.isExhausted && this.#unauthenticatedBytes >= SLICE_BYTES
-      if (isThrottled || readBudget.allowanceMs === 0) {
+      if (isThrottled || scheduler.inputAllowanceMs(nowMs()) === 0) {
         this.#putBack(rest)
         if (isThrottled) throttle.waiting.add(this.#resumeReading)
         else this.#queueTurn(this.#resumeReading)
@@ -221,9 +227,9 @@ export class SocketConnection implements ByteSink {
       this.#destroy()
       return true
     } finally {
-      const elapsedMs = this.options.nowMs() - startMs
-      this.options.readBudget.spend(elapsedMs)
-      throttle?.spend(elapsedMs)
+      const endMs = this.options.nowMs()
+      this.options.scheduler.recordInput(startMs, endMs)
+      throttle?.spend(endMs - startMs)
     }
   }
 }

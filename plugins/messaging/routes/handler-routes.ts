@@ -1,6 +1,6 @@
 import { ClientId, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
-import { groupBy } from '../../../src/kernel/index.js'
-import type { ActivityRows, FairScheduler, MessageKind, Messaging } from '../../../src/messaging/index.js'
+import { groupBy, type Scheduler } from '../../../src/kernel/index.js'
+import type { ActivityRows, MessageKind, Messaging } from '../../../src/messaging/index.js'
 import {
   type CallRights,
   clusterWideResponse,
@@ -239,7 +239,7 @@ async function countHandled(activity: Messaging['activity'], kind: MessageKind, 
 /** Number of queries that one task of the scheduler describes. */
 const QUERIES_PER_TASK = 2000
 
-async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], scheduler: FairScheduler) {
+async function groupByQuery(handlers: readonly ActivityRows['queryHandlers'][], scheduler: Scheduler) {
   const byName = await scheduler.call(() =>
     groupBy(
       handlers.flatMap(handler => handler.queries.map(query => ({ handler, query }))),

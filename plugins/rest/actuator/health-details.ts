@@ -1,6 +1,6 @@
 import { groupBy } from '../../../src/kernel/index.js'
+import { forEachInTurns } from './shared-rounds.js'
 import { shorten } from './shorten.js'
-import type { TimeSlice } from './time-slice.js'
 import type { Viewer } from './viewer.js'
 
 /** The details that every caller sees, by component. Test harnesses poll the leaders. Every other detail is private. */
@@ -49,18 +49,14 @@ export class HealthDetails {
   private constructor() {}
 
   /** Keeps as many details as fit. Every context has an equal share, so that none can crowd out another. */
-  static async of(
-    component: string,
-    details: Readonly<Record<string, unknown>>,
-    slice: TimeSlice
-  ): Promise<HealthDetails> {
+  static async of(component: string, details: Readonly<Record<string, unknown>>): Promise<HealthDetails> {
     const result = new HealthDetails()
     const pattern = CONTEXT_IN_KEY.get(component)
     const keysByContext = groupBy(Object.keys(details), key => pattern?.exec(key)?.[1])
     const share = Math.min(CONTEXT_SIZE_MAX, CONTEXTS_SIZE_MAX / keysByContext.size)
     for (const [context, keys] of keysByContext) {
       let remaining = context === undefined ? NODE_SIZE_MAX : share
-      await slice.forEach(keys, key => {
+      await forEachInTurns(keys, key => {
         if (details[key] === undefined) return
         const json = member(key, details[key])
         if (json.length > remaining)

@@ -12,8 +12,7 @@ import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../..
 import type { RestOptions } from '../rest-options.js'
 import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 import { HealthDetails } from './health-details.js'
-import { sharedRounds } from './shared-rounds.js'
-import type { TimeSlice } from './time-slice.js'
+import { forEachInTurns, sharedRounds } from './shared-rounds.js'
 import { type Viewer, viewerOf } from './viewer.js'
 
 /** Requests share their runs of the checks, so a check that never finished would block all later requests. */
@@ -50,7 +49,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
     checks: readonly HealthCheck[],
     render: (components: readonly Component[], viewer: Viewer | undefined) => Rendered
   ) => {
-    const round = sharedRounds<Component[], Rendered>(slice => runChecks(checks, slice))
+    const round = sharedRounds<Component[], Rendered>(() => runChecks(checks))
     return async (request: Pick<HttpRequest, 'headers' | 'rights'>) => {
       const isDetailed =
         showsDetails === 'always' || (showsDetails === 'when-authorized' && request.rights.isIdentified)
@@ -118,14 +117,13 @@ interface Rendered {
   readonly body: Buffer
 }
 
-async function runChecks(checks: readonly HealthCheck[], slice: TimeSlice): Promise<Component[]> {
+async function runChecks(checks: readonly HealthCheck[]): Promise<Component[]> {
   const running: Promise<Health>[] = []
-  await slice.forEach(checks, check => running.push(runCheck(check)))
+  await forEachInTurns(checks, check => running.push(runCheck(check)))
   const components: Component[] = []
   for (const [index, { name }] of checks.entries()) {
     const { status, details } = await running[index]!
-    if (slice.isOver) await slice.next()
-    components.push({ name, status, details: details && (await HealthDetails.of(name, details, slice)) })
+    components.push({ name, status, details: details && (await HealthDetails.of(name, details)) })
   }
   return components
 }

@@ -6,8 +6,7 @@ import { metricJson, percentileJson } from './metric-json.js'
 import { prometheusLines, prometheusName } from './prometheus-text.js'
 import { type Metrics, Scrape, type ScrapeOptions } from './scrape.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, QUANTILES } from './series.js'
-import { sharedRounds } from './shared-rounds.js'
-import type { TimeSlice } from './time-slice.js'
+import { forEachInTurns, sharedRounds } from './shared-rounds.js'
 import { viewerOf } from './viewer.js'
 
 const CHUNK_LENGTH = 64 * 1024
@@ -108,28 +107,28 @@ function filterByTags(measurements: readonly Measurement[], tags: TagFilter): Me
 
 /** Returns a function that renders a response from the metrics that the caller may see. `what` identifies the response. */
 function scrapes(options: MetricsRoutesOptions) {
-  const round = sharedRounds<Scrape, Buffer | undefined>(slice =>
-    Scrape.collect(options, options.logging.logger, slice)
+  const round = sharedRounds<Scrape, Buffer | undefined>(() =>
+    Scrape.collect(options, options.logging.logger)
   )
   return (
     rights: CallRights,
     what: string,
-    render: (metrics: Metrics, slice: TimeSlice) => string | undefined | Promise<Buffer>
+    render: (metrics: Metrics) => string | undefined | Promise<Buffer>
   ) => {
     const viewer = viewerOf(rights)
-    return round(`${viewer.key} ${what}`, async (scrape, slice) => {
-      const body = await render(await scrape.visibleTo(viewer, slice), slice)
+    return round(`${viewer.key} ${what}`, async scrape => {
+      const body = await render(await scrape.visibleTo(viewer))
       return typeof body === 'string' ? Buffer.from(body) : body
     })
   }
 }
 
-async function prometheusText(metrics: Metrics, slice: TimeSlice): Promise<Buffer> {
+async function prometheusText(metrics: Metrics): Promise<Buffer> {
   const chunks: Buffer[] = []
   let text = ''
   // Different names may become the same name in Prometheus, which accepts only one heading per name.
   for (const alike of groupBy(metrics.values(), ([first]) => prometheusName(first!)).values())
-    await slice.forEach(prometheusLines(alike.flat()), lines => {
+    await forEachInTurns(prometheusLines(alike.flat()), lines => {
       text += lines
       if (text.length < CHUNK_LENGTH) return
       chunks.push(Buffer.from(text))

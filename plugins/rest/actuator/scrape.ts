@@ -1,7 +1,7 @@
 import { gauge, type Logger, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
 import { addToSeries, contextOf, pickLabels, type SeriesSum } from './series.js'
 import { type SeriesLimits, SeriesTable } from './series-table.js'
-import type { TimeSlice } from './time-slice.js'
+import { forEachInTurns } from './shared-rounds.js'
 import type { Viewer } from './viewer.js'
 import { publicLabelsOf } from './viewer.js'
 
@@ -25,12 +25,12 @@ export class Scrape {
   ) {}
 
   /** Reads the sources. The metrics of a failing source are left out, so that the others remain available. */
-  static async collect(options: ScrapeOptions, log: Logger, slice: TimeSlice): Promise<Scrape> {
+  static async collect(options: ScrapeOptions, log: Logger): Promise<Scrape> {
     const table = new SeriesTable(options.nodeName, options.seriesLimits)
     for (const source of options.sources) {
       const names = new Set<string>()
       try {
-        await slice.forEach(source.measurements(), measurement => {
+        await forEachInTurns(source.measurements(), measurement => {
           names.add(measurement.name)
           table.add(measurement)
         })
@@ -40,21 +40,21 @@ export class Scrape {
       }
     }
     const all = new Map<string, Measurement[]>()
-    await slice.forEach(table.finish(), ([name, series]) => all.set(name, series))
+    await forEachInTurns(table.finish(), ([name, series]) => all.set(name, series))
     return new Scrape(all, options.nodeName)
   }
 
-  async visibleTo(viewer: Viewer, slice: TimeSlice): Promise<Metrics> {
+  async visibleTo(viewer: Viewer): Promise<Metrics> {
     if (viewer.scope === 'all') return this.all
-    const view = this.#views.get(viewer.key) ?? (await this.#restrict(viewer, slice))
+    const view = this.#views.get(viewer.key) ?? (await this.#restrict(viewer))
     this.#views.set(viewer.key, view)
     return view
   }
 
-  async #restrict(viewer: Viewer, slice: TimeSlice): Promise<Metrics> {
+  async #restrict(viewer: Viewer): Promise<Metrics> {
     const view = new Map<string, readonly Measurement[]>()
     for (const [name, series] of this.all) {
-      const visible = await visibleSeries(series, publicLabelsOf(name), viewer, slice)
+      const visible = await visibleSeries(series, publicLabelsOf(name), viewer)
       if (visible.length > 0) view.set(name, visible)
     }
     const restricted = gauge(
@@ -73,14 +73,13 @@ export class Scrape {
 async function visibleSeries(
   series: readonly Measurement[],
   publicLabels: ReadonlySet<string>,
-  viewer: Viewer,
-  slice: TimeSlice
+  viewer: Viewer
 ): Promise<Measurement[]> {
   const isPublic = (label: string) => label === 'axonserver' || publicLabels.has(label)
   const own: Measurement[] = []
   const ofNode = new Map<string, SeriesSum>()
   const ofContexts = new Map<string, SeriesSum>()
-  await slice.forEach(series, measurement => {
+  await forEachInTurns(series, measurement => {
     const context = contextOf(measurement)
     if (context === undefined) addToSeries(ofNode, measurement, pickLabels(measurement.tags, isPublic))
     else if (viewer.sees(context)) own.push(measurement)

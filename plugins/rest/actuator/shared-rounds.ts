@@ -1,7 +1,14 @@
-import { coalesced, systemClock } from '../../../src/kernel/index.js'
-import { TimeSlice } from './time-slice.js'
+import { coalesced, systemClock, systemScheduler } from '../../../src/kernel/index.js'
 
-type Render<Data, Result> = (data: Data, slice: TimeSlice) => Result | Promise<Result>
+type Render<Data, Result> = (data: Data) => Result | Promise<Result>
+
+/** A round serves many callers, so it takes turns of its own. */
+const OWNER = '<actuator>'
+
+/** Calls `visit` with each item, in as many turns of the scheduler as that takes. */
+export function forEachInTurns<T>(items: Iterable<T>, visit: (item: T) => void): Promise<void> {
+  return systemScheduler.forEach(OWNER, items, visit)
+}
 
 /**
  * Serves routes that need no credentials and could be flooded. Concurrent requests share a round, which calls `collect` once and then
@@ -9,19 +16,16 @@ type Render<Data, Result> = (data: Data, slice: TimeSlice) => Result | Promise<R
  * The key must identify both the response and what its caller may see.
  */
 export function sharedRounds<Data, Result>(
-  collect: (slice: TimeSlice) => Promise<Data>
+  collect: () => Promise<Data>
 ): (key: string, render: Render<Data, Result>) => Promise<Result> {
   let waiting = new Map<string, Render<Data, Result>>()
   const runRound = async () => {
     const renders = waiting
     waiting = new Map()
-    const slice = new TimeSlice()
-    const data = await collect(slice)
+    const data = await collect()
     const results = new Map<string, Result>()
-    for (const [key, render] of renders) {
-      if (slice.isOver) await slice.next()
-      results.set(key, await render(data, slice))
-    }
+    for (const [key, render] of renders)
+      results.set(key, await systemScheduler.call(() => render(data), OWNER))
     return results
   }
   const nextRound = coalesced(systemClock, runRound, { isSerial: true })

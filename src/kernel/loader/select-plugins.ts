@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { Admission } from '../admission/admission.js'
+import { SchedulerToken } from '../async/scheduler.js'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
 import { DEFAULT_PLUGINS } from '../config/properties/myelin.js'
@@ -47,6 +48,7 @@ const KERNEL_SERVICES = [
   Logger,
   LoggerControl,
   Clock,
+  SchedulerToken,
   KernelInfo,
   Fatal,
   Admission

@@ -1,8 +1,8 @@
+import type { Scheduler } from '../../kernel/index.js'
 import { overloadError, ServerError } from '../../wire/index.js'
 import { checkName, NAME_CHARACTERS_MAX, peekName, truncate } from '../client-text.js'
 import { type ClientRegistry, clientStreamId } from '../clients/client-registry.js'
 import { entriesOf } from '../clients/entry-quota.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { invalidResponseFailure, type MessageFailure } from './error-response.js'
 import { Handler, type HandlerOwner, type RegistrationRequest, registrationBytes } from './handler.js'
@@ -30,7 +30,7 @@ export interface ClientRegistrationRequest extends RegistrationRequest {
 export interface StreamOwner<S> extends HandlerOwner<S> {
   /** The number of open streams that have identified themselves with each client id. */
   readonly streamsPerClient: Map<string, number>
-  readonly shared: { readonly clients: ClientRegistry; readonly scheduler: FairScheduler; randomId(): string }
+  readonly shared: { readonly clients: ClientRegistry; readonly scheduler: Scheduler; randomId(): string }
   /** Processes a `CommandResponse` or a `QueryResponse`. */
   responded(stream: S, response: Buffer): void
   /** Fails the message with the id `requestId`, because its handler has sent an invalid response. */
@@ -122,7 +122,7 @@ export abstract class HandlerStream extends Handler {
     if (this.#isClosed) return
     this.#isClosed = true
     if (this.byName.size <= CLOSED_AT_ONCE_MAX) this.#finishClosing(reason)
-    else this.owner.shared.scheduler.forEach(this.context, this.#closeInSteps(reason))
+    else void this.owner.shared.scheduler.forEach(this.context, this.#closeInSteps(reason))
   }
 
   /** Closes the stream and ends the call, with `error` if one is given. */

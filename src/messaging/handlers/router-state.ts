@@ -1,6 +1,5 @@
-import type { Clock, Logger, SharedResource } from '../../kernel/index.js'
+import type { Clock, Logger, Scheduler, SharedResource } from '../../kernel/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { ShutdownGate } from '../shutdown-gate.js'
 import { limitExceededFailure, type MessageFailure } from './error-response.js'
 import type { MessageKind, RegistrationListener } from './handler.js'
@@ -32,7 +31,7 @@ export interface RouterDeps {
   readonly handlers: RegistrationListener
   readonly admission: ShutdownGate
   readonly memory: SharedResource
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
 }
 
 /** Estimated memory of a message in progress, excluding its bytes. */
@@ -51,7 +50,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly admission: ShutdownGate
   readonly stats: MessageStats
   readonly memory: SharedResource
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
   /** Number of messages that are in progress in all contexts. */
   inProgress = 0
 

@@ -182,7 +182,7 @@ export class OutboundLink implements NodeCallListener {
     this.#commands.queue.hold(true)
     this.#queries.queue.hold(true)
     this.#cleanup = this.#cleanUp(`the connection to ${this.node} is broken: ${reason}`)
-    this.deps.scheduler.forEach(this.context, this.#cleanup)
+    void this.deps.scheduler.forEach(this.context, this.#cleanup)
   }
 
   *#cleanUp(reason: string): Generator<void> {

@@ -80,7 +80,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
     const ids = this.#idsByHandler.get(handler)
     this.#idsByHandler.delete(handler)
     if (ids !== undefined)
-      this.context.shared.scheduler.forEach(this.context.name, ids, id => this.#untrack(id, handler))
+      void this.context.shared.scheduler.forEach(this.context.name, ids, id => this.#untrack(id, handler))
   }
 
   close(): void {

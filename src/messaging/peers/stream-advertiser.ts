@@ -1,5 +1,4 @@
-import type { Clock, Timer } from '../../kernel/index.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
+import type { Clock, Scheduler, Timer } from '../../kernel/index.js'
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver, PerContextRouter } from '../handlers/per-context-router.js'
 import type { LinkRecordWriter } from './link-records.js'
@@ -50,7 +49,7 @@ export class StreamAdvertiser implements HandlerObserver {
   constructor(
     readonly output: LinkRecordWriter,
     context: string,
-    private readonly deps: { readonly scheduler: FairScheduler; readonly clock: Clock },
+    private readonly deps: { readonly scheduler: Scheduler; readonly clock: Clock },
     private readonly isLeaving: () => boolean
   ) {
     this.resume = deps.scheduler.job(context, () => this.#step())

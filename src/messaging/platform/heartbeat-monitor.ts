@@ -1,5 +1,4 @@
-import type { Clock, Timer } from '../../kernel/index.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
+import type { Clock, Scheduler, Timer } from '../../kernel/index.js'
 import type { ClientSession } from './client-session.js'
 import { supportsHeartbeats } from './client-version.js'
 import { encodeInstruction } from './instruction-tracker.js'
@@ -15,8 +14,8 @@ export interface HeartbeatOptions {
 }
 
 const BEAT = encodeInstruction({ $case: 'heartbeat', value: {} })
-/** Heartbeats have their own lane in the scheduler, so that they never wait behind the backlog of a context. */
-const LANE = '<heartbeats>'
+/** Heartbeats take their own turns in the scheduler, so that they never wait behind the backlog of a context. */
+const OWNER = '<heartbeats>'
 
 /** Sends heartbeats to the clients that support them, and detects clients that have stopped responding. Does nothing unless enabled. */
 export class HeartbeatMonitor {
@@ -26,7 +25,7 @@ export class HeartbeatMonitor {
 
   constructor(
     private readonly options: HeartbeatOptions,
-    private readonly deps: { readonly clock: Clock; readonly scheduler: FairScheduler },
+    private readonly deps: { readonly clock: Clock; readonly scheduler: Scheduler },
     private readonly sessions: () => Iterable<ClientSession>,
     private readonly onTimeout: (session: ClientSession) => void
   ) {
@@ -51,7 +50,7 @@ export class HeartbeatMonitor {
   #send(): void {
     if (this.#isSending) return
     this.#isSending = true
-    this.deps.scheduler.forEach(LANE, this.#sendInSteps())
+    void this.deps.scheduler.forEach(OWNER, this.#sendInSteps())
   }
 
   *#sendInSteps(): Iterable<void> {
@@ -72,7 +71,7 @@ export class HeartbeatMonitor {
     const cutoffMs = nowMs - this.options.timeoutMs
     const isSilent = ({ isClosed, lastHeartbeatMs = cutoffMs }: ClientSession) =>
       !isClosed && lastHeartbeatMs < cutoffMs
-    this.deps.scheduler.forEach('<timeouts>', [...this.sessions()].filter(isSilent), session => {
+    void this.deps.scheduler.forEach('<timeouts>', [...this.sessions()].filter(isSilent), session => {
       if (isSilent(session)) this.onTimeout(session)
     })
   }

@@ -1,7 +1,7 @@
+import type { Scheduler } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { ContextCloseReason } from '../context-close-reason.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { addToIndex, removeFromIndex } from '../set-index.js'
 import { nodeStoppingError, type ShutdownGate } from '../shutdown-gate.js'
@@ -18,7 +18,7 @@ export interface PlatformListener {
 
 export interface PlatformDeps extends ClientSessionDeps {
   readonly admission: ShutdownGate
-  readonly scheduler: FairScheduler
+  readonly scheduler: Scheduler
   /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }

@@ -1,6 +1,5 @@
-import { type Clock, TickBudget } from '../../kernel/index.js'
+import type { Clock, Scheduler } from '../../kernel/index.js'
 import { UpdateType } from '../../wire/generated/control.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { HandlerDirectory, HandlerRegistration, RegistrationListener } from '../handlers/handler.js'
 import { encodeInstruction } from './instruction-tracker.js'
 
@@ -46,14 +45,13 @@ export class TopologyPublisher implements RegistrationListener {
   readonly #directories: HandlerDirectory[] = []
   readonly #audiences = new Map<string, Audience>()
   readonly #subscriptions = new Map<TopologySubscriber, Subscription>()
-  readonly #changes: TickBudget
+  /** The changes that have been written in this event loop tick. */
+  #changes = 0
 
   constructor(
-    clock: Pick<Clock, 'defer'>,
-    private readonly scheduler: FairScheduler
-  ) {
-    this.#changes = new TickBudget(CHANGES_PER_TICK_MAX, clock)
-  }
+    private readonly clock: Pick<Clock, 'defer'>,
+    private readonly scheduler: Scheduler
+  ) {}
 
   addDirectory(directory: HandlerDirectory): void {
     this.#directories.push(directory)
@@ -107,13 +105,16 @@ export class TopologyPublisher implements RegistrationListener {
     audience.version++
     let message: Buffer | undefined
     for (const subscription of audience.live) {
-      if (this.#changes.isExhausted) {
+      if (this.#changes >= CHANGES_PER_TICK_MAX) {
         audience.live.delete(subscription)
         subscription.version = OUTDATED
         this.#catchUpLater(subscription)
         continue
       }
-      this.#changes.spend(1)
+      if (this.#changes++ === 0)
+        this.clock.defer(() => {
+          this.#changes = 0
+        })
       message ??= change(registration, type)
       if (subscription.subscriber.write(message)) continue
       audience.live.delete(subscription)

@@ -1,7 +1,6 @@
-import { groupBy } from '../../kernel/index.js'
+import { groupBy, type Scheduler } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
@@ -42,7 +41,7 @@ export class EventProcessors {
   constructor(
     private readonly infos: ProcessorReports,
     private readonly platform: Pick<Platform, 'instruct'>,
-    private readonly scheduler: FairScheduler,
+    private readonly scheduler: Scheduler,
     /** The event processors on other nodes, or undefined if this node has no peer transport. */
     private readonly others?: RemoteProcessors
   ) {}

@@ -77,7 +77,7 @@ export class QueryContextRouter
   protected rerouteQueued(handler: QueryHandler): void {
     if (handler.tasks.size === 0 || this.#rerouting.has(handler)) return
     this.#rerouting.add(handler)
-    this.shared.scheduler.forEach(this.name, this.#rerouteInSteps(handler))
+    void this.shared.scheduler.forEach(this.name, this.#rerouteInSteps(handler))
   }
 
   protected releaseMessages(stream: QueryHandlerStream, reason: string, onReleased: () => void): void {
@@ -92,7 +92,7 @@ export class QueryContextRouter
     }
     this.subscriptions.handlerClosed(stream, reason)
     if (tasks.length === 0) onReleased()
-    else this.shared.scheduler.forEach(this.name, inSteps())
+    else void this.shared.scheduler.forEach(this.name, inSteps())
   }
 
   *#rerouteInSteps(handler: QueryHandler): Iterable<void> {

@@ -1,6 +1,5 @@
-import type { Reservation } from '../../kernel/index.js'
+import type { Reservation, Scheduler } from '../../kernel/index.js'
 import { isTooFarBehind } from '../flow/bounded-output.js'
-import type { FairScheduler } from '../flow/fair-scheduler.js'
 import { encodeUnsubscribeById } from './handler-messages.js'
 
 /** Memory of a queued message, beyond its content. */
@@ -20,7 +19,7 @@ export interface FeedOutput {
 /** The router of the handler's context. */
 export interface FeedOwner {
   readonly name: string
-  readonly shared: { readonly scheduler: FairScheduler }
+  readonly shared: { readonly scheduler: Scheduler }
   reserve(queueName: string): Reservation
 }
 

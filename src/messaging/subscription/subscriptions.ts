@@ -215,7 +215,7 @@ export class Subscriptions implements SubscriptionHost {
     const subscriptions = this.#byHandler.get(handler)
     this.#byHandler.delete(handler)
     if (subscriptions === undefined) return
-    this.shared.scheduler.forEach(this.context, subscriptions, subscription =>
+    void this.shared.scheduler.forEach(this.context, subscriptions, subscription =>
       subscription.handlerClosed(handler, reason)
     )
   }
@@ -228,7 +228,7 @@ export class Subscriptions implements SubscriptionHost {
   terminateAll(error: unknown): void {
     const { admission, scheduler } = this.shared
     if (admission.isClosed) for (const call of [...this.#calls]) call.terminate(error)
-    else scheduler.forEach(this.context, [...this.#calls], call => call.terminate(error))
+    else void scheduler.forEach(this.context, [...this.#calls], call => call.terminate(error))
   }
 
   randomId(): string {

@@ -1,5 +1,4 @@
-import type { Loan } from '../../kernel/index.js'
-import { TickBudget } from '../../kernel/index.js'
+import { type Loan, systemScheduler } from '../../kernel/index.js'
 import { overloadError } from '../admission.js'
 import type {
   GrpcMethod,
@@ -83,10 +82,7 @@ export function listStreamMethod(
   return { ...options, kind: 'serverStream', path, open: call => new ListResponder(call, handler) }
 }
 
-/** Encoding a list takes up to about 100 ns per byte, so all lists together encode this many bytes per event loop iteration. */
-const listBudget = new TickBudget(128 * 1024)
-const MESSAGE_COST_BYTES = 64
-
+/** Encoding a list takes up to about 100 ns per byte, so it is sent in turns. */
 class ListResponder implements StreamListener {
   #messages: Iterator<Buffer> | undefined
 
@@ -115,7 +111,7 @@ class ListResponder implements StreamListener {
   }
 
   onDrain(): void {
-    listBudget.run(this.#send)
+    systemScheduler.run(this.call.memory.owner, this.#send)
   }
 
   readonly #send = (): void => {
@@ -126,10 +122,9 @@ class ListResponder implements StreamListener {
           this.call.end()
           return
         }
-        listBudget.spend(MESSAGE_COST_BYTES + next.value.length)
         if (!this.call.write(next.value)) return
-        if (!listBudget.isExhausted) continue
-        this.onDrain()
+        if (!systemScheduler.isSpent) continue
+        systemScheduler.enqueue(this.call.memory.owner, this.#send)
         return
       }
     } catch (error) {

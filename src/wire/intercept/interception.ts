@@ -22,7 +22,7 @@ import {
 import { ReadThrottle, type ReadThrottleOptions } from './read-throttle.js'
 
 export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf' | 'reads'> &
-  Pick<ReadThrottleOptions, 'idleMs'>
+  Pick<ReadThrottleOptions, 'idleMs' | 'scheduler'>
 
 /** Stores messages that the chain with this key has intercepted. */
 export type Commit<Result> = (messages: readonly Buffer[], key: string) => Promise<Result>

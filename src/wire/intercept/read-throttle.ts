@@ -1,9 +1,10 @@
-import { type Clock, TickBudget, type Timer } from '../../kernel/index.js'
+import type { Clock, Scheduler, Timer } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { InterceptorStats } from './interceptor-stats.js'
 
 export interface ReadThrottleOptions {
-  readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
+  readonly scheduler: Scheduler
   readonly stats: Pick<InterceptorStats, 'waitingReads'>
   /** Returns the total time for which the event loop has been idle. */
   idleMs(): number
@@ -17,21 +18,16 @@ const EVENT_OVERHEAD_BYTES = 1024
 /** Two full batches of small events, or many short ones. */
 const RUNNING_BYTES_MAX = 384 * 1024
 const IDLE_CHECK_MS = 10
-/** How long the synchronous parts of read hooks may run in one iteration of the event loop. */
-const ITERATION_MS_MAX = 10
 
 /**
  * Limits how much of the node the read hooks take, because a few readers can ask for far more events than hooks can process. Each reader has
  * at most one batch waiting, which is charged to its memory.
  */
 export class ReadThrottle {
-  readonly #budget: TickBudget
   /** Only those that are in use. */
   readonly #queues = new Map<string, BatchQueue>()
 
-  constructor(private readonly options: ReadThrottleOptions) {
-    this.#budget = new TickBudget(ITERATION_MS_MAX, options.clock)
-  }
+  constructor(private readonly options: ReadThrottleOptions) {}
 
   /** Passes the messages to `edit` in small batches, one at a time, and returns the results. */
   async run(
@@ -41,16 +37,22 @@ export class ReadThrottle {
   ): Promise<Buffer[]> {
     // Plugins have a queue of their own, because the hooks that fill the other may be waiting for their reads.
     const key = `${context} ${rights.identity.id.startsWith('plugin/')}`
+    const owner = { context, caller: rights.identity.id }
+    const { scheduler, stats } = this.options
     const edited: Buffer[] = []
     for (let at = 0; at < messages.length; at += BATCH_EVENTS_MAX) {
       const batch = messages.slice(at, at + BATCH_EVENTS_MAX)
       const bytes = batch.reduce((sum, { length }) => sum + length + EVENT_OVERHEAD_BYTES, 0)
       const queue = this.#queues.get(key) ?? new BatchQueue(this.options)
       this.#queues.set(key, queue)
-      this.options.stats.waitingReads++
+      const start = () => {
+        stats.waitingReads--
+        return edit(batch)
+      }
+      stats.waitingReads++
       await queue.enter(bytes)
       try {
-        edited.push(...(await this.#withinBudget(context, async () => edit(batch))))
+        edited.push(...(await scheduler.call(start, owner)))
       } finally {
         queue.leave(bytes)
         if (queue.isEmpty) this.#queues.delete(key)
@@ -58,22 +60,10 @@ export class ReadThrottle {
     }
     return edited
   }
-
-  #withinBudget<T>(context: string, task: () => Promise<T>): Promise<T> {
-    const { clock, stats } = this.options
-    return new Promise(resolve =>
-      this.#budget.run(() => {
-        const startMs = clock.monotonicMs()
-        stats.waitingReads--
-        resolve(task())
-        this.#budget.spend(Math.max(Number.EPSILON, clock.monotonicMs() - startMs))
-      }, context)
-    )
-  }
 }
 
 /**
- * Starts the batches of one context in order. What a hook computes after an `await` cannot be measured or deferred, so many running batches
+ * Starts the batches of one context in order. A hook need not ask the scheduler before it continues after an `await`, so many running batches
  * could stall the event loop, or miss their deadline together. Therefore few run at once, and more start only while the event loop is idle,
  * which shows that their hooks are waiting for I/O.
  */

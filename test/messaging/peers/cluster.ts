@@ -5,6 +5,7 @@ import {
   silentLogger
 } from '../../../src/kernel/index.js'
 import { Messaging, type MessagingOptions, type ServingNodesProvider } from '../../../src/messaging/index.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
 
@@ -36,6 +37,7 @@ export class TestCluster {
       { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...options },
       {
         clock: this.clock,
+        scheduler: unhurriedScheduler(),
         log: silentLogger,
         random: Math.random,
         randomId: () => `${name}-${++ids}`,

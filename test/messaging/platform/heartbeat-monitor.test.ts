@@ -1,9 +1,9 @@
 import t from 'tap'
 import type { Clock } from '../../../src/kernel/index.js'
-import { FairScheduler } from '../../../src/messaging/index.js'
 import type { ClientSession } from '../../../src/messaging/platform/client-session.js'
 import { HeartbeatMonitor } from '../../../src/messaging/platform/heartbeat-monitor.js'
 import { ServerError } from '../../../src/wire/index.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaultOptions, FakeStream, messagingWith } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 
@@ -55,7 +55,7 @@ t.test('heartbeats', async t => {
     const sessions = [monitored as unknown as ClientSession]
     new HeartbeatMonitor(
       defaultOptions.heartbeat,
-      { clock, scheduler: new FairScheduler(clock) },
+      { clock, scheduler: unhurriedScheduler() },
       () => sessions,
       session => silent.push(session)
     )

@@ -7,7 +7,6 @@ import {
 } from '../../../src/kernel/index.js'
 import {
   ClientRegistry,
-  FairScheduler,
   type HandlerRegistration,
   type OutboundStream,
   type QueryHandlerStream,
@@ -25,6 +24,7 @@ import {
   SubscriptionQueryResponse
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaultOptions } from '../fixtures.js'
 
 /** The client side of a stream. Records all messages that it receives. */
@@ -78,7 +78,7 @@ export function queriesWith(
       handlers,
       admission: new ShutdownGate(),
       memory,
-      scheduler: new FairScheduler(clock)
+      scheduler: unhurriedScheduler()
     }
   )
   return { queries, clock, clients, topology }

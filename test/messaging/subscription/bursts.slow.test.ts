@@ -103,7 +103,7 @@ t.test('an id that is used again before the handler has been told of its end sta
   const handler = new Handler(queries)
   await cluster.settle()
   take(handler)
-  cluster.get('a').scheduler.enqueue('busy', () => {})
+  cluster.get('a').scheduler.enqueue('default', () => {})
   for (const { call } of subscribers) call.onCancel()
   t.equal(take(handler), '', 'a busy node tells the handler later')
   new Subscriber(queries).subscribe('s7')

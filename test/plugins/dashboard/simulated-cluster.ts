@@ -4,7 +4,7 @@ import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
 import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import type { FormationStatus } from '../../../src/cluster/index.js'
-import { ManualClock, systemClock } from '../../../src/kernel/index.js'
+import { ManualClock, Scheduler, systemClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { listener } from '../rest/fixtures.js'
 import { nodeStats } from './fixtures.js'
@@ -22,7 +22,7 @@ export async function start(t: Test, { streamsMax = 10, stats = nodeStats() } = 
     processors: async () => [],
     clock: systemClock
   })
-  const states = new StateRoutes({ administration, wait, clock }, collector, streamsMax)
+  const states = new StateRoutes({ administration, wait, clock }, collector, new Scheduler(clock), streamsMax)
   const http = listener(t, { contextPath: '/axon' })
   await http.listen([...rootRoutes('Myelin', '/axon', dashboardPages), ...fileRoutes(), ...states.routes])
   const streams = () => [...states.measurements()][0]!.value

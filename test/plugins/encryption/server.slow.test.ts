@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import t, { type Test } from 'tap'
 import type { SubjectKey } from '../../../plugins/encryption/ciphertext.js'
-import { KeyStore } from '../../../plugins/encryption/key-store.js'
+import { type ForEach, KeyStore } from '../../../plugins/encryption/key-store.js'
 import { type Client, rpcs } from '../../../src/client/index.js'
 import { definePlugin, type PluginState, PluginStates } from '../../../src/plugin-api.js'
 import type { TestServerOptions } from '../../../src/testing.js'
@@ -289,11 +289,11 @@ t.test('a node that is already running with another secret can neither write nor
   })
   const { events } = await start(t, { plugins: ['encryption', probe] })
   const other = new KeyStore(state, OTHER_MASTER)
-  const throttle = () => undefined
-  const { id } = (await other.obtain(new Set(['7']), throttle)).get('7') as SubjectKey
+  const forEach: ForEach = async (items, visit) => [...items].forEach(visit)
+  const { id } = (await other.obtain(new Set(['7']), forEach)).get('7') as SubjectKey
   t.match(await failure(events.append([joined('7')])), { code: 'AXONIQ-6100' })
   t.equal(await events.head(), 0)
-  await t.rejects(new KeyStore(state, MASTER).find(new Set([id]), throttle), /master secret is not the one/)
+  await t.rejects(new KeyStore(state, MASTER).find(new Set([id]), forEach), /master secret is not the one/)
 })
 
 t.test('a paused plugin exposes the ciphertext, which is of no use elsewhere', async t => {

@@ -19,7 +19,11 @@ t.test('the stored formats of keys and fields do not change', async t => {
     get: async keys => keys.map(key => STATE[key]),
     putIfAbsent: async _ => new Map()
   } as PluginState
-  const key = (await new KeyStore(state, SECRET).obtain(new Set(['7']), () => undefined)).get('7')
+  const key = (
+    await new KeyStore(state, SECRET).obtain(new Set(['7']), async (items, visit) =>
+      [...items].forEach(visit)
+    )
+  ).get('7')
   const fields = findEncryptedFields(PAYLOAD, MARKER)
   t.match(key, { id: fields[0]!.keyId })
   const decrypted = replaceFields(

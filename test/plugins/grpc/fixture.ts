@@ -2,7 +2,7 @@ import http2, { type ClientHttp2Session, type ClientHttp2Stream, type OutgoingHt
 import { connect as connectTcp, type Socket } from 'node:net'
 import type { Test } from 'tap'
 import { type Contributions, GrpcPort, type GrpcPortOptions } from '../../../plugins/grpc/grpc-port.js'
-import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { AdmissionControl, silentLogger, systemClock, systemScheduler } from '../../../src/kernel/index.js'
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { testTransport } from '../../support/transport.js'
 
@@ -11,6 +11,7 @@ export const defaults = {
   port: 0,
   host: '127.0.0.1',
   clock: systemClock,
+  scheduler: systemScheduler,
   log: silentLogger,
   keepAliveMs: 0,
   keepAliveTimeoutMs: 5000,

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t, { type Test } from 'tap'
-import { groupBy, systemClock } from '../../../src/kernel/index.js'
+import { groupBy, Scheduler, systemClock } from '../../../src/kernel/index.js'
 import { listStreamMethod, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame } from '../../wire/http2/support/fake-socket.js'
 import {
@@ -252,7 +252,7 @@ t.test('costly calls that arrive together are spread over event loop iterations,
     return request
   })
   const clock = { ...systemClock, monotonicMs: () => nowMs }
-  const server = await serve(t, [costly], { transport: 'own', clock })
+  const server = await serve(t, [costly], { transport: 'own', clock, scheduler: new Scheduler(clock) })
   const session = connect(t, server.port)
   await exchange(session, costly.path, [Buffer.of(0)])
   const numbers = Array.from({ length: 200 }, (_, i) => i + 1)
@@ -270,6 +270,7 @@ t.test('lists that are requested together are encoded over several event loop it
   const list = listStreamMethod('/test.Service/List', function* () {
     for (let i = 0; i < 4; i++) {
       encodedIn.push(iteration())
+      for (const untilMs = performance.now() + 1; performance.now() < untilMs; );
       yield Buffer.alloc(8192)
     }
   })
@@ -291,7 +292,7 @@ t.test(
       }
     }))
     const clock = { ...systemClock, monotonicMs: () => nowMs }
-    const server = await serve(t, [sink.method], { transport: 'own', clock })
+    const server = await serve(t, [sink.method], { transport: 'own', clock, scheduler: new Scheduler(clock) })
     const { session, socket } = connectWithSocket(t, server.port)
     const stream = request(session, sink.method.path)
     stream.write(frame(Buffer.of(0)))

@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { BuiltInTransport } from '../../../plugins/grpc/built-in/built-in-transport.js'
-import { ManualClock } from '../../../src/kernel/index.js'
+import { ManualClock, Scheduler } from '../../../src/kernel/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { frame, grpcHeaders, headerBlock } from '../../hostile/support/raw-connection.js'
 import { MIB, smallAdmission, testOwner } from '../../support/admission.js'
@@ -24,6 +24,7 @@ function start(
   const options = {
     ...defaults,
     clock,
+    scheduler: new Scheduler(clock),
     memory,
     keepAliveMs,
     keepAliveTimeoutMs: keepAliveMs,

@@ -17,6 +17,7 @@ import { unknownContextError } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions, testNode } from '../../messaging/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { openPort } from '../grpc/fixture.js'
 
 export const packagePath = '/io.axoniq.axonserver.grpc'
@@ -54,6 +55,7 @@ export async function startServer(
     { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...changes },
     {
       clock: systemClock,
+      scheduler: unhurriedScheduler(),
       log: silentLogger,
       random: Math.random,
       randomId: () => `id-${++ids}`,

@@ -1,7 +1,6 @@
 import t from 'tap'
 import { InstructionStream } from '../../../plugins/messaging/instruction-stream.js'
-import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
-import { FairScheduler } from '../../../src/messaging/index.js'
+import { ManualClock, Scheduler, silentLogger } from '../../../src/kernel/index.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { messageSchema, wrapMessage } from '../../../src/wire/index.js'
 import { smallAdmission } from '../../support/admission.js'
@@ -10,7 +9,7 @@ const FIELDS = { subscribe: 1, response: 4 }
 
 function setUp() {
   const clock = new ManualClock()
-  const scheduler = new FairScheduler(clock)
+  const scheduler = new Scheduler(clock)
   const { memory } = smallAdmission()
   const events: string[] = []
   const open = (context: string, name: string) => {

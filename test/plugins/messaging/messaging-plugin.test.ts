@@ -10,6 +10,7 @@ import {
   HealthCheck,
   ManualClock,
   MetricsSource,
+  SchedulerToken,
   Settings,
   silentLogger
 } from '../../../src/kernel/index.js'
@@ -18,6 +19,7 @@ import { GrpcEndpoint, GrpcService } from '../../../src/wire/grpc/index.js'
 import { InterceptionToken } from '../../../src/wire/index.js'
 import { command, commandResponse, FakeStream } from '../../messaging/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 
 const prefix = 'axoniq.axonserver'
 
@@ -31,6 +33,7 @@ function register(values: Record<string, string | number | boolean> = {}) {
   })
   services.addInstance(Admission, new AdmissionControl())
   services.addInstance(Clock, clock)
+  services.addInstance(SchedulerToken, unhurriedScheduler())
   services.addInstance(Settings, settings)
   services.addInstance(InterceptionToken, NO_INTERCEPTION)
   services.addPlugin(plugin, silentLogger, () => true)

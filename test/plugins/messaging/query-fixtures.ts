@@ -12,13 +12,7 @@ import type { Test } from 'tap'
 import { GrpcPort } from '../../../plugins/grpc/grpc-port.js'
 import { queryService } from '../../../plugins/messaging/query-service.js'
 import { AdmissionControl, silentLogger, systemClock } from '../../../src/kernel/index.js'
-import {
-  ClientRegistry,
-  FairScheduler,
-  type QueryOptions,
-  QueryRouter,
-  ShutdownGate
-} from '../../../src/messaging/index.js'
+import { ClientRegistry, type QueryOptions, QueryRouter, ShutdownGate } from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
   QueryProviderOutbound,
@@ -35,6 +29,7 @@ import {
   subscriptionRequest
 } from '../../messaging/query/fixtures.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaults } from '../grpc/fixture.js'
 
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
@@ -57,7 +52,7 @@ export class QueryTestServer {
   readonly #clients: Client[] = []
 
   constructor(options: Partial<QueryOptions> = {}, admission = new AdmissionControl()) {
-    const scheduler = new FairScheduler(systemClock)
+    const scheduler = unhurriedScheduler()
     let ids = 0
     const randomId = () => `id-${++ids}`
     this.queries = new QueryRouter(

@@ -1,15 +1,16 @@
 import t from 'tap'
 import { sharedRounds } from '../../../plugins/rest/actuator/shared-rounds.js'
+import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 
 t.test('other work runs between slices, but the next round waits for the previous one', async t => {
   const order: string[] = []
   let second: Promise<unknown> | undefined
-  const round = sharedRounds<void, unknown>(async slice => {
+  const round = sharedRounds<void, unknown>(async () => {
     order.push('start')
     setImmediate(() => order.push('other'))
-    await slice.next()
+    await yieldToEventLoop(systemClock)
     second ??= round('key', () => order.push('second'))
-    await slice.next()
+    await yieldToEventLoop(systemClock)
     order.push('end')
   })
   await round('key', () => order.push('first'))

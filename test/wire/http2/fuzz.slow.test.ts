@@ -6,6 +6,7 @@ import type { CallListener } from '../../../src/wire/grpc/index.js'
 import { type GrpcCall, GrpcConnection } from '../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
+import { unhurriedScheduler } from '../../support/scheduler.js'
 import { connectionOptions } from './support/body-server.js'
 import { frame } from './support/fake-socket.js'
 import { Random, RandomClient } from './support/random-client.js'
@@ -80,6 +81,7 @@ function attack(seed: number): void {
     ...connectionOptions({ streamBufferBytes: 50_000 }),
     keepAliveMs: 1000,
     keepAliveTimeoutMs: 5000,
+    scheduler: unhurriedScheduler(),
     messageBytesMax: 4000,
     nowMs: () => nowMs,
     onCall: (call: GrpcCall) => service.serve(call)

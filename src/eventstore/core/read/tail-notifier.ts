@@ -4,11 +4,11 @@ import type { EventBatch } from './event-batch.js'
 /** Wakes the event streams that are waiting for a context's next event. */
 export class TailNotifier {
   /** Schedules the streams that have events to send. */
-  readonly scheduler: SendScheduler
+  readonly scheduler: EventSendQueue
   #waiting = new Set<() => void>()
 
   constructor(clock: Clock) {
-    this.scheduler = new SendScheduler(clock)
+    this.scheduler = new EventSendQueue(clock)
   }
 
   get size(): number {
@@ -38,7 +38,7 @@ const BYTES_PER_TICK = 2 * 1024 * 1024
  * Runs the send tasks of event streams, up to about 2 MiB per event loop tick. Without that limit, many streams of large events would delay
  * heartbeats. Live streams go before replays, and each kind is served in FIFO order. Each stream has at most one queued task.
  */
-export class SendScheduler {
+export class EventSendQueue {
   readonly #live: (() => void)[] = []
   readonly #replays: (() => void)[] = []
   #isScheduled = false

@@ -17,7 +17,7 @@ import {
   ScheduleState,
   type ScheduleStateDeps
 } from './schedule-state.js'
-import { Scheduler } from './scheduler.js'
+import { SchedulePublisher } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
@@ -121,6 +121,6 @@ export const scheduleFeature = defineFeature({
   initial: 0,
   open: (context, count: number, deps: ScheduleStateDeps) => new ScheduleState(context, count, deps),
   serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),
-  lead: ({ store, state, api }) => new Scheduler(store, state, token => api.fire(token)),
+  lead: ({ store, state, api }) => new SchedulePublisher(store, state, token => api.fire(token)),
   recover: recoverSchedules
 })

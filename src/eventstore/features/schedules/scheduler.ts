@@ -10,7 +10,7 @@ const RETRY_MS_MIN = 100
 const BATCH = 256
 
 /** Runs on a context's leader and publishes scheduled events when they are due. It uses a single timer and reads due events in batches. */
-export class Scheduler implements LeaderTask {
+export class SchedulePublisher implements LeaderTask {
   readonly #clock: Clock
   readonly #nextRun: DelayedTask
   /** Wall-clock time of the next run. */

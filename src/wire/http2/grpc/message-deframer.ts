@@ -1,5 +1,5 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
-import { type Reservation, TickBudget } from '../../../kernel/index.js'
+import type { Reservation, Scheduler } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import { GrpcStatusError, MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
@@ -17,6 +17,8 @@ export interface MessageSink {
 
 export interface DeframerOptions {
   readonly messageBytesMax: number
+  /** Decompression waits for its turn, because one read from a socket can expand a thousandfold. */
+  readonly scheduler: Scheduler
 }
 
 const COMPRESSED_FLAG = 1
@@ -26,8 +28,6 @@ const JOINED_BYTES_MAX = 8 * 1024
 const SLACK_BYTES_MAX = 1024
 /** A call may always buffer this much, so that a long-lived stream does not fail because TCP happened to split a small message. */
 const TOLERATED_BYTES = 16 * 1024
-/** Counts decompressed bytes. One read from a socket can expand a thousandfold. All calls share this, as they share the event loop. */
-const decompression = new TickBudget(4 * 1024 * 1024)
 
 /**
  * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input
@@ -43,7 +43,7 @@ export class MessageDeframer {
   #countedBytes = 0
   #neededBytes = MESSAGE_PREFIX_BYTES
   #isPaused = false
-  /** Whether the next message is compressed, and waits for a later event loop iteration. */
+  /** Whether the next message is compressed, and waits for its turn. */
   #isDeferred = false
   #isUnauthenticated = false
   #hasEnded = false
@@ -232,7 +232,7 @@ export class MessageDeframer {
         this.#neededBytes = MESSAGE_PREFIX_BYTES + length
         return offset
       }
-      if (bytes[offset] === COMPRESSED_FLAG && decompression.isExhausted) {
+      if (bytes[offset] === COMPRESSED_FLAG && this.options.scheduler.isSpent) {
         this.#defer()
         return offset
       }
@@ -269,7 +269,7 @@ export class MessageDeframer {
 
   #defer(): void {
     this.#isDeferred = true
-    decompression.run(() => {
+    this.options.scheduler.enqueue(this.memory.owner, () => {
       this.#isDeferred = false
       this.#deliver()
     })
@@ -325,11 +325,8 @@ function decompress(body: Buffer, encoding: string, bytesMax: number): Buffer {
     throw new GrpcStatusError(GrpcStatus.UNIMPLEMENTED, `Message encoding "${encoding}" is not supported`)
   }
   try {
-    const message = decompressor(body, { maxOutputLength: bytesMax })
-    decompression.spend(body.length + message.length)
-    return message
+    return decompressor(body, { maxOutputLength: bytesMax })
   } catch (error) {
-    decompression.spend(bytesMax)
     if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') {
       throw new GrpcStatusError(
         GrpcStatus.RESOURCE_EXHAUSTED,

@@ -2,7 +2,7 @@ import { PluginAdministration, PluginHost } from '../../../../src/activation/ind
 import { ContextConfig, type PerContext } from '../../../../src/activation/per-context.js'
 import { pluginFeature } from '../../../../src/eventstore/index.js'
 import { declaredSettings } from '../../../../src/kernel/config/declared-settings.js'
-import type { ContextPlugin } from '../../../../src/kernel/index.js'
+import { type ContextPlugin, Scheduler } from '../../../../src/kernel/index.js'
 import { Interception, InterceptorStats } from '../../../../src/wire/index.js'
 import { between } from '../../world/randoms.js'
 import type { Server } from '../machines/server.js'
@@ -31,6 +31,7 @@ export class ServerPlugins {
       messageBytesMax: 1024 * 1024,
       timeoutMs: TIMEOUT_MS,
       clock,
+      scheduler: new Scheduler(clock),
       idleMs: () => clock.monotonicMs(),
       stats
     })

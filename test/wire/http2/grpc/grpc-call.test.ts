@@ -2,6 +2,7 @@ import t from 'tap'
 import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../../src/wire/http2/protocol.js'
+import { unhurriedScheduler } from '../../../support/scheduler.js'
 import { connectionOptions } from '../support/body-server.js'
 import { frame } from '../support/fake-socket.js'
 
@@ -36,6 +37,7 @@ t.test(
       }
       const options = {
         ...connectionOptions(),
+        scheduler: unhurriedScheduler(),
         messageBytesMax: 100,
         onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
       }

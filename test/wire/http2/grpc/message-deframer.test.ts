@@ -6,6 +6,9 @@ import { unlimitedReservation } from '../../../../src/kernel/index.js'
 import type { GrpcStatusError } from '../../../../src/wire/grpc/index.js'
 import { MessageDeframer } from '../../../../src/wire/http2/index.js'
 import { liveBytes } from '../../../support/live-memory.js'
+import { manualScheduler, unhurriedScheduler } from '../../../support/scheduler.js'
+
+const scheduler = unhurriedScheduler()
 
 class Sink {
   readonly messages: Buffer[] = []
@@ -64,7 +67,7 @@ t.test('passes oversize messages to a reader without buffering them, however the
       }
       const deframer = new MessageDeframer(
         Object.assign(sink, { onOversize }),
-        { messageBytesMax: 6 },
+        { scheduler, messageBytesMax: 6 },
         'identity',
         unlimitedReservation()
       )
@@ -89,7 +92,7 @@ t.test(
           const sink = new Sink()
           const deframer = new MessageDeframer(
             sink,
-            { messageBytesMax: 300 },
+            { scheduler, messageBytesMax: 300 },
             'identity',
             unlimitedReservation()
           )
@@ -114,7 +117,12 @@ t.test(
 
 t.test('a message that arrives byte by byte is cheap to reassemble', t => {
   const sink = new Sink()
-  const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity', unlimitedReservation())
+  const deframer = new MessageDeframer(
+    sink,
+    { scheduler, messageBytesMax: 100_000 },
+    'identity',
+    unlimitedReservation()
+  )
   const message = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
   const bytes = frame(message)
   const last = bytes.length - 1
@@ -132,7 +140,7 @@ t.test('random bytes yield messages followed by exactly one error or completion'
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
       const sink = new Sink()
       feed(
-        new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip', unlimitedReservation()),
+        new MessageDeframer(sink, { scheduler, messageBytesMax: 50 }, 'gzip', unlimitedReservation()),
         Buffer.from(bytes),
         [size]
       )
@@ -146,14 +154,16 @@ t.test('random bytes yield messages followed by exactly one error or completion'
 
 t.test('spreads decompression over event loop iterations, and keeps the order of the messages', async t => {
   const sink = new Sink()
+  const { scheduler, clock, iterate } = manualScheduler()
+  sink.onMessageHook = () => clock.advance(5)
   const large = (fill: number) => frame(gzipSync(Buffer.alloc(3_000_000, fill))).fill(1, 0, 1)
   feed(
-    new MessageDeframer(sink, { messageBytesMax: 4_000_000 }, 'gzip', unlimitedReservation()),
+    new MessageDeframer(sink, { scheduler, messageBytesMax: 4_000_000 }, 'gzip', unlimitedReservation()),
     Buffer.concat([large(1), large(2), large(3), frame(Buffer.of(4)), large(5), large(6)]),
     [1000]
   )
   t.equal(sink.messages.length, 2)
-  while (sink.ends + sink.faults.length === 0) await new Promise(resolve => setImmediate(resolve))
+  while (sink.ends + sink.faults.length === 0) t.ok((await iterate()) <= 15)
   t.same(
     sink.messages.map(([first]) => first),
     [1, 2, 3, 4, 5, 6]
@@ -166,7 +176,7 @@ t.test('an incomplete message does not pin the read buffer', async t => {
     const sink = new Sink()
     const deframer = new MessageDeframer(
       sink,
-      { messageBytesMax: 20_000 },
+      { scheduler, messageBytesMax: 20_000 },
       'identity',
       unlimitedReservation()
     )
@@ -187,7 +197,7 @@ t.test('the first byte of the next message does not pin the buffers of the previ
   const memory = unlimitedReservation()
   const before = await liveBytes()
   const deframers = Array.from({ length: 1000 }, () => {
-    const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity', memory)
+    const deframer = new MessageDeframer(sink, { scheduler, messageBytesMax: 100_000 }, 'identity', memory)
     for (const [from, to] of [
       [0, 10],
       [10, 8190],

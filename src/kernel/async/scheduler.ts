@@ -1,0 +1,291 @@
+import type { Owner } from '../admission/account.js'
+import { type Clock, systemClock } from '../clock.js'
+import { type Token, token } from '../di/token.js'
+import { gauge, type Measurement } from '../measurements.js'
+
+/** The time that scheduled work gets in one iteration of the event loop. */
+const BUDGET_MS = 10
+/** A context keeps its turn for this long. With one task per turn, cheap tasks would be paced by the costliest. */
+export const TURN_MS = 2
+/** For how long new input still gets a turn once the budget is spent. Thousands of such turns would add up to seconds. */
+const GRACE_MS = 40
+/** A job lets the other tasks of its owner run after this many steps. */
+const STEPS_PER_TASK_MAX = 500
+
+/** Whose turn a task waits for. A string names a context, or in angle brackets some work that belongs to none. */
+export type TaskOwner = string | Pick<Owner, 'context' | 'caller'>
+
+type Task = () => void
+
+interface ContextQueue {
+  /** The waiting tasks by caller, with the next caller first. */
+  readonly callers: Map<string, Set<Task>>
+  /** By how much the context has overrun its turns. It skips turns until it has made up for that. */
+  debtMs: number
+}
+
+/**
+ * Shares the main thread between clients (ADR 52). Work runs at once while the iteration of the event loop has time left. Otherwise it waits,
+ * and the contexts take turns, as do the callers within each. Raft and timers do not pass through here, so they never wait for a turn.
+ *
+ * The budget is a deadline, which the first work of an iteration sets. It therefore also covers whatever that work does after an `await`.
+ * The queues are not bounded here: each task must belong to something that admission control counts, such as a call or a connection.
+ */
+export class Scheduler {
+  /** The contexts that have waiting tasks, with the next one first. */
+  readonly #contexts = new Map<string, ContextQueue>()
+  #waiting = 0
+  /** Whether this iteration has a deadline yet. If so, `#runWaiting` is due or running. */
+  #hasBegun = false
+  /** The end of the current turn, or else of the budget. */
+  #untilMs = 0
+  #graceUntilMs: number | undefined
+  /** Whether waiting tasks are running. Input that they read must not extend their turn. */
+  #isInTurn = false
+  #uncountedInputMs = 0
+  /** See `mayStart`. */
+  #isStarting = false
+  /** See `mayFinish`. */
+  #hasOverrun = false
+
+  constructor(private readonly clock: Pick<Clock, 'defer' | 'monotonicMs'>) {}
+
+  /** The number of tasks that are waiting for their turn. */
+  get waiting(): number {
+    return this.#waiting
+  }
+
+  /**
+   * Whether work must wait for `nextTurn`. Do not `await` anything else between this check and the work: all calls that resume together
+   * would pass the check before the first of them has used any time.
+   */
+  get isSpent(): boolean {
+    const nowMs = this.clock.monotonicMs()
+    this.#begin(nowMs)
+    return nowMs >= this.#untilMs
+  }
+
+  /** Resolves at the owner's next turn, for one waiter at a time. If `signal` is aborted, leaves the queue and rejects with its reason. */
+  nextTurn(owner: TaskOwner, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const onAbort = () => {
+        this.#cancel(owner, task)
+        reject(signal?.reason)
+      }
+      const task = () => {
+        signal?.removeEventListener('abort', onAbort)
+        resolve()
+      }
+      signal?.addEventListener('abort', onAbort, { once: true })
+      this.enqueue(owner, task)
+    })
+  }
+
+  /** Runs `task` now, or in turn if the time is spent or its owner has tasks waiting. The task must not throw. */
+  run(owner: TaskOwner, task: Task): void {
+    if (this.isSpent || this.#tasksOf(owner)?.size) this.enqueue(owner, task)
+    else task()
+  }
+
+  /** Like `run`, but never runs the task before returning. A task that is waiting already keeps its position, and runs once. */
+  enqueue(owner: TaskOwner, task: Task): void {
+    this.#begin(this.clock.monotonicMs())
+    const context = this.#contexts.get(contextOf(owner)) ?? { callers: new Map(), debtMs: 0 }
+    const tasks = this.#tasksOf(owner) ?? new Set()
+    if (!tasks.has(task)) this.#waiting++
+    context.callers.set(callerOf(owner), tasks.add(task))
+    this.#contexts.set(contextOf(owner), context)
+  }
+
+  /** Like `run`, for a task that has a result or may throw. By default, it belongs to work that serves all contexts. */
+  call<T>(task: () => T | PromiseLike<T>, owner: TaskOwner = '<shared>'): Promise<T> {
+    return new Promise((resolve, reject) =>
+      this.run(owner, () => {
+        try {
+          resolve(task())
+        } catch (error) {
+          reject(error)
+        }
+      })
+    )
+  }
+
+  /**
+   * Returns a function that starts a job, unless it is already running. The job calls `step` until it returns false, because nothing is
+   * left to do or the receiver has signalled backpressure. A step must be short, and must not throw.
+   */
+  job(owner: TaskOwner, step: () => boolean): () => void {
+    let isRunning = false
+    const task = () => {
+      for (let steps = 1; step(); steps++)
+        if (steps === STEPS_PER_TASK_MAX || this.isSpent) return this.enqueue(owner, task)
+      isRunning = false
+    }
+    return () => {
+      if (isRunning) return
+      isRunning = true
+      this.run(owner, task)
+    }
+  }
+
+  /** Calls the synchronous `visit` for each item, in as many turns as that takes. Stops and rejects at the first error. */
+  forEach<T>(owner: TaskOwner, items: Iterable<T>, visit: (item: T) => void = () => {}): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const iterator = items[Symbol.iterator]()
+      this.job(owner, () => {
+        try {
+          const { done, value } = iterator.next()
+          if (done) resolve()
+          else visit(value)
+          return !done
+        } catch (error) {
+          reject(error)
+          return false
+        }
+      })()
+    })
+  }
+
+  /** Whether a function that does its work in microtasks may start now. Its cost shows only once they have run, so one starts at a time. */
+  mayStart(): boolean {
+    if (this.#isStarting || this.isSpent) return false
+    this.#isStarting = true
+    afterMicrotasks(() => {
+      this.#isStarting = false
+    })
+    return true
+  }
+
+  /**
+   * Whether a result may be encoded and sent now. One result after each task may overrun the deadline. Otherwise, a costly task would always
+   * leave its result waiting behind further such tasks, and the results would pile up before they are charged to anyone.
+   */
+  mayFinish(): boolean {
+    if (!this.isSpent) return true
+    if (this.#hasOverrun) return false
+    this.#hasOverrun = true
+    return true
+  }
+
+  /**
+   * Returns how long a connection may work on input that has just arrived, or 0 if the input must wait. Once the budget is spent, it still gets
+   * one turn, so that light clients do not wait for heavy ones. Report the time with `recordInput`. Neither method reads the clock.
+   */
+  inputAllowanceMs(nowMs: number): number {
+    if (!this.#hasBegun) return BUDGET_MS
+    const leftMs = this.#untilMs - nowMs
+    if (leftMs >= TURN_MS || this.#isInTurn) return Math.max(0, leftMs)
+    this.#graceUntilMs ??= nowMs + GRACE_MS
+    if (nowMs >= this.#graceUntilMs) return 0
+    this.#untilMs = nowMs + TURN_MS
+    return TURN_MS
+  }
+
+  /** Input is added up to a millisecond before it sets the deadline, so that a small call does not pay for scheduling the next iteration. */
+  recordInput(startMs: number, endMs: number): void {
+    if (this.#hasBegun) return
+    this.#uncountedInputMs += endMs - startMs
+    if (this.#uncountedInputMs >= 1) this.#begin(endMs - this.#uncountedInputMs)
+  }
+
+  /** Runs all waiting tasks now, including the remaining steps of jobs. It is meant for shutting down. */
+  flush(): void {
+    const untilMs = this.#untilMs
+    this.#untilMs = Number.POSITIVE_INFINITY
+    while (this.#waiting > 0)
+      for (const { callers } of this.#contexts.values())
+        for (const tasks of callers.values()) for (const task of tasks) this.#execute(tasks, task)
+    this.#untilMs = untilMs
+  }
+
+  *measurements(): Iterable<Measurement> {
+    yield gauge('myelin.scheduler.waiting', 'Tasks waiting for their turn on the main thread', this.#waiting)
+  }
+
+  #begin(startMs: number): void {
+    if (this.#hasBegun) return
+    this.#hasBegun = true
+    this.#hasOverrun = false
+    this.#uncountedInputMs = 0
+    this.#awaitNextIteration(startMs + BUDGET_MS)
+  }
+
+  #awaitNextIteration(untilMs: number): void {
+    this.#untilMs = untilMs
+    this.#graceUntilMs = undefined
+    this.clock.defer(() => {
+      if (this.#contexts.size > 0) void this.#runWaiting()
+      else this.#hasBegun = false
+    })
+  }
+
+  /** Gives a new budget to the waiting tasks, by deficit round robin. What they leave of it goes to the work that arrives next. */
+  async #runWaiting(): Promise<void> {
+    const endMs = this.clock.monotonicMs() + BUDGET_MS
+    this.#isInTurn = true
+    // An entry that is set again moves to the end, where this loop visits it again.
+    for (const [name, context] of this.#contexts) {
+      const startMs = this.clock.monotonicMs()
+      if (startMs >= endMs) break
+      this.#untilMs = startMs + TURN_MS - context.debtMs
+      if (context.debtMs < TURN_MS) await this.#takeTurn(context)
+      context.debtMs = Math.max(0, this.clock.monotonicMs() - this.#untilMs)
+      this.#contexts.delete(name)
+      if (context.callers.size > 0) this.#contexts.set(name, context)
+    }
+    this.#isInTurn = false
+    this.#awaitNextIteration(endMs)
+  }
+
+  /** Runs at least one task. The caller who is being served when the turn ends goes to the back. */
+  async #takeTurn({ callers }: ContextQueue): Promise<void> {
+    for (const [caller, tasks] of callers) {
+      for (const task of tasks) {
+        this.#execute(tasks, task)
+        await new Promise<void>(afterMicrotasks)
+        if (this.isSpent) break
+      }
+      // The caller has a new queue if its tasks were cancelled meanwhile.
+      const rest = callers.get(caller)
+      callers.delete(caller)
+      if (rest?.size) callers.set(caller, rest)
+      if (this.isSpent) return
+    }
+  }
+
+  #execute(tasks: Set<Task>, task: Task): void {
+    tasks.delete(task)
+    this.#waiting--
+    this.#hasOverrun = false
+    task()
+  }
+
+  #cancel(owner: TaskOwner, task: Task): void {
+    const tasks = this.#tasksOf(owner)
+    if (tasks?.delete(task)) this.#waiting--
+    if (tasks?.size === 0) this.#contexts.get(contextOf(owner))!.callers.delete(callerOf(owner))
+  }
+
+  #tasksOf(owner: TaskOwner): Set<Task> | undefined {
+    return this.#contexts.get(contextOf(owner))?.callers.get(callerOf(owner))
+  }
+}
+
+const contextOf = (owner: TaskOwner) => (typeof owner === 'string' ? owner : owner.context)
+const callerOf = (owner: TaskOwner) => (typeof owner === 'string' ? '' : owner.caller)
+
+/** Calls `task` once no microtask is left, and before the event loop continues. */
+function afterMicrotasks(task: Task): void {
+  queueMicrotask(() => process.nextTick(task))
+}
+
+/** The scheduler of this thread. Only code that runs on another clock, such as a test or the simulator, creates its own. */
+export const systemScheduler = new Scheduler(systemClock)
+
+export const SchedulerToken = token<Scheduler>('kernel/Scheduler@1')
+
+/** The scheduler as a third-party plugin sees it. */
+export type PluginScheduler = Pick<Scheduler, 'isSpent' | 'nextTurn' | 'forEach'>
+
+export const PluginScheduler = SchedulerToken as Token<PluginScheduler>
