@@ -30,6 +30,10 @@ const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1)
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const REPEATED_CHARACTERS = 500
+/** Saves about a fifth of each server's startup time, on Node 22 and later. Cached code would make the coverage imprecise. */
+const COMPILE_CACHE = process.env.NODE_V8_COVERAGE
+  ? {}
+  : { NODE_COMPILE_CACHE: join(repository, 'dist', 'compile-cache') }
 
 const files = readdirSync(join(repository, 'test'), { recursive: true, encoding: 'utf8' })
   .map(file => `test/${file.replaceAll('\\', '/')}`)
@@ -92,7 +96,7 @@ async function run(file: string): Promise<Report> {
   const timeoutSeconds = runsInBackground(file) ? BACKGROUND_TIMEOUT_SECONDS : TIMEOUT_SECONDS
   const child = spawn(process.execPath, [join('dist', file.replace(/\.ts$/, '.js'))], {
     cwd: repository,
-    env: { ...process.env, TAP_TIMEOUT: String(timeoutSeconds) },
+    env: { ...COMPILE_CACHE, ...process.env, TAP_TIMEOUT: String(timeoutSeconds) },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
     // Kills a test that blocks the event loop and so cannot notice its own timeout.
