@@ -1,5 +1,5 @@
 import { BackedUpMetadata, checkName } from '../../src/cluster/index.js'
-import { BACKUP_CONTEXT_ID, PreservedState } from '../../src/eventstore/index.js'
+import { BACKUP_CONTEXT_ID, PreservedState, restoreTarget, writeNote } from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 
@@ -16,7 +16,8 @@ export async function restoreIntoCluster(
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)
-    const location = { fs, directory: files.contextDirectories.restoreTarget(name), suffix: target.suffix }
+    const directory = restoreTarget({ directory: target.directories.events }, name)
+    const location = { fs, directory, suffix: target.suffix }
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
     return { name, dcb, saved, location, store: new PreservedState(location) }
   })
@@ -42,10 +43,11 @@ export async function restoreIntoCluster(
     throw new Error(
       `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little free space for the node. Nothing was written. Free up some space`
     )
-  for (const { dcb, saved, location, store } of stores) {
+  for (const { name, dcb, saved, location, store } of stores) {
     const { position, checkpoint } = saved
     await removeSegments(location, { kind: 'ordered' })
     await files.copyEvents(saved, location.directory)
+    await writeNote(location, { reason: 'restored', context: name, atMs: manifest.takenAtMs })
     const segments = saved.segments.map(({ summary }) => summary)
     const logEnd = { index: position.index, term: position.term }
     await store.write(

@@ -170,7 +170,7 @@ export function processorMetrics({ processors }: Messaging, eventStore: EventSto
 }
 
 /** Creates the metrics for scrubbing and repair on this node. */
-export function scrubMetrics({ integrity, spare }: ClusterRepair): MetricsSource {
+export function scrubMetrics({ integrity, detachedReader }: ClusterRepair): MetricsSource {
   return {
     *measurements() {
       const { stats, progress } = integrity.scrubber
@@ -201,7 +201,7 @@ export function scrubMetrics({ integrity, spare }: ClusterRepair): MetricsSource
       yield counter(
         'myelin.repair.spare.bytes',
         'Bytes read from quarantine, preserved stores and restored files',
-        spare.stats.bytes
+        detachedReader.stats.bytes
       )
       yield gauge('myelin.repair.waiting', 'Reads currently waiting for a repair', waitingReads)
       const ranges = integrity.corrupt.flatMap(({ segments }) => segments.flatMap(({ ranges }) => ranges))

@@ -24,7 +24,7 @@ export class ClusterStartup {
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */
   async open(): Promise<void> {
-    const { eventStore, markers, continueAlone: configuredCluster, clock, log } = this.options
+    const { eventStore, markers, continueAlone: configuredCluster, clock } = this.options
     const cluster = checkpointClusterId((await eventStore.open()).get(ADMIN_GROUP))
     const isInterrupted = cluster !== undefined && (await markers.has('continuing', cluster))
     const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
@@ -32,14 +32,6 @@ export class ClusterStartup {
       by,
       atMs: clock.now()
     })
-    await eventStore.quarantine
-      .adoptLegacyDirectories()
-      .catch((error: unknown) =>
-        log.warn(
-          { error },
-          'failed to quarantine files that were set aside by an earlier release; leaving them in place'
-        )
-      )
   }
 
   /**

@@ -18,6 +18,7 @@ export {
   type PluginRecord
 } from './core/interceptor-fence.js'
 export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
+export { findPlaceholderTokens } from './core/placeholders.js'
 export { Sequencer } from './core/ports.js'
 export type { BatchFormat } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
@@ -25,6 +26,7 @@ export type { RecoverableEvents, RepairSources } from './core/repair-sources.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
 export { NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
 export { estimateQueryMemoryBytes } from './core/tags/criteria.js'
+export { formatRanges, mergeRanges, subtractRanges } from './core/token-ranges.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'
 export { isConflict } from './features/dcb/conditional-appends.js'
@@ -62,14 +64,14 @@ export type { TransformationSummary } from './features/transformations/transform
 export { READ_TASKS } from './read-tasks.js'
 export type { PinnedContext, PinnedSegment, PinnedState } from './replica/backup/pinned-state.js'
 export { findInvalidKeys, StateImport } from './replica/backup/state-import.js'
-export type { LastEvent } from './replica/detached/adoption.js'
-export type { QuarantineEntry, QuarantineReason } from './replica/detached/detached-replicas.js'
-export type { QuarantinedEvents, QuarantinedRange } from './replica/detached/quarantined-events.js'
-export { BACKUP_SUFFIX, ContextDirectories } from './replica/directory/context-directories.js'
+export type { DetachedEvents, DetachedRange } from './replica/detached/detached-reader.js'
+export {
+  type DetachedReplica,
+  type QuarantineReason,
+  writeNote
+} from './replica/detached/detached-replicas.js'
+export { BACKUP_SUFFIX, ContextDirectories, restoreTarget } from './replica/directory/context-directories.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './replica/directory/preserved-state.js'
 export { type EventStore, EventStoreToken } from './replica/event-store.js'
-export { findPlaceholderTokens } from './replica/integrity/placeholders.js'
 export type { RepairDirectory } from './replica/integrity/repair-directories.js'
-export { formatRanges, mergeRanges, subtractRanges } from './replica/integrity/token-ranges.js'
-export { ReusableSegments } from './replica/recovery/returned-files.js'
 export { PayloadTransfer } from './replica/transfer/payload-transfer.js'

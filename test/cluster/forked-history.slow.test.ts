@@ -282,9 +282,9 @@ t.test('a forked backup that has lost its journal keeps the events written after
 
   const returned = await nodes.start('b', forkedDisk)
   await until('b has the events of a', () => eventsOn(returned) === 8)
-  const [entry] = await returned.eventStore.quarantine.list()
+  const [entry] = await returned.eventStore.detached.listQuarantined()
   t.equal(entry?.reason, 'superseded')
-  t.strictSame((await returned.eventStore.quarantineReader.findEvents(entry!)).ranges, [{ from: 0, to: 3 }])
+  t.strictSame((await returned.eventStore.detachedReader.findEvents(entry!)).ranges, [{ from: 0, to: 3 }])
 })
 
 t.test('a forked active backup can be replaced even though its leader has committed nothing', async t => {

@@ -16,47 +16,100 @@ import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './retention/ti
 const KEEP = { preserveEventStore: true }
 const FIRST = '00000000000000000000.events'
 
-t.test('a returning node receives only what it lacks, and repairs its store if it is corrupt', async t => {
-  const nodes = createNodes(t)
-  const [a, b] = await withBackup(nodes)
-  await fill(a, 20)
-  await leave(a, b)
-  await fill(a, 1)
-  await checkpointed(a, 1)
-  const before = b.consensus.transfers.stats.receivedBytes
-  await addBackup(a)
-  await until('b has the same files', () => filesOf(b) === filesOf(a))
-  t.ok(
-    b.consensus.transfers.stats.receivedBytes - before < 100_000,
-    'the 400 kB that b already had were not sent'
-  )
-
-  await leave(a, b)
-  b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-  await addBackup(a)
-  await until('b has the same files', () => filesOf(b) === filesOf(a))
-})
-
 t.test(
-  'a corrupt store that no member can repair is kept, and adopted once a repair is possible',
+  'a returning node quarantines its store, even a corrupt one, until it has the events again',
   async t => {
-    const [a, b] = await withBackup(createNodes(t))
+    const nodes = createNodes(t)
+    const [a, b] = await withBackup(nodes)
     await fill(a, 20)
     await leave(a, b)
-    for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-    const originalFiles = filesOf(b)
+    await fill(a, 1)
     await addBackup(a)
-    t.match(await refusal(a), {
-      meaning: /is corrupt and cannot be repaired yet: no source has an intact copy of event 0/
-    })
-    t.ok(filesOf(b) === originalFiles, 'the files are unchanged')
-    a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
-    await until('b has the same files', () => filesOf(b) === filesOf(a))
+    await until('b has the same files, and no others', () => filesOf(b) === filesOf(a))
+
+    await leave(a, b)
+    b.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+    await addBackup(a)
+    await until('b has the same files, and no others', () => filesOf(b) === filesOf(a))
   }
 )
 
+t.test('the store of a returning node is kept while no member has an intact copy of its events', async t => {
+  const [a, b] = await withBackup(createNodes(t))
+  await fill(a, 20)
+  await leave(a, b)
+  for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+  const original = b.disk.fs.contentOf(`/events/default/${FIRST}`)
+  await addBackup(a)
+  const { directory } = await untilKept(b, /too few members/)
+  t.ok(b.disk.fs.contentOf(`${directory}/${FIRST}`).equals(original), 'the file is unchanged')
+  a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
+  await until('b has the same files', () => filesOf(b) === filesOf(a))
+})
+
+t.test('a store whose last transaction is unreadable does not become part of the context', async t => {
+  const [a, b] = await withBackup(createNodes(t))
+  await fill(a, 2)
+  await leave(a, b)
+  b.disk.fs.flipBit(`/events/default/${FIRST}`, 25_000, 1)
+  await addBackup(a)
+  const { directory } = await untilKept(b, /the context that the files belonged to is unknown/)
+  await until('b has all events', () => lastToken(b) === 1)
+  await a.administration.deleteContext('default')
+  await until('the status names the entry', () =>
+    a.administration.health().findings.some(({ meaning }) => meaning.includes('may still hold its events'))
+  )
+  t.ok(await b.disk.fs.exists(`${directory}/${FIRST}`))
+})
+
+t.test('a store is not quarantined together with files that are not part of it', async t => {
+  const [a, b] = await withBackup(createNodes(t))
+  await fill(a, 2)
+  await leave(a, b)
+  b.disk.fs.put('/events/default/minutes.txt', Buffer.from('not ours'))
+  await addBackup(a)
+  await until('the status names the file', () =>
+    a.administration.health().findings.some(({ meaning }) => meaning.includes('also holds minutes.txt'))
+  )
+  t.ok(await b.disk.fs.exists('/events/default/preserved/manifest'))
+  await b.disk.fs.remove('/events/default/minutes.txt')
+  await until('b has the same files', () => filesOf(b) === filesOf(a))
+})
+
+t.test('a power loss at any step of returning leaves the store whole', async t => {
+  for (let step = 1, isCut = true; isCut; step++) {
+    const nodes = createNodes(t)
+    const [a, b] = await withBackup(nodes)
+    await fill(a, 4)
+    await leave(a, b)
+    await until('b has removed its replica', () => b.eventStore.erasure.pendingCount === 0)
+    const { fs } = b.disk
+    // Lose the power only once the store is about to change.
+    let cutAt = Infinity
+    const { files } = b.eventStore
+    const quarantineStore = files.quarantineStore.bind(files)
+    let isDone = false
+    files.quarantineStore = async (...details) => {
+      cutAt = fs.operations + step
+      fs.crashAfter(step)
+      await quarantineStore(...details)
+      isDone = fs.operations < cutAt
+    }
+    await addBackup(a)
+    await until('the power is cut or the store is quarantined', () => isDone || fs.operations >= cutAt)
+    isCut = !isDone
+    const disk = nodes.crash('b')
+    const manifests = fs.paths.filter(path => path.endsWith('/preserved/manifest'))
+    t.equal(manifests.length, 1, `step ${step}`)
+    t.ok(fs.paths.includes(manifests[0]!.replace('preserved/manifest', FIRST)))
+    const restarted = await nodes.start('b', disk)
+    await until('b has the same files', () => filesOf(restarted) === filesOf(a))
+    await nodes.remove()
+  }
+})
+
 t.test(
-  'a store is adopted even if the leader has a corrupt event in the segment where the store ends',
+  'a node returns even if the leader has a corrupt event in the segment where the store ends',
   async t => {
     const [a, b] = await withBackup(createNodes(t))
     await fill(a, 1)
@@ -130,8 +183,8 @@ t.test('the node whose store seeds a context cannot be removed before it has ope
   await tiered.fill(5)
   await tiered.admin.deleteContext(CONTEXT, KEEP)
   const gate = new Gate()
-  const { preserved } = tiered.nodes.node('b').eventStore
-  preserved.verifyState = () => gate.opened
+  const { detachedReader } = tiered.nodes.node('b').eventStore
+  detachedReader.verifyState = () => gate.opened
   await eventually(() =>
     tiered.admin.createContext({
       context: CONTEXT,
@@ -461,6 +514,13 @@ function lastToken({ eventStore }: MemoryNode): number {
 function filesOf({ disk: { fs } }: MemoryNode): string {
   const paths = fs.paths.filter(path => path.startsWith('/events/') && !path.endsWith('/replica.json'))
   return paths.map(path => path + fs.contentOf(path).toString('latin1')).join()
+}
+
+async function untilKept({ cluster }: MemoryNode, reason: RegExp) {
+  const find = async () =>
+    (await cluster.quarantine.list()).find(({ keptBecause }) => reason.test(keptBecause))
+  await until(`an entry is kept because of ${reason}`, async () => (await find()) !== undefined)
+  return (await find())!
 }
 
 async function refusal({ administration }: MemoryNode) {

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { scanFrames } from '../../src/eventstore/core/append/transaction-scan.js'
-import { prepareChange } from '../../src/eventstore/features/transformations/event-change.js'
 import {
   findPlaceholderTokens,
   type LostEventIdentity,
   placeholderFrames
-} from '../../src/eventstore/replica/integrity/placeholders.js'
+} from '../../src/eventstore/core/placeholders.js'
+import { prepareChange } from '../../src/eventstore/features/transformations/event-change.js'
 import { encodeEventFrames, iterateEvents } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'

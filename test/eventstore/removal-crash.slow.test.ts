@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import t from 'tap'
 import { aggregateFeature } from '../../src/eventstore/index.js'
-import { Quarantine } from '../../src/eventstore/replica/detached/detached-replicas.js'
+import { DetachedReplicas } from '../../src/eventstore/replica/detached/detached-replicas.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
@@ -95,23 +95,23 @@ t.test('a context can be erased while the disk is full', async t => {
 
 t.test('a full disk postpones the quarantine of a superseded replica, but not of a removed one', async t => {
   const { node, disk, eventFiles, definition } = await openFillableNode()
-  const { removal, quarantine } = node.eventStore
+  const { removal, detached } = node.eventStore
   disk.isFull = true
   await t.rejects(removal.quarantineContext(definition, { reason: 'superseded' }), StorageFullError)
-  t.same(await quarantine.list(), [])
+  t.same(await detached.listQuarantined(), [])
 
   await removal.quarantineContext(definition, { reason: 'removed' })
-  const [entry] = await quarantine.list()
+  const [entry] = await detached.listQuarantined()
   t.match(entry, { reason: 'removed', context: 'default', isComplete: true })
   t.not(eventFiles().length, 0)
-  t.same(await quarantine.eventFiles(entry!.directory), eventFiles())
+  t.same(await detached.eventFiles(entry!.directory), eventFiles())
 })
 
 t.test(
   'quarantined files never overwrite those of an earlier entry, or join those of another cluster',
   async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
-    const quarantine = new Quarantine({
+    const detached = new DetachedReplicas({
       fs,
       clock: new ManualClock(),
       log: silentLogger,
@@ -121,9 +121,9 @@ t.test(
     const note = { reason: 'removed', context: 'orders', cluster: 'one' } as const
     const file = '/events/orders/00000000000000000000.events'
     const begin = async (cluster: string) =>
-      basename(await quarantine.begin('orders', { ...note, cluster }, [file]))
+      basename(await detached.begin('orders', { ...note, cluster }, [file]))
     fs.put(file, Buffer.from('events'))
-    await quarantine.admit('orders', note, [file])
+    await detached.quarantineFiles('orders', note, [file])
     t.equal(await begin('one'), 'orders.2', 'a finished entry is left alone')
     t.equal(await begin('one'), 'orders.2', 'an unfinished entry is resumed')
     t.equal(await begin('two'), 'orders.3')

@@ -157,7 +157,7 @@ function describePendingStore(
   return {
     title: `${nodes[0]} ${remedy ? 'has rejected' : 'is verifying'} its preserved event store of ${formatList(contexts)}`,
     meaning: `${reason}. The files are unchanged, and ${effect}`,
-    remedy: remedy ?? 'Wait for the verification to finish. It reads all files once'
+    remedy: remedy ?? 'Wait for the verification to finish'
   }
 }
 

@@ -33,19 +33,19 @@ export interface ClusterRepairOptions extends ClusterDeps {
 /** Keeps node reports small when a disk has thousands of bad sectors. Excess ranges are merged into one, which also spans intact events. */
 const REPORTED_RANGES_MAX = 64
 
-/** How many preserved stores and quarantine entries to try on each peer. */
-const SPARES_PER_NODE = 3
+/** How many detached replicas to try on each peer. */
+const DETACHED_PER_NODE = 3
 
 /** Makes the replicas on other nodes available as repair sources, and handles the operator's scrub and repair commands (ADR 28). */
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
-  readonly spare: EventStore['spare']
+  readonly detachedReader: EventStore['detachedReader']
 
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
-    this.spare = eventStore.spare
+    this.detachedReader = eventStore.detachedReader
     this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed
@@ -181,14 +181,14 @@ export class ClusterRepair {
     const records = this.#members(context)
     for (const source of records)
       if (!connected().includes(source.node)) source.failure = 'it is not connected'
-    const spares = connected().flatMap(node =>
+    const detached = connected().flatMap(node =>
       Array.from(
-        { length: SPARES_PER_NODE },
-        (_, spare) => new PeerRecordSource(this.options.rpc, node, { ...context, spare })
+        { length: DETACHED_PER_NODE },
+        (_, i) => new PeerRecordSource(this.options.rpc, node, { ...context, spare: i })
       )
     )
     return {
-      records: [...records, ...spares],
+      records: [...records, ...detached],
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
       excludeForked: async () => {
         if (consensus.status(context.group)?.fork !== undefined)

@@ -13,7 +13,7 @@ import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import type { ContextKey } from '../tiering/replica-view.js'
 
 interface SourceName extends ContextKey {
-  /** An index into the node's spare directories (preserved stores and quarantine entries). If absent, the source is the node's replica. */
+  /** An index into the node's detached replicas. If absent, the source is the node's running replica. */
   readonly spare?: number | undefined
 }
 
@@ -37,7 +37,7 @@ interface StubsRequest extends SourceName {
 const DATA = { lane: 'data', timeoutMs: 30_000 } as const
 const BYTES = { ...DATA, response: RAW_BYTES }
 
-/** The RPCs for reading repair data from a peer. Each returns an empty response if the requested spare directory does not exist. */
+/** The RPCs for reading repair data from a peer. Each returns an empty response if the requested detached replica does not exist. */
 const RepairRpc = {
   records: defineRpc<RecordsRequest, Buffer>('/myelin.Repair/ReadRecords', BYTES),
   shifts: defineRpc<ShiftsRequest, Buffer>('/myelin.Repair/ReadShifts', BYTES),
@@ -53,7 +53,7 @@ const RepairRpc = {
 const EMPTY = Buffer.alloc(0)
 
 /**
- * Reads records from a peer's replica or spare directory. An instance serves a single attempt to repair a segment. Once a read has failed,
+ * Reads records from a peer's running or detached replica. An instance serves a single attempt to repair a segment. Once a read has failed,
  * all later reads return nothing.
  */
 export class PeerRecordSource implements RecordSource {
@@ -71,7 +71,7 @@ export class PeerRecordSource implements RecordSource {
   }
 
   get origin(): RecordSource['origin'] {
-    return this.#source.spare === undefined ? undefined : 'spare'
+    return this.#source.spare === undefined ? undefined : 'detached'
   }
 
   records(token: number, offset: number, length: number): Promise<Buffer> {
@@ -140,8 +140,8 @@ export function repairMethods({ eventStore, consensus }: ClusterDeps): GrpcMetho
   ) =>
     rpcHandler(rpc, async request => {
       if (request.spare !== undefined) {
-        const spare = await eventStore.spare.sourceAt(request.name, request.spare)
-        return spare === undefined ? rpc.response.decode(EMPTY) : handle(request, spare)
+        const detached = await eventStore.detachedReader.sourceAt(request.name, request.spare)
+        return detached === undefined ? rpc.response.decode(EMPTY) : handle(request, detached)
       }
       const source = integrity.recordSource(request)
       if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')

@@ -2,7 +2,7 @@ import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js
 import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
-import { READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
+import { describeDetached, READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
 import type { ContextKey } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
@@ -10,7 +10,7 @@ const RETRY_MS = 250
 const READS_MAX = 32
 
 /**
- * Reads offloaded segments from the members that hold them. Falls back to preserved or quarantined files on any node. A read retries until
+ * Reads offloaded segments from the members that hold them. Falls back to the detached replicas of any node. A read retries until
  * a source is available, so that clients do not notice a node restart.
  */
 export class RemoteSegmentReader {
@@ -41,15 +41,13 @@ export class RemoteSegmentReader {
     versionMin?: number
   ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
-    const responses = await Promise.all(
-      nodes.map(node =>
-        this.options.rpc
-          .call(node, ReplicaRpc.summary, { name, group, segment, nextToken, versionMin })
-          .catch(() => null)
-      )
-    )
+    const request = { name, group, segment, nextToken, versionMin }
+    const responses = await Promise.all([
+      ...nodes.map(node => this.options.rpc.call(node, ReplicaRpc.summary, request).catch(() => null)),
+      describeDetached(this.options, request).catch(() => null)
+    ])
     return responses
-      .filter(summary => summary !== null)
+      .flatMap(summary => summary ?? [])
       .filter(summary => summary.nextToken === (nextToken ?? summary.nextToken))
       .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
   }
@@ -72,7 +70,7 @@ export class RemoteSegmentReader {
           if (node !== self && !connected().includes(node)) throw new Error('it is not connected')
           const read = () =>
             node === self
-              ? eventStore.spare.read(name, summary, position, target.length)
+              ? eventStore.detachedReader.read(name, summary, position, target.length)
               : this.options.rpc.call(node, ReplicaRpc.read, call)
           const bytes = await this.#slots.run(read, name)
           if (bytes?.copy(target) === target.length) return

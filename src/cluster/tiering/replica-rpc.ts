@@ -1,4 +1,3 @@
-import { ReusableSegments } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
@@ -24,7 +23,7 @@ interface SummaryRequest extends ContextKey {
   readonly segment: number
   /** The token after the requested range. If absent, the node describes only an existing file. */
   readonly nextToken?: number | undefined
-  /** If set, the node may also describe a file in a preserved store that is being reused. The file must have at least this version. */
+  /** If set, the node may also describe the files with which it rejoined the context. They must have at least this version. */
   readonly versionMin?: number | undefined
 }
 
@@ -34,7 +33,7 @@ const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 
 /** The RPCs that query another node's replica of a context. They fail with AXONIQ-7000. */
 export const ReplicaRpc = {
-  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, either in its replica or in spare files. */
+  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, either in its replica or in a detached one. */
   read: defineRpc<ReadRequest, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
   /**
    * Confirms that the node has a segment. The node must be a SECONDARY at the caller's membership revision and store the events durably. It
@@ -61,7 +60,7 @@ export function replicaMethods(options: ClusterDeps): GrpcMethod[] {
         const { retention: old, views } = runningReplica(options, request).state.segments
         return await (old.has(summary) ? old : views).read(summary, position, length)
       } catch (error) {
-        const bytes = await options.eventStore.spare.read(name, summary, position, length)
+        const bytes = await options.eventStore.detachedReader.read(name, summary, position, length)
         if (bytes === undefined) throw error
         return bytes
       }
@@ -80,7 +79,7 @@ export function replicaMethods(options: ClusterDeps): GrpcMethod[] {
     method(ReplicaRpc.summary, async request => {
       // A forked replica must not return a summary. The caller cannot always verify a summary before adopting it.
       const isForked = options.consensus.status(request.group)?.fork !== undefined
-      const summary = isForked ? undefined : await summaryFor(ReplicaView.of(options, request), request)
+      const summary = isForked ? undefined : await summaryFor(options, request)
       return summary ?? null
     }),
     method(
@@ -91,15 +90,43 @@ export function replicaMethods(options: ClusterDeps): GrpcMethod[] {
 }
 
 async function summaryFor(
-  replica: ReplicaView | undefined,
-  { segment, nextToken, versionMin }: SummaryRequest
-) {
+  options: ClusterDeps,
+  request: SummaryRequest
+): Promise<SegmentSummary | undefined> {
+  const replica = ReplicaView.of(options, request)
   if (replica === undefined) return undefined
-  const { segments, options } = replica.state
-  // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, but the leader may need this segment to
-  // build the snapshot. Responding from the preserved files breaks that deadlock.
-  if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
-    return new ReusableSegments(options).describeRewritten([segment, nextToken], versionMin)
+  const own = await describeOwn(replica, request).catch(() => undefined)
+  return own ?? describeDetached(options, request)
+}
+
+/**
+ * Describes a rewritten segment from the files with which this node rejoined the context. They may be the only copy, while every member,
+ * including this one, has an outdated stub. No member could then update its stub or fetch the segment, and the leader could not send its
+ * state to a node that needs the segment in full. The summary breaks that deadlock.
+ *
+ * A summary cannot be verified, so it must come from files whose history matched that of this context, or of the one that it started from.
+ */
+export async function describeDetached(
+  { metadata, eventStore }: ClusterDeps,
+  { name, group, segment, nextToken, versionMin }: SummaryRequest
+): Promise<SegmentSummary | undefined> {
+  const record = metadata().find(name)
+  if (record?.group !== group || nextToken === undefined || versionMin === undefined) return undefined
+  for (const replica of await eventStore.detached.listQuarantined()) {
+    const isOurs =
+      replica.cluster === metadata().cluster &&
+      [record.contextId, record.firstStore].includes(replica.contextId)
+    if (!isOurs || replica.reason !== 'replaced') continue
+    const summary = await eventStore.detachedReader
+      .describe(replica, [segment, nextToken], versionMin)
+      .catch(() => undefined)
+    if (summary !== undefined) return summary
+  }
+  return undefined
+}
+
+async function describeOwn(replica: ReplicaView, { segment, nextToken }: SummaryRequest) {
+  const { segments } = replica.state
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // During a transformation, some of the files with these tokens may already be rewritten while others are not.

@@ -135,9 +135,9 @@ export class RetentionRound {
   async #reclaimLocalFiles(): Promise<void> {
     const offloaded = new Map(this.#segments.offloaded.map(summary => [summary.segment, summary]))
     if (offloaded.size === 0) return
-    for (const { segment, path } of await this.options.eventStore.spare.listMovable(
-      this.replica.record.name
-    )) {
+    const { adoption } = this.options.eventStore
+    const { name, directory } = this.replica.store.options
+    for (const { segment, path } of await adoption.listAdoptableFiles(name, directory)) {
       const summary = offloaded.get(segment)
       if (summary === undefined) continue
       try {

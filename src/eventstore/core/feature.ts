@@ -189,7 +189,7 @@ export interface ApiServices {
 export interface BackgroundServices {
   readonly store: ApiServices
   readonly checkpointer: Checkpointer
-  /** Removes what earlier transfers left behind: staged data, the keys of a replaced state, and the files that were kept for reuse. */
+  /** Removes what earlier transfers left behind: staged data, and the keys of a replaced state. */
   readonly discardReceived: () => Promise<void>
   /** Returns whether this node's quarantine holds, or may hold, events of the context. */
   readonly hasQuarantinedFiles: () => Promise<boolean>

@@ -15,8 +15,8 @@ export interface RepairSources {
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
    * Returns summaries of the files that start at token `segment` on other members, highest version first. If `nextToken` is given, each
-   * member describes the file that it would build for exactly that token range. If `versionMin` is given, members that have rejoined also
-   * report the files of their preserved stores, from that version onward.
+   * member describes the file that it would build for exactly that token range. If `versionMin` is given, each member, including this one,
+   * also describes the files with which it rejoined the context, from that version onward.
    */
   summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
 }

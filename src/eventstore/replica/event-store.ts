@@ -31,10 +31,9 @@ import { hasKeys, KeySpacePurger } from '../core/state/purge.js'
 import { waitingRangeReads } from '../core/state/state-overlay.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
 import { PinnedState } from './backup/pinned-state.js'
-import { PreservedStores } from './detached/adoption.js'
-import { SpareSegments } from './detached/detached-reader.js'
-import { Quarantine, quarantineFiles } from './detached/detached-replicas.js'
-import { QuarantineReader } from './detached/quarantined-events.js'
+import { Adoption } from './detached/adoption.js'
+import { DetachedReader } from './detached/detached-reader.js'
+import { DetachedReplicas, quarantineFiles } from './detached/detached-replicas.js'
 import { ContextDirectories } from './directory/context-directories.js'
 import { DiskGuard } from './disk-guard.js'
 import { IntegrityManager } from './integrity/integrity-manager.js'
@@ -44,7 +43,7 @@ import {
   requireEmptyCheckpoint
 } from './recovery/directory-checks.js'
 import { checkLogIdentity } from './recovery/log-identity.js'
-import { ReusableSegments } from './recovery/returned-files.js'
+import { quarantineReturnedFiles } from './recovery/returned-files.js'
 import { ContextRemoval } from './removal/context-removal.js'
 import { ReplicaEraser } from './removal/replica-eraser.js'
 import { ReplicaFiles } from './removal/replica-files.js'
@@ -66,11 +65,10 @@ export class EventStore {
   /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
   pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins'> = {}
   readonly directories: ContextDirectories
-  readonly preserved: PreservedStores
   readonly integrity: IntegrityManager
-  readonly quarantine: Quarantine
-  readonly quarantineReader: QuarantineReader
-  readonly spare: SpareSegments
+  readonly detached: DetachedReplicas
+  readonly detachedReader: DetachedReader
+  readonly adoption: Adoption
   /** Manages the files of replicas that are not running. */
   readonly files: ReplicaFiles
   readonly removal: ContextRemoval
@@ -111,22 +109,19 @@ export class EventStore {
       freeBytesMin: options.freeBytesMin
     })
     this.directories = new ContextDirectories({ usedPaths: [], ...options, fs: deps.fs })
-    this.quarantine = new Quarantine({ ...deps, directory: options.directory, suffix: options.suffix })
-    const { checkpointer, directories, quarantine } = this
-    const shared = { ...deps, suffix: options.suffix, checkpointer, directories, quarantine }
-    this.preserved = new PreservedStores(shared)
-    this.quarantineReader = new QuarantineReader(shared)
-    this.spare = new SpareSegments({
-      ...shared,
-      inUse: context => this.#open.get(context)?.state.options.directory
-    })
-    this.files = new ReplicaFiles({ ...shared, preserved: this.preserved })
+    const storage = { ...deps, directory: options.directory, suffix: options.suffix }
+    this.detached = new DetachedReplicas(storage, context => this.#open.get(context)?.state.options.directory)
+    const { checkpointer, directories, detached } = this
+    const shared = { ...storage, checkpointer, directories, detached }
+    this.detachedReader = new DetachedReader(shared)
+    this.adoption = new Adoption({ ...shared, reader: this.detachedReader })
+    this.files = new ReplicaFiles(shared)
     this.integrity = new IntegrityManager({
       ...options,
       deps,
       checkpointer,
       open: () => this.#serving.map(({ files }) => files),
-      spare: this.spare
+      detachedReader: this.detachedReader
     })
     this.erasure = new ReplicaEraser({ ...deps, checkpointer, isCopying: () => this.#isCopying })
     this.removal = new ContextRemoval({
@@ -212,9 +207,9 @@ export class EventStore {
    */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
-    await new ReusableSegments(replica).moveEventFiles()
+    await quarantineReturnedFiles(replica, definition)
     if (definition.membership?.members.length === 0)
-      await quarantineFiles(replica, 'unclaimed', await this.quarantine.eventFiles(replica.directory))
+      await quarantineFiles(replica, 'unclaimed', await this.detached.eventFiles(replica.directory))
     await this.openContext(definition)
   }
 
@@ -369,7 +364,14 @@ export class EventStore {
     if (isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
       throw new StorageCorruptionError(missingDirectoryMessage(directory))
     if (this.hasFailed(definition)) await checkDirectoryWritable(deps.fs, directory)
-    if (hasOtherFiles) await this.preserved.restoreLog(directory, definition)
+    if (hasOtherFiles) {
+      const { suffix } = this.options
+      await quarantineReturnedFiles(
+        { ...deps, checkpointer: this.checkpointer, directory, suffix },
+        definition
+      )
+      await this.adoption.restoreLog(directory, definition)
+    }
     const context: ContextOptions = {
       ...this.options,
       ...deps,

@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition, StateMachine } from '../../consensus/index.js'
 import { sleep } from '../../kernel/index.js'
 import {
@@ -16,12 +17,11 @@ import type { BackgroundServices, LeaderTask } from '../core/feature.js'
 import type { FeatureSet } from '../core/feature-set.js'
 import { alternateKeySpace } from '../core/state/keys.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
-import { quarantineFiles, quarantineForReplica } from './detached/detached-replicas.js'
+import { detachedBeside, NOTE_FILE, quarantineFiles } from './detached/detached-replicas.js'
 import { PreservedState } from './directory/preserved-state.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
 import { OnlineReplicaFiles } from './integrity/online-replica-files.js'
 import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
-import { ReusableSegments } from './recovery/returned-files.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeStagingDirectories } from './transfer/segment-install.js'
 
@@ -84,8 +84,11 @@ export class RunningContext implements StateMachine {
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
       if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
-      if (hasOtherFiles) await new PreservedState(config).remove()
-      if (hasOtherFiles && state.segments.nextToken > 0) await new ReusableSegments(config).release()
+      if (hasOtherFiles) {
+        // The directory may have been a detached replica until now.
+        await config.fs.remove(join(config.directory, NOTE_FILE))
+        await new PreservedState(config).remove()
+      }
       context.#purge(alternateKeySpace(state.keySpace))
       const position = checkpoint?.position ?? (await persistMembership(options, state))
       await config.sequencer.start(definition.group, context, position)
@@ -244,12 +247,8 @@ export class RunningContext implements StateMachine {
     this.state.segments.integrity.repairs = integrity.repairCoordinator(this.files)
     this.state.startWork({
       store: this.store,
-      discardReceived: async () => {
-        await this.transfer.discardReceived()
-        // If the replica caught up from the log rather than by state transfer, the files of its preserved store are still on disk.
-        await new ReusableSegments(config).release()
-      },
-      hasQuarantinedFiles: async () => (await quarantineForReplica(config).listForContext(config)).length > 0,
+      discardReceived: () => this.transfer.discardReceived(),
+      hasQuarantinedFiles: async () => (await detachedBeside(config).listQuarantinedOf(config)).length > 0,
       checkpointer,
       isCopying,
       repairSources
@@ -287,7 +286,6 @@ export class RunningContext implements StateMachine {
   async #swapState(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
-    await new ReusableSegments(old.options).release()
     return openState(old.options, old.features, checkpoint)
   }
 

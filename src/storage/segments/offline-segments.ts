@@ -8,16 +8,12 @@ import { decodeStub } from './format/segment-stub.js'
 import { type RecordVisitor, scanRecords } from './read/record-scan.js'
 import { matchesManifest } from './recovery/segment-identity.js'
 import { findUncheckpointedTransactions } from './recovery/uncheckpointed-transactions.js'
-import { findCorruption } from './repair/corruption-scan.js'
-import { LocalRecordSource } from './repair/record-source.js'
 import { ReadAheadBuffer, walkRecords } from './repair/record-walk.js'
-import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
 import { PROBE_FILE, parseSegmentFileName, segmentPath, TEMPORARY_FILES } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import { createExactReader, decodeTrailerSummary, verifySegment } from './segment-summary.js'
 import type {
   ManifestEntry,
-  QuarantineFileFn,
   RecordSource,
   SegmentCheckpoint,
   SegmentDirectory,
@@ -34,7 +30,7 @@ export interface OfflineSegment extends SegmentSummary {
   readonly isDropped?: true
 }
 
-/** Inspects, verifies and repairs the event files in a directory. Unlike `EventSegments.open`, it never truncates to a checkpoint. */
+/** Inspects and verifies the event files in a directory. Unlike `EventSegments.open`, it never truncates to a checkpoint. */
 export class OfflineSegments {
   constructor(private readonly location: SegmentDirectory) {}
 
@@ -91,32 +87,6 @@ export class OfflineSegments {
     }
     if ((await this.describe(checkpoint)).at(-1)!.nextToken !== last.nextToken)
       throw this.#corruptionError(last.segment, 'the files contain more events than expected')
-  }
-
-  /** Rebuilds corrupt or missing files. Throws StorageCorruptionError if an event has no intact copy in the files or in `sources`. */
-  async repair(
-    summaries: readonly OfflineSegment[],
-    {
-      sources,
-      quarantineFile
-    }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFileFn }
-  ): Promise<void> {
-    const { fs, directory, suffix } = this.location
-    for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
-      const path = segmentPath(this.location, expected.segment)
-      if ((await findCorruption(fs, path, expected)) === undefined) continue
-      const own = LocalRecordSource.inDirectory(fs, directory, [suffix])
-      await repairOfflineFile({ fs, quarantineFile }, { path, expected }, rebuilt =>
-        rebuildSegment(fs, { expected, path: rebuilt, sources: [own, ...sources] })
-      )
-    }
-  }
-
-  /** Returns the stamp of the last transaction, or undefined if there are no events or the last segment is offloaded. */
-  async lastStamp(summaries: readonly OfflineSegment[]): Promise<TransactionHeader | undefined> {
-    const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
-    if (summary === undefined || summary.isDropped) return undefined
-    return findTransactionHeader(summary.nextToken - 1, visit => this.scan(summary, visit))
   }
 
   async #verifyStub(expected: OfflineSegment): Promise<void> {

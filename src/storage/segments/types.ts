@@ -155,11 +155,11 @@ export const RECORD_READ_BYTES_MAX = 256 * 1024
  */
 export interface RecordSource {
   /**
-   * Set if the files do not belong to a replica. Such files may contain a different history or erased content. A `spare` source is used
-   * only if a checksum can verify the result. A `named` source was specified by an operator. It is always tried, and is rejected if a
+   * Set if the files do not belong to a replica. Such files may contain a different history or erased content. A `detached` source is
+   * used only if a checksum can verify the result. A `named` source was specified by an operator. It is always tried, and is rejected if a
    * checksum does not match.
    */
-  readonly origin?: 'spare' | 'named' | undefined
+  readonly origin?: 'detached' | 'named' | undefined
   /** Returns at most `length` bytes. Reading starts `offset` bytes into the record that begins with `token`. */
   records(token: number, offset: number, length: number): Promise<Buffer>
   /** Returns the encoded shift table for a rewritten segment with this token range. */

@@ -10,7 +10,6 @@ import { shippedServer } from '../../support/shipped-server.js'
 import { eventually } from '../retention/tiered-nodes.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']
-const FIRST = '00000000000000000000.events'
 
 t.test(
   'the documented commands restore a removed node and a deleted context while a client writes',
@@ -42,7 +41,6 @@ t.test(
     }
     const at = (name: string, ...path: string[]) => join(nodes.server(name).directory, 'data', ...path)
     const isPreserved = (name: string) => existsSync(at(name, 'orders/preserved/manifest'))
-    const inodes = (directory: string) => NODES.map(name => statSync(at(name, directory, FIRST)).ino)
 
     const writer = clientOf('node-1')
     const acknowledged: string[] = []
@@ -63,7 +61,6 @@ t.test(
       )
     )
     for (const name of NODES) await eventually(() => clientOf(name).read(40))
-    const files = await eventually(async () => inodes('orders'))
 
     await manual.runNext()
     await until('node-3 has preserved its store', () => isPreserved('node-3'))
@@ -97,7 +94,10 @@ t.test(
       t.equal(JSON.stringify(await eventually(() => client.read(count))), JSON.stringify(history))
       t.same(await eventually(() => client.snapshots(acknowledged[0]!)), [0])
     }
-    t.same(inodes('orders.2'), files, 'each node still has its original files')
+    const hasDetached = (name: string) =>
+      existsSync(at(name, 'orders')) ||
+      (existsSync(at(name, '_quarantine')) && readdirSync(at(name, '_quarantine')).length > 0)
+    await until('every store has been adopted or purged', () => !NODES.some(hasDetached))
 
     await t.test(
       'in a terminal, delete-context prompts for the context name',

@@ -173,8 +173,10 @@ t.test('the only replica is repaired from the quarantine of a former member', as
   await checkpointed(tiered.nodes.node('a'), tiered.group)
   flip(tiered.nodes.node('a').disk.fs, 12)
   await tiered.admin.removeMember(CONTEXT, 'b')
-  const { quarantine } = tiered.nodes.node('b').eventStore
-  await until('b has left', async () => (await quarantine.list()).some(({ isComplete }) => isComplete))
+  const { detached } = tiered.nodes.node('b').eventStore
+  await until('b has left', async () =>
+    (await detached.listQuarantined()).some(({ isComplete }) => isComplete)
+  )
   t.same(await scrub(tiered, 'a'), [])
   t.same(await eventually(() => tiered.read('a')), ALL)
 })

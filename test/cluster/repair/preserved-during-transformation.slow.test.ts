@@ -54,33 +54,39 @@ t.test('a rewritten file that is not in the manifest yet is not repaired to its 
   await preserveAndCreate(tiered, 'b')
   await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'PASSIVE_BACKUP' })
   await tiered.untilEvent(24, 'a')
-  t.same(tiered.logged('repaired a preserved event store'), [])
   for (const name of ['a', 'b']) tiered.nodes.node(name).disk.fs.injectFault(undefined)
   await until('both nodes have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
   t.ok(fs.contentOf(fileOf(0).replace(CONTEXT, `${CONTEXT}.2`)).equals(rewritten))
 })
 
-t.test(
-  'a primary with outdated stubs gets the rewritten files from the preserved store of a SECONDARY',
-  async t => {
-    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
-    const { admin, nodes } = tiered
-    await tiered.fill(25)
-    await admin.updateContext(CONTEXT, AT_ONCE)
-    await tiered.untilFiles({ a: '--E', s: 'EEE' })
-    const { fs } = nodes.node('a').disk
-    fs.injectFault((operation, path) =>
-      operation === 'write' && path.endsWith('rewritten.unfinished')
-        ? new StorageFullError('full')
-        : undefined
-    )
-    await beginApplying(tiered.store('a'), CHANGES)
-    await until('s has rewritten its files', () => tiered.logged('rewrote an event segment').length === 2)
-    await preserveAndCreate(tiered, 'a')
-    await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
-    fs.injectFault(undefined)
-    await until('a has finished', () => isFinished(tiered.store('a')))
-    await tiered.untilEvent(24, 's')
-    t.same(await tiered.read('a'), range(0, 25))
-  }
-)
+for (const recreations of [1, 2])
+  t.test(
+    `members with outdated stubs get the rewritten files from the store of a SECONDARY, after ${recreations} recreations`,
+    async t => {
+      const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: 'SECONDARY' }, { secondaryTimeoutMs: 500 })
+      const { admin, nodes } = tiered
+      await tiered.fill(25)
+      await admin.updateContext(CONTEXT, AT_ONCE)
+      await tiered.untilFiles({ a: '--E', s: 'EEE' })
+      const { fs } = nodes.node('a').disk
+      fs.injectFault((operation, path) =>
+        operation === 'write' && path.endsWith('rewritten.unfinished')
+          ? new StorageFullError('full')
+          : undefined
+      )
+      await beginApplying(tiered.store('a'), CHANGES)
+      await until('s has rewritten its files', () => tiered.logged('rewrote an event segment').length === 2)
+      for (let i = 0; i < recreations; i++) {
+        await until('the members have settled', () => nodes.isSettled)
+        await preserveAndCreate(tiered, 'a')
+        await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+        await until('s has a replica', () => tiered.has('s'))
+        await tiered.untilEvent(24, 's')
+      }
+      fs.injectFault(undefined)
+      await until('a has finished', () => isFinished(tiered.store('a')))
+      await until('s has finished', () => isFinished(tiered.store('s')))
+      await until('s has the files', () => tiered.store('s').state.segments.retention.offloaded.length === 0)
+      t.same(await tiered.read('a'), range(0, 25))
+    }
+  )

@@ -125,7 +125,7 @@ t.test(
     })
     await untilHealed(tiered, 'a')
     t.ok(Object.entries(before).every(([path, content]) => eventFiles(diskOf('a'))[path] === content))
-    const [entry] = await tiered.nodes.node('a').eventStore.quarantine.list()
+    const [entry] = await tiered.nodes.node('a').eventStore.detached.listQuarantined()
     t.ok(
       diskOf('a')
         .contentOf(fileOf(10).replace(`/events/${CONTEXT}`, entry!.directory))
@@ -154,7 +154,11 @@ t.test('a file from before an erasure is not served, and is replaced by the curr
   await tiered.nodes.start('b', ofB)
   await untilHealed(tiered, 'a')
   t.ok(diskOf('a').contentOf(fileOf(0)).equals(rewritten))
-  t.same(await tiered.nodes.node('a').eventStore.quarantine.list(), [], 'the erased content is not kept')
+  t.same(
+    await tiered.nodes.node('a').eventStore.detached.listQuarantined(),
+    [],
+    'the erased content is not kept'
+  )
 })
 
 t.test('a member that cannot rewrite a corrupt file fetches the new version from the others', async t => {

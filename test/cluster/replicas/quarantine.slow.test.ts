@@ -1,9 +1,10 @@
 import t from 'tap'
 import { ReplicaAttester } from '../../../src/cluster/replicas/quarantine/replica-attester.js'
 import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
+import { DetachedReader } from '../../../src/eventstore/replica/detached/detached-reader.js'
 import {
-  Quarantine,
-  type QuarantineOptions
+  DetachedReplicas,
+  type StorageLocation
 } from '../../../src/eventstore/replica/detached/detached-replicas.js'
 import { type FileSystem, findTransactionHeader, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
@@ -36,9 +37,9 @@ t.test(
 t.test('a burst of commands shares the scans of the quarantine', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { cluster, eventStore } = tiered.nodes.node('a')
-  const list = eventStore.quarantine.list.bind(eventStore.quarantine)
+  const list = eventStore.detached.listQuarantined.bind(eventStore.detached)
   let scans = 0
-  eventStore.quarantine.list = () => {
+  eventStore.detached.listQuarantined = () => {
     scans++
     return list()
   }
@@ -268,19 +269,16 @@ t.test('the quarantine can be listed while entries are being added and removed',
       return fs.open(path, mode).finally(() => fs.put(path, Buffer.from('{}')))
     }
   }
-  const quarantine = new Quarantine({
-    fs: racing,
-    directory: '/events',
-    suffix: '.events'
-  } as QuarantineOptions)
-  const [listed] = await quarantine.list()
+  const storage = { fs: racing, directory: '/events', suffix: '.events' } as StorageLocation
+  const detached = new DetachedReplicas(storage)
+  const [listed] = await detached.listQuarantined()
   t.match(
     listed,
     { context: 'orders', isComplete: false },
     'a note that is written right after the attempt to open it is tolerated'
   )
   t.equal(
-    await quarantine.sizeInBytes(listed!),
+    await new DetachedReader({ ...storage, detached }).sizeInBytes(listed!),
     0,
     'a file that is purged right after being listed counts as empty'
   )

@@ -5,6 +5,7 @@ import { writeFile } from '../../../plugins/backup/files.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { snapshotFeature } from '../../../src/eventstore/index.js'
+import { OfflineSegments } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
@@ -117,12 +118,17 @@ t.test('power loss', async t => {
         )
         disk.crash()
         const nodes = createNodes(t)
-        const { preserved } = (await nodes.start('new', disk)).eventStore
-        if ((await preserved.findRestored(CONTEXT)) === undefined) {
+        const { detached, detachedReader } = (await nodes.start('new', disk)).eventStore
+        if ((await detached.find(CONTEXT, 'restored')) === undefined) {
           t.notOk(hasEnded)
           await restore()
         }
-        t.equal((await preserved.verifyEvents((await preserved.findRestored(CONTEXT))!)).token, 14)
+        const restored = (await detached.find(CONTEXT, 'restored'))!
+        const { segments, checkpoint } = await detachedReader.manifest(restored)
+        const location = { fs: disk.fs, directory: restored.directory, suffix: '.events' }
+        await new OfflineSegments(location).verify(segments, checkpoint.segments)
+        t.equal(segments.at(-1)!.nextToken, 15)
+        t.not(restored.atMs, 0, 'its note has the time of the backup')
         await nodes.remove()
       }
     }

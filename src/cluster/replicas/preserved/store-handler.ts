@@ -19,7 +19,7 @@ export interface PreservedStoreHandlerOptions extends ClusterDeps {
   readonly hasPreserved: (contextId: number) => boolean
 }
 
-/** Responds to queries about this node's stores. Peers use the responses to decide whether a preserved store can be reused. */
+/** Responds to queries about this node's stores. Peers use the responses to decide whether a preserved store can start a context. */
 export class PreservedStoreHandler {
   constructor(private readonly options: PreservedStoreHandlerOptions) {}
 
@@ -29,17 +29,18 @@ export class PreservedStoreHandler {
     const isFromBackup = contextId === BACKUP_CONTEXT_ID
     if (!isFromBackup && !hasPreserved(contextId))
       throw new ServerError('AXONIQ-2107', `Context ${name} is still being deleted`)
-    const directory = await (isFromBackup
-      ? eventStore.preserved.findRestored(name)
-      : eventStore.preserved.find(name, false))
-    if (directory === undefined) return {}
+    const replica = await eventStore.detached.find(name, isFromBackup ? 'restored' : 'preserved')
+    if (replica === undefined) return {}
     try {
-      const { contextId, dcb, logEnd, checkpoint } = await eventStore.preserved.manifest(directory)
+      const { contextId, dcb, logEnd, checkpoint } = await eventStore.detachedReader.manifest(replica)
       const plugins = isFromBackup ? pluginsOfCheckpoint(checkpoint) : undefined
       return { store: { contextId, dcb, logEnd, ...(plugins && { plugins }) } }
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
-      throw new ServerError('AXONIQ-9000', `${error.message}. Move ${directory} out of the event storage`)
+      throw new ServerError(
+        'AXONIQ-9000',
+        `${error.message}. Move ${replica.directory} out of the event storage`
+      )
     }
   }
 

@@ -1,9 +1,14 @@
 import type { Member } from '../../../consensus/index.js'
-import { BACKUP_CONTEXT_ID, type ContextDefinition, type LastEvent } from '../../../eventstore/index.js'
+import {
+  BACKUP_CONTEXT_ID,
+  type ContextDefinition,
+  type DetachedEvents,
+  type DetachedReplica
+} from '../../../eventstore/index.js'
 import { reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
 import { withSoleMember } from '../../metadata/positions.js'
-import type { ContextRecord } from '../../metadata/records.js'
+import { type ContextRecord, peerAddress } from '../../metadata/records.js'
 import type { UnverifiedStore } from '../../rpc/protocol.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
 
@@ -13,24 +18,20 @@ export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
 }
 
 interface Check {
-  readonly directory: string | undefined
-  /** Set once the event files have been verified. */
-  verified?: LastEvent
-  state: 'due' | 'running' | 'fits' | 'refused'
+  readonly store: DetachedReplica | undefined
+  /** Set once the newest event file has been read. */
+  events?: DetachedEvents
+  /** `unidentified` means that the store's last transaction is unreadable, so that its history cannot be compared with the leader's. */
+  state: 'due' | 'running' | 'fits' | 'unidentified' | 'refused'
   report: UnverifiedStore
-  /** Monotonic time at which to retry a failed repair. */
-  retryAtMs?: number
 }
 
-class RepairError extends Error {}
-
 const POLL_MS = 1000
-/** The delay is long because each repair attempt reads all files. */
-const REPAIR_RETRY_MS = 15_000
 
 /**
- * Verifies that a preserved store matches its context, and delays the creation of the local replica until then. Reading the files can take
- * minutes, so it happens in the background. A store that does not match is never modified, except to repair corrupt event files.
+ * Verifies that a preserved or restored store matches its context, and delays the creation of the local replica until then. The context's
+ * initial member then adopts its store. Any other member quarantines it, and receives a state transfer (ADR 53). A store that does not
+ * match is left as it is.
  */
 export class PreservedStoreVerifier {
   readonly #checks = new Map<number, Check>()
@@ -53,28 +54,23 @@ export class PreservedStoreVerifier {
 
   /**
    * Returns true if the caller must now create the replica. That is the case if this node has no preserved store for the context, or if the
-   * store has just been installed.
+   * store has just been adopted or quarantined.
    */
   async isReady(record: ContextRecord & ContextDefinition, member: Member): Promise<boolean> {
-    const { preserved, checkpointer } = this.options.eventStore
-    const { name, group, firstStore } = record
+    const { checkpointer } = this.options.eventStore
+    const { group, firstStore } = record
     // The store is already installed, but opening it failed.
     if (checkpointer.newest(group) !== undefined) return true
     const isInitialMember = record.membership?.members.length !== 0
     if (isInitialMember && firstStore === undefined) return true
-    const directory =
-      (await preserved.findInOwnDirectory(record)) ??
-      (await preserved.find(name, firstStore === BACKUP_CONTEXT_ID))
-    if (directory !== undefined || isInitialMember) {
-      const check = this.#checkOf(group, directory, isInitialMember)
-      const isDue =
-        check.state === 'due' && this.options.clock.monotonicMs() >= (check.retryAtMs ?? -Infinity)
-      if (isDue) void this.#run(check, record)
-      if (check.state !== 'fits') return false
+    const store = await this.#find(record)
+    if (store !== undefined || isInitialMember) {
+      const check = this.#checkOf(group, store, isInitialMember)
+      if (check.state === 'due') void this.#run(check, record)
+      if (check.state !== 'fits' && check.state !== 'unidentified') return false
       await (isInitialMember
-        ? this.#initialiseFrom(directory!, record, member)
-        : preserved.offerForReuse(directory!, record))
-      this.options.log.info({ context: name, directory }, 'reusing the preserved event store')
+        ? this.#initialiseFrom(store!, record, member)
+        : this.#quarantine(check, record, member))
     }
     this.#checks.delete(group)
     return true
@@ -90,86 +86,77 @@ export class PreservedStoreVerifier {
     this.#timer.cancel()
   }
 
-  #checkOf(group: number, directory: string | undefined, isFirst: boolean): Check {
+  /** A store in the context's own directory comes first, because an earlier attempt may have moved it there. */
+  async #find({ name, directory, firstStore }: ContextRecord): Promise<DetachedReplica | undefined> {
+    const { detached, directories } = this.options.eventStore
+    const own = await detached.findIn(await directories.resolve(directory), {
+      reason: 'preserved',
+      context: name
+    })
+    const restored = firstStore === BACKUP_CONTEXT_ID ? await detached.find(name, 'restored') : undefined
+    return own ?? restored ?? detached.find(name, 'preserved')
+  }
+
+  #checkOf(group: number, store: DetachedReplica | undefined, isFirst: boolean): Check {
     const existing = this.#checks.get(group)
-    if (existing !== undefined && existing.directory === directory) return existing
-    const check: Check = {
-      directory,
-      state: 'due',
-      report: { group, isFirst, reason: `${directory} is being verified` }
-    }
+    if (existing !== undefined && existing.store?.directory === store?.directory) return existing
+    const report = { group, isFirst, reason: `${store?.directory} is being verified` }
+    const check: Check = { store, state: 'due', report }
     this.#checks.set(group, check)
     return check
   }
 
   async #run(check: Check, record: ContextRecord): Promise<void> {
+    const { group, isFirst } = check.report
     check.state = 'running'
     try {
-      const reason = await this.#findMismatch(check, record)
-      if (reason !== undefined) return this.#reject(check, record, reason)
-      check.state = 'fits'
-      this.options.reconcile()
+      await (isFirst ? this.#verifyState(check, record) : this.#compareWithLeader(check, record))
     } catch (error) {
       if (error instanceof StorageCorruptionError) return this.#reject(check, record, error.message)
-      const { group, isFirst } = check.report
-      if (error instanceof RepairError) {
-        this.#reject(check, record, error.message)
-        check.retryAtMs = this.options.clock.monotonicMs() + REPAIR_RETRY_MS
-      } else
-        check.report = {
-          group,
-          isFirst,
-          reason: `${check.directory} could not be verified yet: ${reasonOf(error)}`
-        }
+      const reason = `${check.store?.directory} could not be verified yet: ${reasonOf(error)}`
+      check.report = { group, isFirst, reason }
       check.state = 'due'
     }
   }
 
-  /** Returns why the store cannot be reused, or undefined if it can. */
-  async #findMismatch(check: Check, record: ContextRecord): Promise<string | undefined> {
-    const { eventStore } = this.options
-    const { directory, report } = check
-    const { firstStore } = record
-    if (
-      directory === undefined ||
-      (report.isFirst && (await eventStore.preserved.manifest(directory)).contextId !== firstStore)
-    )
-      return 'The directory from which the context was created no longer exists'
-    if (check.verified === undefined) await eventStore.preserved.verifyState(directory)
-    // On the initial member, skip the event files. They are scrubbed once the replica is running, because it can then serve its intact
-    // events and use all repair sources.
-    if (report.isFirst) return undefined
-    check.verified ??= await this.#verifyOrRepair(directory, record)
-    const { token, last } = check.verified
-    const response = await queryLeaderHistory(record, token, this.options)
-    return {
-      contained: undefined,
-      longer: `${directory} is ahead of the leader's store: it has ${token + 1} events, but the leader has ${response.nextToken}`,
-      unknown: `${directory} cannot be compared with the leader's store, because retention has removed its last event (token ${token})`,
-      different: `${directory} differs from the leader's store, which has a different event at token ${token}`
-    }[compareWithLeader(response, token, last)]
+  /** Skips the event files. They are scrubbed once the replica is running, which can serve its intact events and use all repair sources. */
+  async #verifyState(check: Check, record: ContextRecord): Promise<void> {
+    const { detachedReader } = this.options.eventStore
+    const { store } = check
+    if (store === undefined || (await detachedReader.manifest(store)).contextId !== record.firstStore)
+      return this.#reject(check, record, 'The directory from which the context was created no longer exists')
+    await detachedReader.verifyState(store)
+    this.#accept(check, 'fits')
   }
 
-  async #verifyOrRepair(directory: string, record: ContextRecord): Promise<LastEvent> {
-    const { preserved, integrity } = this.options.eventStore
-    try {
-      return await preserved.verifyEvents(directory)
-    } catch (error) {
-      if (!(error instanceof StorageCorruptionError)) throw error
-      const sources = await integrity.repairSources(record)
-      await preserved.repair(directory, sources.records).catch((cause: unknown) => {
-        const reason = [reasonOf(cause), ...sources.unavailable()].join('; ')
-        throw new RepairError(`${directory} is corrupt and cannot be repaired yet: ${reason}`)
-      })
-      this.options.log.info({ context: record.name, directory }, 'repaired a preserved event store')
-      return preserved.verifyEvents(directory)
-    }
+  async #compareWithLeader(check: Check, record: ContextRecord): Promise<void> {
+    const { detachedReader } = this.options.eventStore
+    const store = check.store!
+    const { segments } = await detachedReader.manifest(store)
+    const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
+    check.events ??= await detachedReader.findEvents(store)
+    const last = check.events.ranges.at(-1)?.to === token + 1 ? check.events.last : undefined
+    const response = await queryLeaderHistory(record, token, this.options)
+    const relation = compareWithLeader(response, token, last)
+    if (relation === 'contained') return this.#accept(check, 'fits')
+    if (relation === 'unknown' && last === undefined) return this.#accept(check, 'unidentified')
+    const reason = {
+      longer: `is ahead of the leader's store: it has ${token + 1} events, but the leader has ${response.nextToken}`,
+      unknown: `cannot be compared with the leader's store, because retention has removed its last event (token ${token})`,
+      different: `differs from the leader's store, which has a different event at token ${token}`
+    }[relation]
+    this.#reject(check, record, `${store.directory} ${reason}`)
+  }
+
+  #accept(check: Check, state: 'fits' | 'unidentified'): void {
+    check.state = state
+    this.options.reconcile()
   }
 
   #reject(check: Check, { name }: ContextRecord, reason: string): void {
     const remedy = check.report.isFirst
       ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage, and create the context again. It will then start from another node's store`
-      : `Move ${check.directory} out of the event storage, but do not delete it. The node will then fetch all events from the leader`
+      : `Move ${check.store?.directory} out of the event storage, but do not delete it. The node will then fetch all events from the leader`
     check.state = 'refused'
     check.report = { ...check.report, reason, remedy }
     this.options.log.error(
@@ -178,15 +165,37 @@ export class PreservedStoreVerifier {
     )
   }
 
+  /** Only a store that fits becomes the context's property. Nothing but an operator's command purges one that is unidentified. */
+  #quarantine(
+    { store, state }: Check,
+    record: ContextRecord & ContextDefinition,
+    { id }: Member
+  ): Promise<void> {
+    const { eventStore, metadata, node } = this.options
+    const { name: context, cluster, contextId, directory } = record
+    const peers = metadata()
+      .nodes.filter(({ name }) => name !== node)
+      .map(peerAddress)
+    const note =
+      state === 'fits'
+        ? ({ reason: 'replaced', context, cluster, contextId, member: id, peers } as const)
+        : ({ reason: 'unclaimed', context } as const)
+    return eventStore.files.quarantineStore(store!, `${directory}.member-${id}.${note.reason}`, note)
+  }
+
   /**
    * Initialises the context from a store. The new log resumes after the store's index and term, because the event files refer to that
    * position. The log never contains entry 1, so new members always receive a state transfer.
    */
-  async #initialiseFrom(directory: string, record: ContextRecord, member: Member): Promise<void> {
-    const { preserved } = this.options.eventStore
-    const { position } = await preserved.manifest(directory)
+  async #initialiseFrom(store: DetachedReplica, record: ContextRecord, member: Member): Promise<void> {
+    const { adoption, detachedReader } = this.options.eventStore
+    const { position } = await detachedReader.manifest(store)
     const { removed: _, ...membership } = withSoleMember(position, member).membership!
     const { index, term, digest = 0 } = position
-    await preserved.adopt(directory, record, { index: index || 1, term: term || 1, digest, membership })
+    await adoption.adopt(store, record, { index: index || 1, term: term || 1, digest, membership })
+    this.options.log.info(
+      { context: record.name, directory: store.directory },
+      'reusing the preserved event store'
+    )
   }
 }

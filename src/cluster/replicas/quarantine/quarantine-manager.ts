@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
-import type { QuarantinedEvents, QuarantinedRange, QuarantineEntry } from '../../../eventstore/index.js'
+import type { DetachedEvents, DetachedRange, DetachedReplica } from '../../../eventstore/index.js'
 import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
@@ -16,15 +16,15 @@ export interface QuarantineManagerOptions extends ClusterDeps {
 }
 
 interface EntryState {
-  entry: QuarantineEntry
+  entry: DetachedReplica
   bytes: number
-  events?: QuarantinedEvents & { readonly files: readonly string[] }
+  events?: DetachedEvents & { readonly files: readonly string[] }
   keptBecause: string
   attempts: number
   /** Monotonic time at which the next purge attempt is due. */
   dueMs: number
   /** The range whose attestation failed last time. It is requested first, so that no other range is read in vain if it fails again. */
-  doubtful?: QuarantinedRange | undefined
+  doubtful?: DetachedRange | undefined
   /** Whether an operator command or the automatic purge is modifying the entry. */
   isLocked?: boolean
 }
@@ -116,14 +116,14 @@ export class QuarantineManager {
     const state = await this.#find(id)
     if (
       metadata().find(context) !== undefined ||
-      (await eventStore.preserved.findRestored(context)) !== undefined
+      (await eventStore.detached.find(context, 'restored')) !== undefined
     )
       throw new ServerError(
         'AXONIQ-1304',
         `A context or a restored store named ${context} already exists. Nothing was changed: choose a different name`
       )
     return this.#locked(state, async () => {
-      const { nextToken, ...store } = await eventStore.quarantineReader
+      const { nextToken, ...store } = await eventStore.adoption
         .restore(state.entry, context)
         .catch((error: unknown) => {
           if (!(error instanceof StorageCorruptionError)) throw error
@@ -174,14 +174,14 @@ export class QuarantineManager {
   }
 
   async #readEntries(): Promise<void> {
-    const { quarantine } = this.options.eventStore
-    const entries = await quarantine.list()
+    const { detached, detachedReader } = this.options.eventStore
+    const entries = await detached.listQuarantined()
     const ids = new Set(entries.map(({ id }) => id))
     for (const id of this.#entries.keys()) if (!ids.has(id)) this.#entries.delete(id)
     for (const entry of entries) {
       const existing = this.#entries.get(entry.id)
       if (existing?.isLocked || (entry.isComplete && isDeepStrictEqual(existing?.entry, entry))) continue
-      const bytes = await quarantine.sizeInBytes(entry)
+      const bytes = await detachedReader.sizeInBytes(entry)
       const keptBecause = entry.isComplete
         ? 'no attestation has been requested from the members yet'
         : UNFINISHED
@@ -190,12 +190,12 @@ export class QuarantineManager {
     }
   }
 
-  async #eventsOf(state: EntryState): Promise<QuarantinedEvents> {
+  async #eventsOf(state: EntryState): Promise<DetachedEvents> {
     const { eventStore } = this.options
     // The file list can change: retention may reclaim files from the entry, and an operator may add files.
-    const files = await eventStore.quarantine.eventFiles(state.entry.directory)
+    const files = await eventStore.detached.eventFiles(state.entry.directory)
     if (!isDeepStrictEqual(files, state.events?.files))
-      state.events = { files, ...(await eventStore.quarantineReader.findEvents(state.entry)) }
+      state.events = { files, ...(await eventStore.detachedReader.findEvents(state.entry)) }
     return state.events!
   }
 
@@ -215,7 +215,7 @@ export class QuarantineManager {
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
     if (ranges.length === 0) return this.#purge(state, { kind: 'empty' })
     const { cluster, nodes } = this.#attesters(entry)
-    const isDoubtful = (range: QuarantinedRange) => Number(range === state.doubtful)
+    const isDoubtful = (range: DetachedRange) => Number(range === state.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
       const outcome = await this.#collect(entry, nodes, {
@@ -240,7 +240,7 @@ export class QuarantineManager {
     return this.#purge(state, { kind: 'attested', nodes: first.nodes, required: first.required })
   }
 
-  #dispositionOf({ cluster, contextId, context, member }: QuarantineEntry): 'erase' | 'preserve' | undefined {
+  #dispositionOf({ cluster, contextId, context, member }: DetachedReplica): 'erase' | 'preserve' | undefined {
     const metadata = this.options.metadata()
     const isOurs = cluster !== undefined && cluster === metadata.cluster && metadata.hasEverHad(context)
     return isOurs && contextId !== undefined ? metadata.dispositionOf(contextId, member) : undefined
@@ -250,7 +250,7 @@ export class QuarantineManager {
    * Returns the nodes that can attest an entry, and their current cluster id. That id may differ from the entry's, because quorum-loss
    * recovery assigns a new cluster id but retains the contexts.
    */
-  #attesters(entry: QuarantineEntry): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
+  #attesters(entry: DetachedReplica): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
     const record = metadata.findById(entry.contextId!)
     const isOurs =
@@ -265,7 +265,7 @@ export class QuarantineManager {
   }
 
   async #collect(
-    entry: QuarantineEntry,
+    entry: DetachedReplica,
     nodes: readonly (string | PeerAddress)[],
     request: AttestRequest
   ): Promise<Attested | { readonly missing: string } | 'erase' | 'preserve'> {
@@ -280,7 +280,7 @@ export class QuarantineManager {
       if ('refusal' in response) {
         // Placeholders are rare, so the files are scanned for them only on demand.
         if ('isPlaceholder' in response && request.placeholders === undefined) {
-          const placeholders = await this.options.eventStore.quarantineReader.findPlaceholders(entry, request)
+          const placeholders = await this.options.eventStore.detachedReader.findPlaceholders(entry, request)
           return this.#collect(entry, nodes, { ...request, placeholders })
         }
         reasons.push(
@@ -300,7 +300,7 @@ export class QuarantineManager {
     const { eventStore, log } = this.options
     const { id, context } = state.entry
     return this.#locked(state, async () => {
-      await eventStore.quarantine.purge(state.entry, evidence)
+      await eventStore.detached.purge(state.entry, evidence)
       log.info({ id, context, evidence }, 'quarantine entry purged')
       return undefined
     })

@@ -1,83 +1,54 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { GroupPosition } from '../../../consensus/index.js'
-import { OfflineSegments, type RecordSource, type TransactionHeader } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpointer.js'
+import {
+  findUncheckpointedTransactions,
+  OfflineSegments,
+  StorageCorruptionError
+} from '../../../storage/index.js'
+import { hasClassicEvents } from '../../core/append/transaction-scan.js'
+import { type Checkpointer, LOG_START } from '../../core/checkpointer.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../core/entry.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import { importKeys } from '../../core/state/key-values.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
-import type { ContextDirectories } from '../directory/context-directories.js'
-import { type PreservedManifest, PreservedState } from '../directory/preserved-state.js'
+import {
+  type ContextDirectories,
+  parseEventFileName,
+  RESTORED_DIRECTORY,
+  restoreTarget
+} from '../directory/context-directories.js'
+import { BACKUP_CONTEXT_ID, PreservedState } from '../directory/preserved-state.js'
 import { labelReplica, removeLabel } from '../directory/replica-label.js'
-import { ReusableSegments } from '../recovery/returned-files.js'
-import { type QuarantineOptions, quarantineFiles } from './detached-replicas.js'
+import type { DetachedReader } from './detached-reader.js'
+import {
+  type DetachedReplica,
+  type DetachedReplicas,
+  type StorageLocation,
+  UNFINISHED_NOTE_FILE
+} from './detached-replicas.js'
 
-export interface PreservedStoresOptions extends CoreDeps {
+export interface AdoptionOptions extends CoreDeps, StorageLocation {
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
-  readonly suffix: string
+  readonly detached: DetachedReplicas
+  readonly reader: DetachedReader
 }
 
-export interface LastEvent {
-  /** Token of the last event, or -1 if the store is empty or all of its events have been deleted. */
-  readonly token: number
-  /** The transaction that holds the last event, if it is still in the files. */
-  readonly last: TransactionHeader | undefined
-}
+const START = { segment: 0, length: 0, nextToken: 0 }
 
-/** Manages the event stores on this node that do not belong to any context. Each is identified by the path of its directory. */
-export class PreservedStores {
-  constructor(private readonly options: PreservedStoresOptions) {}
+/** Gives detached replicas, or single files of them, to a context. */
+export class Adoption {
+  constructor(private readonly options: AdoptionOptions) {}
 
-  /** Returns the newest preserved store for a context name. If `isFromBackup` is set, a store restored from a backup takes precedence. */
-  async find(name: string, isFromBackup: boolean): Promise<string | undefined> {
-    const restored = isFromBackup ? await this.findRestored(name) : undefined
-    return restored ?? this.#findFirst(await this.options.directories.listGenerations(name))
-  }
-
-  /** Returns the store that was restored from a backup for a context name, if there is one. */
-  findRestored(name: string): Promise<string | undefined> {
-    return this.#findFirst([this.options.directories.restoreTarget(name)])
-  }
-
-  /** Returns the preserved store in this context's own directory, if there is one. */
-  async findInOwnDirectory({ directory }: ContextDefinition): Promise<string | undefined> {
-    return this.#findFirst([await this.options.directories.resolve(directory)])
-  }
-
-  /** Reads a store's manifest. Throws a StorageCorruptionError if it is missing or corrupt. */
-  manifest(directory: string): Promise<PreservedManifest> {
-    return this.#state(directory).manifest()
-  }
-
-  /** Verifies a store's keys and log. Throws a StorageCorruptionError if they are corrupt. */
-  verifyState(directory: string): Promise<void> {
-    return this.#state(directory).verify()
-  }
-
-  /** Verifies a store's event files, and returns its last event. Throws a StorageCorruptionError if they are corrupt. */
-  async verifyEvents(directory: string): Promise<LastEvent> {
-    const { segments, checkpoint } = await this.manifest(directory)
-    const files = new OfflineSegments(this.#location(directory))
-    await files.verify(segments, checkpoint.segments)
-    const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
-    return { token, last: await files.lastStamp(segments) }
-  }
-
-  /** Repairs a store's event files to match its manifest. Throws a StorageCorruptionError if the sources lack an event. */
-  async repair(directory: string, sources: readonly RecordSource[]): Promise<void> {
-    const location = this.#location(directory)
-    await new OfflineSegments(location).repair((await this.manifest(directory)).segments, {
-      sources,
-      quarantineFile: path => quarantineFiles(location, 'unclaimed', [path])
-    })
-  }
-
-  /** Makes a verified store the initial state of a context, at `position`. The context must be opened next. */
-  async adopt(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
-    const { store, checkpointer, sequencer } = this.options
-    const state = new PreservedState(await this.#moveTo(definition, directory))
+  /** Makes a verified replica the initial state of a context, at `position`. The context must be opened next. */
+  async adopt(
+    { directory }: DetachedReplica,
+    definition: ContextDefinition,
+    position: GroupPosition
+  ): Promise<void> {
+    const { fs, store, checkpointer, sequencer } = this.options
+    const state = new PreservedState({ fs, directory: await this.#moveTo(definition, directory) })
     const { checkpoint, segments } = await state.manifest()
     await sequencer.recoveredLog?.reuse?.(definition.group)
     for await (const items of state.read('keys')) await importKeys(store, definition.contextId, items)
@@ -89,17 +60,10 @@ export class PreservedStores {
     sequencer.checkpointed(definition.group, position)
   }
 
-  /** Keeps a compatible store's event files, so that the context's first state transfer can reuse them. Create the context afterwards. */
-  async offerForReuse(directory: string, definition: ContextDefinition): Promise<void> {
-    const location = await this.#moveTo(definition, directory)
-    await this.options.schema.removeFiles(location)
-    await new ReusableSegments(location).begin()
-  }
-
   /** Completes `adopt` by appending the preserved log to the group's log. Idempotent. Must run before the context opens. */
   async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
-    const { checkpointer, sequencer } = this.options
-    const state = this.#state(directory)
+    const { fs, checkpointer, sequencer } = this.options
+    const state = new PreservedState({ fs, directory })
     if (checkpointer.newest(group) === undefined || !(await state.isComplete())) return
     // A matching id means that a crash interrupted the removal of this same context. Its log still exists, so nothing needs restoring.
     if ((await state.manifest()).contextId === contextId) return
@@ -115,23 +79,56 @@ export class PreservedStores {
     }
   }
 
-  /** Reverts `offerForReuse` for a stopped member, so that its files form a preserved store again. Does nothing if they have been used. */
-  async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
-    const { checkpointer, sequencer } = this.options
-    const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
-    if (isEmpty) await new ReusableSegments(this.#location(directory)).undo()
-  }
-
-  async #findFirst(directories: readonly string[]): Promise<string | undefined> {
-    for (const directory of directories) if (await this.#state(directory).isComplete()) return directory
-    return undefined
+  /**
+   * Verifies a replica and takes it out of the quarantine, so that the next context named `name` adopts it. Throws a
+   * StorageCorruptionError, and leaves the replica in the quarantine, if a file is corrupt or missing.
+   */
+  async restore(
+    replica: DetachedReplica,
+    name: string
+  ): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
+    const { fs, suffix } = this.options
+    const target = restoreTarget(this.options, name)
+    const location = { fs, directory: replica.directory, suffix }
+    const state = new PreservedState(location)
+    if (!(await state.isComplete())) await this.#describeBareFiles(replica)
+    const { segments, checkpoint, dcb, logEnd } = await state.manifest()
+    await state.verify()
+    await new OfflineSegments(location).verify(segments, checkpoint.segments)
+    await state.reassign(BACKUP_CONTEXT_ID)
+    await fs.removeIfEmpty(target)
+    await fs.rename(replica.directory, target)
+    await fs.syncDirectory(dirname(target))
+    await fs.syncDirectory(dirname(replica.directory))
+    await fs.remove(join(target, UNFINISHED_NOTE_FILE))
+    await removeLabel({ fs, directory: target })
+    return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
   }
 
   /**
-   * Moves a store into a context's directory, and writes the replica label before any state is written. If the context is later deleted,
+   * Lists the files that a running replica can rename over its stubs, which needs no free space. They come from its `restored` subdirectory
+   * and from the quarantine. Any other detached replica must stay whole. `segment` is parsed from the file name, and is not verified.
+   */
+  async listAdoptableFiles(context: string, directory: string): Promise<{ segment: number; path: string }[]> {
+    const { fs, suffix, detached } = this.options
+    const quarantined = (await detached.listQuarantined())
+      .filter(replica => replica.context === context && replica.isComplete)
+      .map(replica => replica.directory)
+    const files = []
+    for (const parent of [join(directory, RESTORED_DIRECTORY), ...quarantined]) {
+      for (const file of await fs.list(parent)) {
+        const segment = parseEventFileName(file, suffix)
+        if (segment !== undefined) files.push({ segment, path: join(parent, file) })
+      }
+    }
+    return files
+  }
+
+  /**
+   * Moves a replica into a context's directory, and writes the replica label before any state is written. If the context is later deleted,
    * only the label links the directory to it.
    */
-  async #moveTo(definition: ContextDefinition, directory: string): Promise<QuarantineOptions> {
+  async #moveTo(definition: ContextDefinition, directory: string): Promise<string> {
     const { fs, directories } = this.options
     const own = await directories.resolve(definition.directory)
     if (own !== directory) {
@@ -143,14 +140,23 @@ export class PreservedStores {
     // Always fsync, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
     await labelReplica({ fs, directory: own }, definition, definition.membership?.self)
-    return this.#location(own)
+    return own
   }
 
-  #state(directory: string): PreservedState {
-    return new PreservedState(this.#location(directory))
-  }
-
-  #location(directory: string): QuarantineOptions {
-    return { ...this.options, directory }
+  /** Writes an empty checkpoint for event files that have no state. Opening the store then recovers all events from the files. */
+  async #describeBareFiles(replica: DetachedReplica): Promise<void> {
+    const location = { ...this.options, directory: replica.directory }
+    let dcb = false
+    const found = await findUncheckpointedTransactions(location, START, ({ events }) => {
+      dcb ||= !hasClassicEvents(events)
+    })
+    const { ranges } = await this.options.reader.findEvents(replica)
+    if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
+      throw new StorageCorruptionError(
+        `${replica.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot be restored with a gap in its events`
+      )
+    const segments = await new OfflineSegments(location).describe(START)
+    const empty = { position: LOG_START, logEnd: LOG_START, checkpoint: { segments: START } }
+    await new PreservedState(location).write({ contextId: BACKUP_CONTEXT_ID, dcb, ...empty, segments }, {})
   }
 }

@@ -1,41 +1,55 @@
-import { join } from 'node:path'
+import { basename } from 'node:path'
 import {
+  findUncheckpointedTransactions,
+  isStubFile,
   LocalRecordSource,
+  openIfExists,
+  parseSegmentFileName,
   type RecordSource,
+  readIntactEvents,
   type SegmentSummary,
+  type TokenRange,
+  type TransactionHeader,
   VirtualSegments
 } from '../../../storage/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
+import { findPlaceholderTokens } from '../../core/placeholders.js'
+import { mergeRanges } from '../../core/token-ranges.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-directories.js'
-import { REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
-import type { QuarantineReaderOptions } from './quarantined-events.js'
+import { type PreservedManifest, PreservedState } from '../directory/preserved-state.js'
+import type { DetachedReplica, DetachedReplicas } from './detached-replicas.js'
 
-/** Subdirectory of a context's directory. To replace lost offloaded segments, operators copy event files from a backup into it. */
-export const RESTORED_DIRECTORY = 'restored'
+/** The half-open token range `[from, to)`. */
+export interface DetachedRange {
+  readonly from: number
+  readonly to: number
+}
+
+export interface DetachedEvents {
+  /** One range per non-empty file, in token order. If a file is missing, its tokens are counted in the preceding range. */
+  readonly ranges: readonly DetachedRange[]
+  /** The last transaction of the last range. */
+  readonly last: TransactionHeader | undefined
+  /** Set to the path of the newest file if that file is corrupt. The last token of the replica is then unknown. */
+  readonly corruptFile?: string
+}
 
 /** How long a record source is reused for reads from peers. A source lists its files only once, and caches the locations of records. */
 const SOURCE_REUSE_MS = 10_000
 
-export interface SpareSegmentsOptions extends QuarantineReaderOptions, Pick<CoreDeps, 'clock'> {
-  /** Returns the directory of a context's running replica, or undefined if none is running. The files in that directory are not spare. */
-  readonly inUse: (context: string) => string | undefined
+export interface DetachedReaderOptions extends Pick<CoreDeps, 'fs' | 'clock'> {
+  readonly suffix: string
+  readonly detached: DetachedReplicas
 }
 
 /**
- * Finds and reads the event files on this node that no running replica uses. These *spare* files are in quarantine entries, in preserved
- * stores, and in the `returned` and `restored` subdirectories of contexts.
+ * Reads the detached replicas on this node, which may hold the last copy of an event.
  *
- * They may be the last copy of an event, and are used in three ways:
- *
- * - `read` serves a segment that a primary has offloaded, if no member has it anymore.
- * - `listMovable` lists the files that a replica can move over its stubs.
- * - `sources` provides records for repairing a corrupt file.
- *
- * Directories are matched by context name only, so they may belong to an earlier context with that name, or hold erased content. Every
- * caller knows the checksum of the segment that it needs, from a stub or the manifest, and must verify it.
+ * The methods that take a context's name search all replicas with that name. These may belong to an earlier context, or hold erased
+ * content. Every caller knows the checksum of the segment that it needs, from a stub or the manifest, and must verify it.
  */
-export class SpareSegments {
-  /** `bytes` counts the bytes read from spare files for repairs and offloaded reads, on behalf of any node. */
+export class DetachedReader {
+  /** `bytes` counts the bytes read for repairs and offloaded reads, on behalf of any node. */
   readonly stats = { bytes: 0 }
   /** For each context, the directory that served the last read. It is tried first, because `views` has already verified its segment. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: VirtualSegments }>()
@@ -44,10 +58,77 @@ export class SpareSegments {
     | { readonly context: string; readonly atMs: number; readonly sources: Promise<RecordSource[]> }
     | undefined
 
-  constructor(private readonly options: SpareSegmentsOptions) {}
+  constructor(private readonly options: DetachedReaderOptions) {}
+
+  /** Reads the manifest of a replica's state. Throws a StorageCorruptionError if it is missing or corrupt. */
+  manifest({ directory }: DetachedReplica): Promise<PreservedManifest> {
+    return new PreservedState({ ...this.options, directory }).manifest()
+  }
+
+  /** Verifies a replica's keys and log. Throws a StorageCorruptionError if they are corrupt. */
+  verifyState({ directory }: DetachedReplica): Promise<void> {
+    return new PreservedState({ ...this.options, directory }).verify()
+  }
+
+  /** Returns the total size of a replica's event files, in bytes. */
+  async sizeInBytes({ directory }: DetachedReplica): Promise<number> {
+    let bytes = 0
+    for (const path of await this.options.detached.eventFiles(directory)) {
+      const file = await openIfExists(this.options.fs, path)
+      if (file !== undefined) bytes += await file.size().finally(() => file.close())
+    }
+    return bytes
+  }
+
+  /** Determines which events a replica holds. Scans the newest non-empty file in full, but reads only the last bytes of the other files. */
+  async findEvents({ directory }: DetachedReplica): Promise<DetachedEvents> {
+    const { fs, suffix, detached } = this.options
+    const location = { fs, directory, suffix }
+    const ranges: DetachedRange[] = []
+    let last: TransactionHeader | undefined
+    let to = 0
+    for (const path of (await detached.eventFiles(directory)).reverse()) {
+      const from = parseSegmentFileName(basename(path), suffix)!
+      const isStub = await isStubFile(fs, path)
+      if (!isStub && last === undefined) {
+        const start = { segment: from, length: 0, nextToken: from }
+        const found = await findUncheckpointedTransactions(location, start, ({ events: _, ...stamp }) => {
+          last = stamp
+        })
+        if (found?.gap !== undefined) return { ranges: [], last: undefined, corruptFile: path }
+        to = found?.end.nextToken ?? from
+      }
+      if (!isStub && to > from) ranges.unshift({ from, to })
+      to = from
+    }
+    return { ranges, last }
+  }
+
+  /** Returns the token ranges of the placeholders within one of a replica's ranges. Reads the whole file. */
+  async findPlaceholders({ directory }: DetachedReplica, { from, to }: DetachedRange): Promise<TokenRange[]> {
+    const source = LocalRecordSource.inDirectory(this.options.fs, directory, [this.options.suffix])
+    const tokens: number[][] = []
+    for await (const run of readIntactEvents(source, [from, to])) tokens.push(findPlaceholderTokens(run))
+    return mergeRanges(tokens.flat().map(token => [token, token + 1]))
+  }
 
   /**
-   * Reads `length` bytes at `position` of the segment that `summary` describes. The spare files may have different boundaries, but must all
+   * Returns the summary of a file that would hold exactly this token range. Returns undefined if the replica lacks one of the events, or if
+   * a file in the range has a version below `versionMin`, because it was detached before or during that transformation.
+   */
+  async describe(
+    { directory }: DetachedReplica,
+    [from, to]: TokenRange,
+    versionMin: number
+  ): Promise<SegmentSummary | undefined> {
+    const { fs, suffix } = this.options
+    const slices = await LocalRecordSource.inDirectory(fs, directory, [suffix]).slices(from, to)
+    if (slices === undefined || slices.some(({ file }) => file.info.version < versionMin)) return undefined
+    return VirtualSegments.inDirectory(fs, directory, [suffix]).describe(from, to)
+  }
+
+  /**
+   * Reads `length` bytes at `position` of the segment that `summary` describes. The files may have different boundaries, but must all
    * be in one directory. Returns undefined if no directory has exactly these records. The caller must verify the events in the result.
    */
   async read(
@@ -57,7 +138,7 @@ export class SpareSegments {
     length: number
   ): Promise<Buffer | undefined> {
     const { fs, suffix } = this.options
-    const directories = await this.listDirectories(context)
+    const directories = await this.#listDirectories(context)
     const recent = this.#recent.get(context)
     const candidates = directories.map(directory => ({
       directory,
@@ -74,9 +155,9 @@ export class SpareSegments {
     return undefined
   }
 
-  /** Returns one record source for each directory that currently holds spare files. */
+  /** Returns one record source for each replica that currently holds event files. */
   async sources(context: string): Promise<RecordSource[]> {
-    return this.listDirectories(context).then(directories => directories.map(one => this.#sourceIn(one)))
+    return this.#listDirectories(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
   /** Returns the element of `sources` at `position`, if there is one. The list is cached, because peers make many small reads. */
@@ -87,45 +168,11 @@ export class SpareSegments {
     return (await this.#listed.sources)[position]
   }
 
-  /**
-   * Lists the files that can replace the running replica's stubs with a rename, which needs no free space. They come from the `restored`
-   * subdirectory and from complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact.
-   * `segment` is parsed from the file name, and is not verified.
-   */
-  async listMovable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
-    const { fs, suffix, quarantine, inUse } = this.options
-    const own = inUse(context)
-    if (own === undefined) return []
-    const entries = (await quarantine.list()).filter(entry => entry.context === context && entry.isComplete)
-    const files = []
-    for (const parent of [join(own, RESTORED_DIRECTORY), ...entries.map(({ directory }) => directory)]) {
-      for (const file of await fs.list(parent)) {
-        const segment = parseEventFileName(file, suffix)
-        if (segment !== undefined) files.push({ segment, path: join(parent, file) })
-      }
-    }
-    return files
-  }
-
-  /**
-   * Lists the directories that hold spare files of any context, past or present, with this name. Quarantine entries come before context
-   * directories, and each group is sorted newest first. The order matters, because other nodes request only the first few.
-   */
-  async listDirectories(context: string): Promise<string[]> {
-    const { fs, suffix, directories, quarantine, inUse } = this.options
-    const stores = await directories.listGenerations(context)
-    const entries = (await quarantine.list()).filter(entry => entry.context === context)
-    const candidates = [
-      ...entries.sort((a, b) => b.atMs - a.atMs).map(({ directory }) => directory),
-      ...stores.flatMap(directory => [
-        directory,
-        join(directory, REUSABLE_DIRECTORY),
-        join(directory, RESTORED_DIRECTORY)
-      ])
-    ].filter(directory => directory !== inUse(context))
+  async #listDirectories(context: string): Promise<string[]> {
+    const { fs, suffix, detached } = this.options
     const isEventFile = (name: string) => parseEventFileName(name, suffix) !== undefined
     const found: string[] = []
-    for (const directory of candidates)
+    for (const { directory } of await detached.list(context))
       if ((await fs.list(directory)).some(isEventFile)) found.push(directory)
     return found
   }
@@ -134,7 +181,7 @@ export class SpareSegments {
     const { fs, suffix } = this.options
     const files = LocalRecordSource.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
     return {
-      origin: 'spare',
+      origin: 'detached',
       shifts: request => files.shifts(request),
       records: async (...range) => this.#counted(await files.records(...range))
     }

@@ -1,29 +1,30 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
-import {
-  type DeletionEvidence,
-  openIfExists,
-  parseSegmentFileName,
-  removeSegments
-} from '../../../storage/index.js'
+import { type DeletionEvidence, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
+import {
+  listGenerations,
+  RESTORED_DIRECTORY,
+  RETURNED_DIRECTORY,
+  restoreTarget
+} from '../directory/context-directories.js'
 import { readJsonFile, writeJsonFile } from '../directory/json-file.js'
-import { PreservedState } from '../directory/preserved-state.js'
+import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
 import { LABEL_FILE, readLabel, readLabelIfIntact } from '../directory/replica-label.js'
 
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
 
-const METADATA_FILE = 'note.json'
-/** The metadata file has this name until all of the entry's files have been moved in. */
-const UNFINISHED_METADATA_FILE = 'note.unfinished.json'
+export const NOTE_FILE = 'note.json'
+/** The note has this name until all event files have been moved in. */
+export const UNFINISHED_NOTE_FILE = 'note.unfinished.json'
 /**
- * On a full disk, an entry is created next to the quarantine directory instead of inside it, and its name gets this prefix. The id of such
- * an entry ends with the `QuarantineReason`.
+ * On a full disk, a replica is quarantined next to the quarantine directory instead of inside it, and its name gets this prefix. It has no
+ * note, but a label, and an id that ends with the reason.
  */
 const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
-/** Matches the directories in which release 0.3.0 and earlier kept superseded files, before the quarantine existed. */
-const LEGACY_DIRECTORY = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
+/** Matches the directories of superseded files that predate the quarantine. Release 0.4.0 moves them there, but may have failed to. */
+const SUPERSEDED_DIRECTORY = /\.superseded-\d+$/
 
 export type QuarantineReason =
   /** This member was removed from the group. */
@@ -32,14 +33,15 @@ export type QuarantineReason =
   | 'unregistered'
   /** Another replica went through quorum-loss recovery, so these files may hold events that the context no longer has. */
   | 'superseded'
-  /** A state transfer replaced the files, but the new state does not include all of their events. */
+  /** A state transfer takes the place of these files, which belong to the same history, but may not bring all of their events. */
   | 'replaced'
-  /** The files were found without their corresponding state. */
+  /** The files were found without their corresponding state, or their history could not be identified. */
   | 'unclaimed'
 
-/** Records why files are in quarantine, and which replica they belonged to. Stored as JSON. */
-export interface QuarantineMetadata {
-  readonly reason: QuarantineReason
+/** Records why a replica is detached, and whose it was. Stored as JSON, together with `atMs`. */
+export interface Note {
+  /** `preserved` and `restored` replicas are there at an operator's request, so that a context can start from them. */
+  readonly reason: QuarantineReason | 'preserved' | 'restored'
   readonly context: string
   /** The cluster id. This field, `contextId` and `member` are absent if the owner of the files is uncertain. */
   readonly cluster?: string | undefined
@@ -49,85 +51,127 @@ export interface QuarantineMetadata {
   readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
 }
 
-/** A quarantined directory and its metadata. */
-export interface QuarantineEntry extends QuarantineMetadata {
-  /** Name of the entry's directory. */
+/** A directory of event files that no running replica uses, usually with their state (`PreservedState`). Its files are never modified. */
+export interface DetachedReplica extends Note {
+  /** Name of the directory. It is unique within the quarantine. */
   readonly id: string
   readonly directory: string
-  /** When the files were moved, in milliseconds since the epoch, or 0 if unknown. */
+  /** When the files stopped following their context, in milliseconds since the epoch, or 0 if unknown. */
   readonly atMs: number
-  /** Whether all files have been moved in. Also false if the metadata file is lost. */
+  /** Whether it is in the quarantine. The location decides this, so that no lost or outdated note can expose other files to a purge. */
+  readonly isPurgeable: boolean
+  /** In the quarantine, whether all files have been moved in and the note is intact. Elsewhere, whether the state has been saved. */
   readonly isComplete: boolean
 }
 
-export interface QuarantineOptions extends Pick<CoreDeps, 'fs' | 'clock' | 'log'> {
-  /** Root directory of the event storage. */
+/** A directory of event files, or the root of the event storage, with the means to change it. */
+export interface StorageLocation extends Pick<CoreDeps, 'fs' | 'clock' | 'log'> {
   readonly directory: string
   readonly suffix: string
 }
 
 /**
- * Holds event files that no replica uses, until there is evidence that they can safely be destroyed (ADR 25). Each entry is a directory
- * with a metadata file (the *note*). Files are moved in with a rename, so no free space is needed. All state is on disk.
+ * Lists, quarantines and purges the detached replicas in an event storage (ADR 53). `DetachedReader` reads them, and `Adoption` gives them
+ * to a context. Files are moved with a rename, so no free space is needed. All state is on disk.
  */
-export class Quarantine {
-  readonly #root: string
+export class DetachedReplicas {
+  readonly #quarantine: string
 
-  constructor(private readonly options: QuarantineOptions) {
-    this.#root = join(options.directory, QUARANTINE_DIRECTORY)
+  /** `inUse` returns the directory of a context's running replica, if there is one. */
+  constructor(
+    private readonly storage: StorageLocation,
+    private readonly inUse: (context: string) => string | undefined = () => undefined
+  ) {
+    this.#quarantine = join(storage.directory, QUARANTINE_DIRECTORY)
   }
 
-  async list(): Promise<QuarantineEntry[]> {
-    const entries: QuarantineEntry[] = []
-    for (const id of await this.options.fs.list(this.#root))
-      if (await this.options.fs.isDirectory(join(this.#root, id))) entries.push(await this.#read(id))
-    for (const name of await this.options.fs.list(this.options.directory))
-      if (name.startsWith(SIBLING_PREFIX)) entries.push(await this.#readSibling(name))
-    return entries
+  /**
+   * Lists the detached replicas of any context, past or present, with this name. Those in the quarantine come first, and each group is
+   * sorted newest first. The order matters, because other nodes request only the first few.
+   */
+  async list(context: string): Promise<DetachedReplica[]> {
+    const quarantined = (await this.listQuarantined()).filter(replica => replica.context === context)
+    const replicas = quarantined.sort((a, b) => b.atMs - a.atMs)
+    const candidates = (await listGenerations(this.storage, context)).flatMap(directory => [
+      [directory, 'preserved'] as const,
+      [join(directory, RETURNED_DIRECTORY), 'replaced'] as const,
+      [join(directory, RESTORED_DIRECTORY), 'restored'] as const
+    ])
+    candidates.push([restoreTarget(this.storage, context), 'restored'])
+    for (const [directory, reason] of candidates)
+      if (directory !== this.inUse(context) && (await this.storage.fs.list(directory)).length > 0)
+        replicas.push(await this.#readRetained(directory, { reason, context }))
+    return replicas
   }
 
-  /** Lists the entries that hold, or may hold, events of this context. */
-  async listForContext(context: Pick<ContextDefinition, 'name' | 'contextId'>): Promise<QuarantineEntry[]> {
-    return (await this.list()).filter(
-      entry => entry.context === context.name && (entry.contextId ?? context.contextId) === context.contextId
+  /** Lists the purgeable replicas of all contexts. */
+  async listQuarantined(): Promise<DetachedReplica[]> {
+    const { fs, directory: root } = this.storage
+    const replicas: DetachedReplica[] = []
+    for (const id of await fs.list(this.#quarantine))
+      if (await fs.isDirectory(join(this.#quarantine, id))) replicas.push(await this.#readQuarantined(id))
+    for (const name of await fs.list(root)) {
+      if (name.startsWith(SIBLING_PREFIX))
+        replicas.push(await this.#readSibling(name, name.slice(SIBLING_PREFIX.length)))
+      else if (SUPERSEDED_DIRECTORY.test(name) && (await this.eventFiles(join(root, name))).length > 0)
+        replicas.push(await this.#readSibling(name, `${name}.superseded`))
+    }
+    return replicas
+  }
+
+  /** Lists the purgeable replicas that hold, or may hold, events of this context. */
+  async listQuarantinedOf({
+    name,
+    contextId
+  }: Pick<ContextDefinition, 'name' | 'contextId'>): Promise<DetachedReplica[]> {
+    return (await this.listQuarantined()).filter(
+      replica => replica.context === name && (replica.contextId ?? contextId) === contextId
     )
+  }
+
+  /** Returns the newest preserved or restored replica from which a context with this name can start, if there is one. */
+  async find(context: string, reason: 'preserved' | 'restored'): Promise<DetachedReplica | undefined> {
+    const { storage } = this
+    const directories =
+      reason === 'restored' ? [restoreTarget(storage, context)] : await listGenerations(storage, context)
+    for (const directory of directories) {
+      const replica = await this.findIn(directory, { reason, context })
+      if (replica !== undefined) return replica
+    }
+    return undefined
+  }
+
+  /** Returns the replica in a directory outside the quarantine, provided that its state has been saved. */
+  async findIn(directory: string, note: Note): Promise<DetachedReplica | undefined> {
+    const isComplete = await new PreservedState({ ...this.storage, directory }).isComplete()
+    return isComplete ? this.#readRetained(directory, note) : undefined
   }
 
   /** Returns the paths of the event files in a directory, in token order. */
   async eventFiles(directory: string): Promise<string[]> {
-    const { fs, suffix } = this.options
+    const { fs, suffix } = this.storage
     const names = (await fs.list(directory)).filter(name => parseSegmentFileName(name, suffix) !== undefined)
     return names.map(name => join(directory, name))
   }
 
-  /** Returns the total size of an entry's event files, in bytes. */
-  async sizeInBytes({ directory }: QuarantineEntry): Promise<number> {
-    let bytes = 0
-    for (const path of await this.eventFiles(directory)) {
-      const file = await openIfExists(this.options.fs, path)
-      if (file !== undefined) bytes += await file.size().finally(() => file.close())
-    }
-    return bytes
-  }
-
   /**
-   * Returns the directory of an unfinished entry for these files. Reuses the entry of an interrupted attempt if there is one, and otherwise
-   * creates a new entry. The entry's id starts with `stem`.
+   * Returns the directory in the quarantine that is to receive these files. Reuses that of an interrupted attempt if there is one, and
+   * otherwise creates it, with an id that starts with `stem`.
    */
-  async begin(stem: string, note: QuarantineMetadata, files: readonly string[]): Promise<string> {
-    const { fs, clock } = this.options
+  async begin(stem: string, note: Note, files: readonly string[]): Promise<string> {
+    const { fs, clock } = this.storage
     for (let attempt = 1; ; attempt++) {
-      const directory = join(this.#root, attempt === 1 ? stem : `${stem}.${attempt}`)
+      const directory = this.#directoryFor(stem, attempt)
       const names = new Set(await fs.list(directory))
-      if (names.size > 0 && !names.has(UNFINISHED_METADATA_FILE)) continue
+      if (names.size > 0 && !names.has(UNFINISHED_NOTE_FILE)) continue
       if (files.some(file => names.has(basename(file)))) continue
-      const path = join(directory, UNFINISHED_METADATA_FILE)
-      const begun = (await readJsonFile(fs, path)) as QuarantineMetadata | undefined
+      const path = join(directory, UNFINISHED_NOTE_FILE)
+      const begun = (await readJsonFile(fs, path)) as Note | undefined
       if (begun !== undefined && begun.cluster !== note.cluster) continue
       if (begun === undefined) {
         await fs.createDirectory(directory)
         await writeJsonFile(fs, path, { ...note, atMs: clock.now() }).catch(async (error: unknown) => {
-          await this.removeMetadata(directory)
+          await this.#removeNoteAndLabel(directory)
           throw error
         })
       }
@@ -135,115 +179,158 @@ export class Quarantine {
     }
   }
 
-  /** Durably moves event files, all from the same directory, into an entry. Safe to retry after a crash. */
-  async admit(stem: string, note: QuarantineMetadata, files: readonly string[]): Promise<void> {
-    const { fs, log } = this.options
-    if (files.length === 0 && !(await this.#hasUnfinishedEntry(stem))) return
+  /** Durably moves event files, all from the same directory, to the quarantine. Safe to retry after a crash. */
+  async quarantineFiles(stem: string, note: Note, files: readonly string[]): Promise<void> {
+    const { fs } = this.storage
+    if (files.length === 0 && !(await this.#hasUnfinished(stem))) return
     const directory = await this.begin(stem, note, files)
     for (const file of files) await fs.rename(file, join(directory, basename(file)))
     await fs.syncDirectory(directory)
     if (files.length > 0) await fs.syncDirectory(dirname(files[0]!))
-    await fs.rename(join(directory, UNFINISHED_METADATA_FILE), join(directory, METADATA_FILE))
+    await fs.rename(join(directory, UNFINISHED_NOTE_FILE), join(directory, NOTE_FILE))
     await fs.syncDirectory(directory)
-    const { context, reason } = note
-    log[reason === 'superseded' ? 'warn' : 'info'](
+    this.#logQuarantined(directory, note)
+  }
+
+  /**
+   * Moves a detached replica to the quarantine with one rename, under a new note. Throws, and changes nothing, if its directory holds
+   * anything other than event files, their state and a note, because the rename would take that along.
+   */
+  async quarantineDirectory(
+    directory: string,
+    stem: string,
+    note: Note & { readonly atMs: number }
+  ): Promise<void> {
+    const { fs, suffix } = this.storage
+    const others = (await fs.list(directory)).filter(
+      name =>
+        ![PRESERVED_DIRECTORY, NOTE_FILE].includes(name) && parseSegmentFileName(name, suffix) === undefined
+    )
+    if (others.length > 0)
+      throw new Error(
+        `${directory} cannot be moved to the quarantine, because it also holds ${others.join(', ')}. Move these files elsewhere`
+      )
+    await writeNote({ fs, directory }, note)
+    await fs.createDirectory(this.#quarantine)
+    let attempt = 1
+    while (await fs.exists(this.#directoryFor(stem, attempt))) attempt++
+    const target = this.#directoryFor(stem, attempt)
+    await fs.rename(directory, target)
+    await fs.syncDirectory(this.#quarantine)
+    await fs.syncDirectory(dirname(directory))
+    this.#logQuarantined(target, note)
+  }
+
+  /**
+   * Quarantines a replica's whole labeled directory with a rename. This works even if the disk is too full to write a note. Returns false,
+   * and changes nothing, if the directory holds anything other than event files and the label.
+   */
+  async quarantineWithoutNote(directory: string, stem: string, note: Note): Promise<boolean> {
+    const { fs, directory: root } = this.storage
+    const target = join(root, `${SIBLING_PREFIX}${stem}.${note.reason}`)
+    const isPlain = (await fs.list(directory)).length === (await this.eventFiles(directory)).length + 1
+    if (!isPlain || (await fs.exists(target))) return false
+    await fs.rename(directory, target)
+    await fs.syncDirectory(root)
+    this.#logQuarantined(target, note)
+    return true
+  }
+
+  /** Permanently deletes a replica. Its note is deleted last, so that an interrupted purge can be retried with the same evidence. */
+  async purge({ directory, isPurgeable }: DetachedReplica, evidence: DeletionEvidence): Promise<void> {
+    const { fs, suffix } = this.storage
+    assert(isPurgeable, 'only a replica in the quarantine can be purged')
+    await new PreservedState({ fs, directory }).remove()
+    await removeSegments({ fs, directory, suffix }, evidence)
+    await this.#removeNoteAndLabel(directory)
+    await fs.syncDirectory(dirname(directory))
+  }
+
+  #directoryFor(stem: string, attempt: number): string {
+    return join(this.#quarantine, attempt === 1 ? stem : `${stem}.${attempt}`)
+  }
+
+  async #removeNoteAndLabel(directory: string): Promise<void> {
+    const { fs } = this.storage
+    for (const name of [NOTE_FILE, UNFINISHED_NOTE_FILE, LABEL_FILE]) await fs.remove(join(directory, name))
+    await fs.removeIfEmpty(directory)
+  }
+
+  #logQuarantined(directory: string, { context, reason }: Note): void {
+    this.storage.log[reason === 'superseded' ? 'warn' : 'info'](
       { context, reason, directory },
       'moved event files to quarantine; see "myelin quarantine list"'
     )
   }
 
-  /**
-   * Quarantines a replica's whole labeled directory with a rename. This works even if the disk is too full to write a metadata file.
-   * Returns false, and changes nothing, if the directory holds anything other than event files and the label.
-   */
-  async admitDirectory(directory: string, id: string): Promise<boolean> {
-    const { fs, log } = this.options
-    const target = join(this.options.directory, SIBLING_PREFIX + id)
-    const isPlain = (await fs.list(directory)).length === (await this.eventFiles(directory)).length + 1
-    if (!isPlain || (await fs.exists(target))) return false
-    await fs.rename(directory, target)
-    await fs.syncDirectory(this.options.directory)
-    log.info({ directory: target }, 'moved event files to quarantine; see "myelin quarantine list"')
-    return true
-  }
-
-  /** Converts the directories in which earlier releases kept superseded files into quarantine entries. */
-  async adoptLegacyDirectories(): Promise<void> {
-    const { fs, directory } = this.options
-    for (const name of await fs.list(directory)) {
-      const context = LEGACY_DIRECTORY.exec(name)?.[1]
-      if (context === undefined) continue
-      await this.admit(name, { reason: 'superseded', context }, await this.eventFiles(join(directory, name)))
-      await fs.removeIfEmpty(join(directory, name))
-    }
-  }
-
-  /** Permanently deletes an entry. Its metadata is deleted last, so that an interrupted purge can be retried with the same evidence. */
-  async purge({ directory }: QuarantineEntry, evidence: DeletionEvidence): Promise<void> {
-    const { fs, suffix } = this.options
-    assert(
-      dirname(directory) === this.#root || basename(directory).startsWith(SIBLING_PREFIX),
-      'only quarantine entries can be purged'
-    )
-    await new PreservedState({ fs, directory }).remove()
-    await removeSegments({ fs, directory, suffix }, evidence)
-    await this.removeMetadata(directory)
-    await fs.syncDirectory(dirname(directory))
-  }
-
-  /** Removes an entry's metadata files, and then its directory if that is empty. The directory need not be in the quarantine anymore. */
-  async removeMetadata(directory: string): Promise<void> {
-    const { fs } = this.options
-    for (const name of [METADATA_FILE, UNFINISHED_METADATA_FILE, LABEL_FILE])
-      await fs.remove(join(directory, name))
-    await fs.removeIfEmpty(directory)
-  }
-
-  async #hasUnfinishedEntry(stem: string): Promise<boolean> {
-    const { fs } = this.options
-    for (const id of await fs.list(this.#root))
+  async #hasUnfinished(stem: string): Promise<boolean> {
+    const { fs } = this.storage
+    for (const id of await fs.list(this.#quarantine))
       if (
         `${id}.`.startsWith(`${stem}.`) &&
-        (await fs.exists(join(this.#root, id, UNFINISHED_METADATA_FILE)))
+        (await fs.exists(join(this.#quarantine, id, UNFINISHED_NOTE_FILE)))
       )
         return true
     return false
   }
 
-  async #readSibling(name: string): Promise<QuarantineEntry> {
-    const directory = join(this.options.directory, name)
-    const id = name.slice(SIBLING_PREFIX.length)
-    const label = await readLabelIfIntact({ ...this.options, directory })
-    const { cluster, contextId, member, name: context = id.split('.')[0]! } = label ?? {}
-    const reason = id.split('.').at(-1) as QuarantineReason
-    return { reason, context, cluster, contextId, member, id, directory, atMs: 0, isComplete: true }
+  async #readQuarantined(id: string): Promise<DetachedReplica> {
+    const { fs } = this.storage
+    const directory = join(this.#quarantine, id)
+    const finished = await readJsonFile(fs, join(directory, NOTE_FILE))
+    const note = finished ?? (await readJsonFile(fs, join(directory, UNFINISHED_NOTE_FILE)))
+    const unknown = { reason: 'unclaimed', context: contextNameOf(id), atMs: 0 } as const
+    return { ...unknown, ...note, id, directory, isPurgeable: true, isComplete: finished !== undefined }
   }
 
-  async #read(id: string): Promise<QuarantineEntry> {
-    const { fs } = this.options
-    const directory = join(this.#root, id)
-    const finished = await readJsonFile(fs, join(directory, METADATA_FILE))
-    const note = finished ?? (await readJsonFile(fs, join(directory, UNFINISHED_METADATA_FILE)))
-    const unknown = { reason: 'unclaimed', context: id.split('.')[0]!, atMs: 0 } as const
-    return { ...unknown, ...note, id, directory, isComplete: finished !== undefined }
+  async #readSibling(name: string, id: string): Promise<DetachedReplica> {
+    const directory = join(this.storage.directory, name)
+    const label = await readLabelIfIntact({ ...this.storage, directory })
+    const { cluster, contextId, member, name: context = contextNameOf(id) } = label ?? {}
+    const note = { reason: id.split('.').at(-1) as QuarantineReason, context, cluster, contextId, member }
+    return { ...note, id, directory, atMs: 0, isPurgeable: true, isComplete: true }
+  }
+
+  /** Describes a replica outside the quarantine. Its location gives its reason and name, because release 0.4.0 wrote no note there. */
+  async #readRetained(directory: string, { reason, context }: Note): Promise<DetachedReplica> {
+    const { fs } = this.storage
+    const isComplete = await new PreservedState({ fs, directory }).isComplete()
+    const note = { atMs: 0, ...(await readJsonFile(fs, join(directory, NOTE_FILE))), context }
+    const actual = reason === 'preserved' && !isComplete ? 'unclaimed' : reason
+    return { ...note, reason: actual, id: basename(directory), directory, isPurgeable: false, isComplete }
   }
 }
 
-/** Returns the quarantine of the event storage that contains `replica.directory`. */
-export function quarantineForReplica(replica: QuarantineOptions): Quarantine {
-  return new Quarantine({ ...replica, directory: dirname(replica.directory) })
+/** Durably writes the note of a detached replica. */
+export function writeNote(
+  { fs, directory }: Pick<StorageLocation, 'fs' | 'directory'>,
+  note: Note & { readonly atMs: number }
+): Promise<void> {
+  return writeJsonFile(fs, join(directory, NOTE_FILE), note)
 }
 
-/** Moves files from a replica's directory to quarantine. The directory's label determines which context is recorded as their owner. */
+/** Returns the detached replicas in the event storage that contains `replica.directory`. */
+export function detachedBeside(replica: StorageLocation): DetachedReplicas {
+  return new DetachedReplicas({ ...replica, directory: dirname(replica.directory) })
+}
+
+/** Returns a note for files from a replica's directory. The directory's label determines which context is recorded as their owner. */
+export async function noteFromLabel(replica: StorageLocation, reason: QuarantineReason): Promise<Note> {
+  const { cluster, contextId, member, name } = (await readLabel(replica)) ?? {}
+  return { reason, context: name ?? contextNameOf(basename(replica.directory)), cluster, contextId, member }
+}
+
+/** Moves files from a replica's directory to the quarantine. */
 export async function quarantineFiles(
-  replica: QuarantineOptions,
+  replica: StorageLocation,
   reason: QuarantineReason,
   files: readonly string[]
 ): Promise<void> {
   if (files.length === 0) return
-  const stem = basename(replica.directory)
-  const { cluster, contextId, member, name } = (await readLabel(replica)) ?? {}
-  const context = name ?? stem.replace(/^context\./, '').split('.')[0]!
-  const note = { reason, context, cluster, contextId, member }
-  await quarantineForReplica(replica).admit(`${stem}.${reason}`, note, files)
+  const stem = `${basename(replica.directory)}.${reason}`
+  await detachedBeside(replica).quarantineFiles(stem, await noteFromLabel(replica, reason), files)
+}
+
+function contextNameOf(directoryName: string): string {
+  return directoryName.replace(/^context\./, '').split('.')[0]!
 }

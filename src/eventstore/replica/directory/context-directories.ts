@@ -1,6 +1,10 @@
 import { basename, join, sep } from 'node:path'
-import { type FileSystem, parseSegmentFileName, StorageIoError } from '../../../storage/index.js'
-import { isStagingDirectory, REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
+import {
+  type FileSystem,
+  parseSegmentFileName,
+  STAGING_DIRECTORY,
+  StorageIoError
+} from '../../../storage/index.js'
 import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './replica-label.js'
 
@@ -16,6 +20,12 @@ export interface ContextDirectoriesOptions {
 /** Suffix of the event files in a backup, regardless of the suffix that the node is configured with. */
 export const BACKUP_SUFFIX = '.events'
 
+/** Subdirectory of a context's directory. To replace lost offloaded segments, operators copy event files from a backup into it. */
+export const RESTORED_DIRECTORY = 'restored'
+
+/** Subdirectory of a context's directory, in which release 0.4.0 kept the preserved store of a rejoining member. */
+export const RETURNED_DIRECTORY = 'returned'
+
 /** Parses the first token from the name of an event file that has `suffix` or `BACKUP_SUFFIX`. Returns undefined for any other name. */
 export function parseEventFileName(name: string, suffix: string): number | undefined {
   return parseSegmentFileName(name, suffix) ?? parseSegmentFileName(name, BACKUP_SUFFIX)
@@ -27,6 +37,22 @@ const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
 /** Returns the generation of a context directory: 1 for the first context with its name, 2 for `orders.2`, and so on. */
 export function directoryGeneration(directory: string): number {
   return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
+}
+
+/** Lists the existing directories of all contexts that have had this name, newest first. */
+export async function listGenerations(
+  { fs, directory }: Pick<ContextDirectoriesOptions, 'fs' | 'directory'>,
+  context: string
+): Promise<string[]> {
+  return (await fs.list(directory))
+    .filter(name => name.includes(context) && DIRECTORY_NAME.exec(name)?.[1] === context)
+    .sort((a, b) => directoryGeneration(b) - directoryGeneration(a))
+    .map(name => join(directory, name))
+}
+
+/** Returns the directory into which a context's backup is restored. The files stay there until the context is created. */
+export function restoreTarget({ directory }: { readonly directory: string }, context: string): string {
+  return join(directory, `${context}.from.backup`)
 }
 
 /**
@@ -64,15 +90,6 @@ export class ContextDirectories {
     return (await this.#isAvailable(own, names)) ? found(own, names) : found(other, [])
   }
 
-  /** Lists the existing directories of all contexts that have had this name, newest first. */
-  async listGenerations(context: string): Promise<string[]> {
-    const { fs, directory } = this.options
-    return (await fs.list(directory))
-      .filter(name => name.includes(context) && DIRECTORY_NAME.exec(name)?.[1] === context)
-      .sort((a, b) => directoryGeneration(b) - directoryGeneration(a))
-      .map(name => join(directory, name))
-  }
-
   /**
    * Reads the replica label of each directory whose name passes `filter`. `isPreserved` is set if the directory holds a preserved store.
    * I/O errors are passed to `onUnreadable` with the directory name. Without that callback, an I/O error rejects the promise.
@@ -98,11 +115,6 @@ export class ContextDirectories {
     return labels
   }
 
-  /** Returns the directory into which a context's backup is restored. The files stay there until the context is created. */
-  restoreTarget(context: string): string {
-    return join(this.options.directory, `${context}.from.backup`)
-  }
-
   async holdsEvents(path: string): Promise<boolean> {
     return (await this.options.fs.list(path)).some(name => this.#isSegment(name))
   }
@@ -112,8 +124,8 @@ export class ContextDirectories {
     const { fs } = this.options
     const isOfReplica = (name: string) =>
       this.#isSegment(name) ||
-      isStagingDirectory(name) ||
-      [PRESERVED_DIRECTORY, REUSABLE_DIRECTORY].includes(name)
+      STAGING_DIRECTORY.test(name) ||
+      [PRESERVED_DIRECTORY, RETURNED_DIRECTORY].includes(name)
     if (names.some(isOfReplica)) return true
     if (names.length > 0 || this.#isUsed(path)) return false
     return !(await fs.exists(path)) || fs.isDirectory(path)

@@ -13,18 +13,18 @@ import {
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextState } from '../../core/context-state.js'
 import type { ContextDefinition, ContextRef, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
+import { findPlaceholderTokens } from '../../core/placeholders.js'
 import type { RecoverableEvents, RepairSources } from '../../core/repair-sources.js'
-import type { SpareSegments } from '../detached/detached-reader.js'
-import type { QuarantineOptions } from '../detached/detached-replicas.js'
+import { formatRanges, mergeRanges, subtractRanges } from '../../core/token-ranges.js'
+import type { DetachedReader } from '../detached/detached-reader.js'
+import type { StorageLocation } from '../detached/detached-replicas.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-directories.js'
 import { OfflineReplicaFiles, type OfflineReplicaFilesOptions } from './offline-replica-files.js'
 import type { OnlineReplicaFiles } from './online-replica-files.js'
-import { findPlaceholderTokens } from './placeholders.js'
 import { RepairDirectories, type RepairDirectory } from './repair-directories.js'
 import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
 import { Repairer } from './repairer.js'
 import { Scrubber } from './scrubber.js'
-import { formatRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 import {
   acceptSegmentLoss,
   findRecoverableRanges,
@@ -35,7 +35,7 @@ import {
 export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly deps: CoreDeps
   readonly checkpointer: Checkpointer
-  readonly spare: Pick<SpareSegments, 'sources'>
+  readonly detachedReader: Pick<DetachedReader, 'sources'>
   /** Returns the files of all running replicas. */
   readonly open: () => OnlineReplicaFiles[]
 }
@@ -110,16 +110,16 @@ export class IntegrityManager {
     return this.#find(context)?.source
   }
 
-  /** Returns all sources that a repair of the context can use, in order of preference: `directories`, spare files, then other members. */
+  /** Returns all sources that a repair of the context can use, in order of preference: `directories`, detached replicas, other members. */
   async repairSources(context: ContextRef, directories: readonly string[] = []): Promise<RepairSources> {
-    const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
+    const detached = await this.options.detachedReader.sources(context.name).catch((error: unknown) => {
       this.options.deps.log.warn(
         { context: context.name, error },
-        'failed to list spare event files for a repair'
+        'failed to list detached replicas for a repair'
       )
       return []
     })
-    return this.#withPeers(context, directories, spare)
+    return this.#withPeers(context, directories, detached)
   }
 
   async hasEventFiles(directories: readonly string[]): Promise<boolean> {
@@ -140,7 +140,7 @@ export class IntegrityManager {
   async repairClosedReplica(
     definition: ContextDefinition,
     options: Pick<OfflineReplicaFilesOptions, 'expected' | 'reopen'> & {
-      readonly location: QuarantineOptions
+      readonly location: StorageLocation
     }
   ): Promise<boolean> {
     const { group } = definition
@@ -306,10 +306,10 @@ export class IntegrityManager {
   #withPeers(
     context: ContextRef,
     directories: readonly string[],
-    spare: readonly RecordSource[] = []
+    detached: readonly RecordSource[] = []
   ): RepairSources {
     const peers = this.peers(context)
-    return { ...peers, records: [...this.#directorySources(directories), ...spare, ...peers.records] }
+    return { ...peers, records: [...this.#directorySources(directories), ...detached, ...peers.records] }
   }
 
   #directorySources(directories: readonly string[]): RecordSource[] {

@@ -13,6 +13,7 @@ import { scanFrames } from '../../core/append/transaction-scan.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import { decodeRun } from '../../core/index/extent-index.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
+import { type LostEventIdentity, placeholderFrames } from '../../core/placeholders.js'
 import {
   BUCKET_BYTES,
   bucketForContext,
@@ -20,9 +21,8 @@ import {
   decodeSortable,
   KeyKind
 } from '../../core/state/keys.js'
-import { type LostEventIdentity, placeholderFrames } from './placeholders.js'
+import { subtractRanges } from '../../core/token-ranges.js'
 import type { PlaceholderScope } from './repairable-files.js'
-import { subtractRanges } from './token-ranges.js'
 
 export interface PlaceholderOptions extends Pick<CoreDeps, 'fs' | 'store'> {
   readonly keySpace: number

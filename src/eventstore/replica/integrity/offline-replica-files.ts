@@ -19,12 +19,12 @@ import type { ContextDefinition, CoreDeps } from '../../core/event-store-options
 import type { RepairSources } from '../../core/repair-sources.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import { type QuarantineOptions, quarantineFiles } from '../detached/detached-replicas.js'
+import { quarantineFiles, type StorageLocation } from '../detached/detached-replicas.js'
 import { planPlaceholders } from './lost-events.js'
 import type { PlaceholderRebuildOptions, RepairableFiles } from './repairable-files.js'
 
 export interface OfflineReplicaFilesOptions
-  extends QuarantineOptions,
+  extends StorageLocation,
     Pick<CoreDeps, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer

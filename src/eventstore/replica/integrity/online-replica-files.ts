@@ -4,10 +4,10 @@ import { ServerError } from '../../../wire/index.js'
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextStore } from '../../core/context-store.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
+import { findPlaceholderTokens } from '../../core/placeholders.js'
 import type { RepairSources } from '../../core/repair-sources.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import { planPlaceholders } from './lost-events.js'
-import { findPlaceholderTokens } from './placeholders.js'
 import type { PlaceholderRebuildOptions, RepairableFiles } from './repairable-files.js'
 
 /** The event files of a running replica. */

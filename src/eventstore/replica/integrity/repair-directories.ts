@@ -2,7 +2,7 @@ import type { KeyValueStore, TokenRange } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { RecoverableEvents } from '../../core/repair-sources.js'
 import { KeyKind, writeKey } from '../../core/state/keys.js'
-import { intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
+import { intersectRanges, mergeRanges, subtractRanges } from '../../core/token-ranges.js'
 
 /** A directory, such as a backup, that an operator has given as a repair source. Stored as JSON. */
 export interface RepairDirectory {

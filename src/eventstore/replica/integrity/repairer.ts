@@ -3,8 +3,8 @@ import { StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import type { RepairSources } from '../../core/repair-sources.js'
+import { formatRanges } from '../../core/token-ranges.js'
 import type { RepairableFiles } from './repairable-files.js'
-import { formatRanges } from './token-ranges.js'
 import { repairSegment } from './unverified-repair.js'
 
 /** A repair can take minutes, and each request that waits behind it holds its memory. */

@@ -8,10 +8,10 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import { isPlaceholder } from '../../core/placeholders.js'
 import type { RepairSources } from '../../core/repair-sources.js'
-import { isPlaceholder } from './placeholders.js'
+import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from '../../core/token-ranges.js'
 import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
-import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from './token-ranges.js'
 
 // A segment file with placeholders cannot match the checksum in its manifest entry, so its other records cannot be verified. The repairs in
 // this module must therefore exclude every source that has a different history or holds erased content (ADR 28).
@@ -126,14 +126,14 @@ interface RepairTarget {
 }
 
 /**
- * Returns the trustworthy sources, and throws if any source contradicts the replica. Spare directories may hold a different history, so
+ * Returns the trustworthy sources, and throws if any source contradicts the replica. Detached replicas may hold a different history, so
  * they are used only if an operator specifies them.
  */
 async function chooseSources(target: RepairTarget, sources: RepairSources): Promise<RecordSource[]> {
   await sources.excludeForked()
   const version = target.replica.expected(target.segment)?.version ?? 0
   const chosen: RecordSource[] = []
-  for (const source of sources.records.filter(({ origin }) => origin !== 'spare')) {
+  for (const source of sources.records.filter(({ origin }) => origin !== 'detached')) {
     if (version > 0 && !(await hasVersion(source, target, version))) continue
     const token = await findContradiction(source, target)
     if (token !== undefined) throw contradictionError(source, target, token)

@@ -3,7 +3,11 @@ import { REPLACE_NODE_ADVICE, StorageCorruptionError } from '../../../storage/in
 import type { Checkpointer } from '../../core/checkpointer.js'
 import { LOG_START } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
-import { type ContextDirectories, directoryGeneration } from '../directory/context-directories.js'
+import {
+  type ContextDirectories,
+  directoryGeneration,
+  listGenerations
+} from '../directory/context-directories.js'
 import { PreservedState } from '../directory/preserved-state.js'
 import { LABEL_FILE } from '../directory/replica-label.js'
 import { unknownEventsError } from './event-recovery.js'
@@ -26,7 +30,7 @@ export async function adoptOrphanedDirectory(
   // A member of a multi-node group gets its events from the leader, never from a directory that it finds on disk.
   if (!isNew || !recoveredLog.isSingleMember(LOG_START)) return
   const own = await directories.resolve(directory)
-  for (const other of await directories.listGenerations(name)) {
+  for (const other of await listGenerations({ fs, directory: dirname(own) }, name)) {
     if (!(await directories.holdsEvents(other))) continue
     if (other === own) return
     // A directory of an earlier generation does not imply lost metadata, because a deleted context may have left it behind.

@@ -1,100 +1,50 @@
-import { join } from 'node:path'
-import {
-  parseSegmentFileName,
-  removeSegments,
-  type SegmentSummary,
-  type TokenRange,
-  VirtualSegments
-} from '../../../storage/index.js'
-import {
-  type QuarantineOptions,
-  quarantineFiles,
-  quarantineForReplica
-} from '../detached/detached-replicas.js'
+import { basename, join } from 'node:path'
+import type { Checkpointer } from '../../core/checkpointer.js'
+import type { ContextRef, CoreDeps } from '../../core/event-store-options.js'
+import type { ContextCheckpoint } from '../../core/state-schema.js'
+import { detachedBeside, noteFromLabel, type StorageLocation } from '../detached/detached-replicas.js'
+import { RETURNED_DIRECTORY } from '../directory/context-directories.js'
 import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
-import { REUSABLE_DIRECTORY } from '../transfer/segment-install.js'
-
-export interface ReusableFiles {
-  readonly directory: string
-  readonly segments: readonly SegmentSummary[]
-  readonly offloaded: ReadonlySet<number>
-}
+import { finishInstall } from '../transfer/segment-install.js'
 
 /**
- * *Reusable files* are the verified event files of a preserved store whose node is rejoining the context. Their history matches the
- * leader's. The node starts with no data, like any new member, and its first state transfer reuses these files. The files are kept intact
- * until the transferred state is installed, because they may be the last copy of old events.
+ * Quarantines the preserved store that release 0.4.0 kept for a member's first state transfer, if there is one. That release renamed the
+ * state to `returned`, moved the event files in, and took some of them back when it installed the transfer. It may have stopped at any
+ * point. The replica must not be open. Safe to retry after a crash.
  */
-export class ReusableSegments {
-  readonly #state: PreservedState
-
-  constructor(private readonly location: QuarantineOptions) {
-    this.#state = new PreservedState(location, REUSABLE_DIRECTORY)
+export async function quarantineReturnedFiles(
+  replica: StorageLocation & Pick<CoreDeps, 'sequencer'> & { readonly checkpointer: Checkpointer },
+  { group }: ContextRef
+): Promise<void> {
+  const { fs, directory, checkpointer, sequencer } = replica
+  const returned = new PreservedState(replica, RETURNED_DIRECTORY)
+  if ((await fs.list(returned.path)).length === 0) return
+  const detached = detachedBeside(replica)
+  const note = await noteFromLabel(replica, 'replaced')
+  const stem = `${basename(directory)}.${note.reason}`
+  const isRemoving = checkpointer.isBeingRemoved(group)
+  const newest = isRemoving ? undefined : checkpointer.newest(group)
+  if (newest !== undefined) await finishInstall(replica, newest.payload as ContextCheckpoint)
+  if (isRemoving || newest?.position.index || sequencer.recoveredLog?.lastIndex(group)) {
+    // The member has received a newer state. The stem is that of 0.4.0, so that this finishes a move which that release began.
+    await detached.quarantineFiles(stem, note, await detached.eventFiles(returned.path))
+    return returned.remove()
   }
 
-  /** Atomically turns the preserved store into reusable files. `moveEventFiles` must be called next. */
-  async begin(): Promise<void> {
-    await this.release()
-    await this.#rename(PRESERVED_DIRECTORY, REUSABLE_DIRECTORY)
-  }
-
-  /** Moves the event files into `returned`, so that the new context starts empty. Idempotent. Has no effect until `begin` has run. */
-  async moveEventFiles(): Promise<void> {
-    if (await this.#state.isComplete()) await this.#move(this.location.directory, this.#state.path)
-  }
-
-  /** Turns the files back into a preserved store. Used when the member is removed before it has received any data. */
-  async undo(): Promise<void> {
-    if (!(await this.#state.isComplete())) return
-    await this.#move(this.#state.path, this.location.directory)
-    await this.#rename(REUSABLE_DIRECTORY, PRESERVED_DIRECTORY)
-  }
-
-  async find(): Promise<ReusableFiles | undefined> {
-    if (!(await this.#state.isComplete())) return undefined
-    const { segments } = await this.#state.manifest()
-    const offloaded = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))
-    return { directory: this.#state.path, segments, offloaded }
-  }
-
-  /**
-   * Returns the summary of a file that would hold exactly this token range. Returns undefined if any file in the range has a version below
-   * `versionMin`, which can happen if a transformation was in progress when the store was preserved.
-   */
-  async describeRewritten([from, to]: TokenRange, versionMin: number): Promise<SegmentSummary | undefined> {
-    const { directory, segments = [] } = (await this.find()) ?? {}
-    const holding = segments.filter(({ segment, nextToken }) => segment < to && from < nextToken)
-    if (holding.length === 0 || holding.some(({ version = 0 }) => version < versionMin)) return undefined
-    return VirtualSegments.inDirectory(this.location.fs, directory!, [this.location.suffix]).describe(
-      from,
-      to
-    )
-  }
-
-  /** Quarantines the files that no transfer has reused. They are not deleted, because the leader may have only stubs for them. */
-  async release(): Promise<void> {
-    const files = await quarantineForReplica(this.location).eventFiles(this.#state.path)
-    await quarantineFiles(this.location, 'replaced', files)
-    await this.#state.remove()
-  }
-
-  /** Permanently deletes the files, because an operator has deleted the context. */
-  async erase(): Promise<void> {
-    await removeSegments({ ...this.location, directory: this.#state.path }, { kind: 'ordered' })
-    await this.#state.remove()
-  }
-
-  async #rename(from: string, to: string): Promise<void> {
-    const { fs, directory } = this.location
-    await fs.rename(join(directory, from), join(directory, to))
-    await fs.syncDirectory(directory)
-  }
-
-  async #move(from: string, to: string): Promise<void> {
-    const { fs, suffix } = this.location
-    for (const name of await fs.list(from))
-      if (parseSegmentFileName(name, suffix) !== undefined) await fs.rename(join(from, name), join(to, name))
+  const eventFilesIn = async (path: string) => (await detached.eventFiles(path)).map(file => basename(file))
+  const move = async (names: readonly string[], from: string, to: string) => {
+    await fs.createDirectory(to)
+    for (const name of names) await fs.rename(join(from, name), join(to, name))
     await fs.syncDirectory(to)
     await fs.syncDirectory(from)
   }
+  const [rest, moved] = [await eventFilesIn(directory), await eventFilesIn(returned.path)]
+  const state = (await fs.list(returned.path)).filter(
+    name => name !== PRESERVED_DIRECTORY && !moved.includes(name)
+  )
+  // A member that has received nothing has no event files of its own, so any that it has are the rest of the store.
+  if ((await returned.isComplete()) && !rest.some(name => moved.includes(name)))
+    await move(rest, directory, returned.path)
+  await move(state, returned.path, join(returned.path, PRESERVED_DIRECTORY))
+  await detached.quarantineDirectory(returned.path, stem, { ...note, atMs: 0 })
 }

@@ -4,6 +4,7 @@ import type { ContextDefinition, CoreDeps } from '../../core/event-store-options
 import type { KeySpacePurger } from '../../core/state/purge.js'
 import { readLabel } from '../directory/replica-label.js'
 import { replayOnlySequencer } from '../recovery/replay-only.js'
+import { quarantineReturnedFiles } from '../recovery/returned-files.js'
 import type { RunningContext } from '../running-context.js'
 import type { UnavailableContexts } from '../unavailable-contexts.js'
 import { writePreservedStore } from './preserve.js'
@@ -43,8 +44,8 @@ export class ContextRemoval {
     await this.#halt(definition)
     await this.deps.files.requireMounted(definition)
     if (this.deps.unavailable.is('failed', definition)) await this.#writeOutLog(definition, 0)
-    const { checkpointer, core, files } = this.deps
-    await writePreservedStore(definition, { ...core, ...(await files.locate(definition)), checkpointer })
+    const { files } = this.deps
+    await writePreservedStore(definition, await files.locate(definition))
     await this.#remove(definition, () => files.removeIfNothingPreserved(definition))
   }
 
@@ -108,6 +109,7 @@ export class ContextRemoval {
     await this.deps.closeContext(definition, async () => sequencer.halt?.(group))
     const newest = this.deps.checkpointer.newest(group)
     if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
+    await quarantineReturnedFiles(await this.deps.files.locate(definition), definition)
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
@@ -117,7 +119,6 @@ export class ContextRemoval {
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.deps.running(definition)?.store.closeStreams()
       await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))
-      await this.deps.files.undoReuseOffer(definition)
       await this.#removeState(definition, disposeOfFiles)
     })
     this.deps.unavailable.clear(definition)

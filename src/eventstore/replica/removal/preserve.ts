@@ -7,9 +7,8 @@ import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
 import { bucketRange, initialKeySpace } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type { QuarantineOptions } from '../detached/detached-replicas.js'
+import { type StorageLocation, writeNote } from '../detached/detached-replicas.js'
 import { PreservedState } from '../directory/preserved-state.js'
-import { ReusableSegments } from '../recovery/returned-files.js'
 import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
 
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
@@ -20,11 +19,11 @@ const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken:
  * Does nothing if this node has no data for the context.
  */
 export async function writePreservedStore(
-  { name, group, contextId, dcb = false }: ContextDefinition,
-  location: QuarantineOptions & CoreDeps & { readonly checkpointer: Checkpointer },
+  { name, group, cluster, contextId, dcb = false }: ContextDefinition,
+  location: StorageLocation & CoreDeps & { readonly checkpointer: Checkpointer },
   target = location.directory
 ): Promise<void> {
-  const { fs, checkpointer, sequencer, store, log, schema } = location
+  const { fs, checkpointer, sequencer, store, clock, log, schema } = location
   const preserved = new PreservedState({ fs, directory: target })
   if (checkpointer.isBeingRemoved(group) || (await preserved.syncIfComplete())) return
   const newest = checkpointer.newest(group)
@@ -37,7 +36,6 @@ export async function writePreservedStore(
   const { keySpace = initialKeySpace(contextId), installed: _, ...checkpoint } = payload
   await finishInstall(location, payload)
   await removeStagingDirectories(location)
-  await new ReusableSegments(location).release()
   // Retention installs stubs without fsyncing the directory. Fsync it now, so that the manifest matches the files after a power failure.
   if (await location.fs.exists(location.directory)) await location.fs.syncDirectory(location.directory)
   const { entries } = await SegmentManifest.read(location, keySpace, checkpoint.segments.segment)
@@ -51,8 +49,13 @@ export async function writePreservedStore(
       entries: untilCorruption(recoveredLog.entries(group, position.index + 1, logEnd.index))
     }
   )
-  if (target === location.directory)
-    log.info({ context: name, directory: location.directory }, 'event store preserved')
+  if (target !== location.directory) return
+  // The store is complete without its note, whose loss only makes its time unknown, so a failure must not hold up the removal.
+  const note = { reason: 'preserved', context: name, cluster, contextId, atMs: clock.now() } as const
+  await writeNote(location, note).catch((error: unknown) =>
+    log.warn({ context: name, error }, 'failed to write the note of a preserved store')
+  )
+  log.info({ context: name, directory: location.directory }, 'event store preserved')
 }
 
 async function* readKeys(

@@ -8,25 +8,36 @@ import {
   TEMPORARY_FILES,
   type TransactionHeader
 } from '../../../storage/index.js'
-import type { ContextDefinition } from '../../core/event-store-options.js'
+import type { Checkpointer } from '../../core/checkpointer.js'
+import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type { PreservedStores, PreservedStoresOptions } from '../detached/adoption.js'
-import { RESTORED_DIRECTORY } from '../detached/detached-reader.js'
-import type { Quarantine, QuarantineMetadata, QuarantineOptions } from '../detached/detached-replicas.js'
+import type {
+  DetachedReplica,
+  DetachedReplicas,
+  Note,
+  QuarantineReason,
+  StorageLocation
+} from '../detached/detached-replicas.js'
+import {
+  type ContextDirectories,
+  RESTORED_DIRECTORY,
+  RETURNED_DIRECTORY
+} from '../directory/context-directories.js'
 import { PreservedState } from '../directory/preserved-state.js'
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from '../directory/replica-label.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
-import { ReusableSegments } from '../recovery/returned-files.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
 import { writePreservedStore } from './preserve.js'
 
-/** The details of a removal that are recorded in the quarantine metadata. */
-export type RemovalDetails = Pick<QuarantineMetadata, 'reason' | 'member' | 'peers'>
+/** The details of a removal that are recorded in the note. */
+export type RemovalDetails = Pick<Note, 'member' | 'peers'> & { readonly reason: QuarantineReason }
 
-export interface ReplicaFilesOptions extends PreservedStoresOptions {
-  readonly preserved: PreservedStores
-  readonly quarantine: Quarantine
+export interface ReplicaFilesOptions extends CoreDeps {
+  readonly directories: ContextDirectories
+  readonly checkpointer: Checkpointer
+  readonly suffix: string
+  readonly detached: DetachedReplicas
 }
 
 /** Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is idempotent. */
@@ -35,7 +46,7 @@ export class ReplicaFiles {
 
   constructor(private readonly options: ReplicaFilesOptions) {}
 
-  async locate({ directory }: ContextDefinition): Promise<QuarantineOptions> {
+  async locate({ directory }: ContextDefinition): Promise<ReplicaFilesOptions & StorageLocation> {
     return { ...this.options, directory: await this.options.directories.resolve(directory) }
   }
 
@@ -89,26 +100,33 @@ export class ReplicaFiles {
     )
   }
 
-  /** Turns a member's reusable files back into a preserved store if it has not received any data. Must run before its state is deleted. */
-  async undoReuseOffer(definition: ContextDefinition): Promise<void> {
-    if (this.options.checkpointer.isBeingRemoved(definition.group)) return
-    await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
+  /**
+   * Moves a preserved or restored store to the quarantine, because this node is joining a context of that name and receives its events from
+   * the leader. With an owner in `note`, the store is purged once the members have attested its events, or when that context is deleted.
+   */
+  async quarantineStore({ directory, atMs }: DetachedReplica, stem: string, note: Note): Promise<void> {
+    const { fs, detached } = this.options
+    await fs.removeIfEmpty(join(directory, RESTORED_DIRECTORY))
+    await this.#clear({ ...this.options, directory })
+    await detached.quarantineDirectory(directory, stem, { ...note, atMs })
   }
 
   /** Permanently deletes a replica's files. If `isCertain` is false, the event files may belong to another context, and are kept. */
   async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
-    const { directories, quarantine, log } = this.options
+    const { directories, detached, log } = this.options
     const replica = await this.locate(definition)
     const { directory } = replica
-    // Purge unfinished entries here: they can no longer be finished, and the quarantine cleanup purges only finished entries.
-    for (const entry of await quarantine.listForContext(definition))
-      if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
-        await quarantine.purge(entry, { kind: 'ordered' })
+    // Purge incomplete replicas here: they can no longer be completed, and the quarantine cleanup purges only complete ones.
+    for (const begun of await detached.listQuarantinedOf(definition))
+      if (!begun.isComplete && begun.contextId !== undefined && begun.cluster === definition.cluster)
+        await detached.purge(begun, { kind: 'ordered' })
     if (await new PreservedState(replica).isComplete()) return
     if (isCertain) {
-      await new ReusableSegments(replica).erase()
-      for (const path of [join(directory, RESTORED_DIRECTORY), directory])
+      const returned = { ...replica, directory: join(directory, RETURNED_DIRECTORY) }
+      for (const path of [returned.directory, join(directory, RESTORED_DIRECTORY), directory])
         await removeSegments({ ...replica, directory: path }, { kind: 'ordered' })
+      await new PreservedState(returned).remove()
+      await new PreservedState(replica, RETURNED_DIRECTORY).remove()
       await this.#clear(replica)
       return
     }
@@ -131,28 +149,27 @@ export class ReplicaFiles {
   }
 
   /**
-   * Writes a stopped replica's state into a new quarantine entry, so that the replica can be restored with its snapshots, schedules and
-   * tags. Returns a function that moves the event files into the entry. Call that function once the group is marked as being removed.
+   * Writes a stopped replica's state into the quarantine, so that the replica can be restored with its snapshots, schedules and
+   * tags. Returns a function that moves the event files there too. Call that function once the group is marked as being removed.
    */
   async prepareQuarantine(
     definition: ContextDefinition,
     { isCertain, ...removal }: RemovalDetails & { readonly isCertain: boolean }
   ): Promise<() => Promise<void>> {
-    const { quarantine, log } = this.options
+    const { detached, log } = this.options
     const { name: context, cluster, contextId } = definition
-    await this.undoReuseOffer(definition)
     const replica = await this.locate(definition)
     if (await new PreservedState(replica).syncIfComplete()) return async () => {}
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
-    const files = await quarantine.eventFiles(replica.directory)
+    const files = await detached.eventFiles(replica.directory)
     // A replica without events is worth saving only if it was superseded. Its peers may then lack some of its data, such as a schedule.
     const shouldKeepState = isCertain && (files.length > 0 || removal.reason === 'superseded')
     if (shouldKeepState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
       let target: string | undefined
       try {
-        target = await quarantine.begin(stem, note, files)
-        await writePreservedStore(definition, { ...this.options, ...replica }, target)
+        target = await detached.begin(stem, note, files)
+        await writePreservedStore(definition, replica, target)
       } catch (error) {
         // Continue without saving the state, since the other members have it too. The removal must succeed, because operators remove a
         // member precisely to free a disk or to replace a corrupt replica.
@@ -165,26 +182,25 @@ export class ReplicaFiles {
       }
     }
     return async () => {
-      await new ReusableSegments(replica).release()
       await this.#removeDerived(replica)
-      await quarantine
-        .admit(stem, note, await quarantine.eventFiles(replica.directory))
+      await detached
+        .quarantineFiles(stem, note, await detached.eventFiles(replica.directory))
         .catch(async (error: unknown) => {
           if (!(error instanceof StorageFullError) || !isCertain) throw error
-          if (!(await quarantine.admitDirectory(replica.directory, `${stem}.${removal.reason}`))) throw error
+          if (!(await detached.quarantineWithoutNote(replica.directory, stem, note))) throw error
         })
       await removeLabel(replica)
     }
   }
 
   /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
-  async #clear(replica: QuarantineOptions): Promise<void> {
+  async #clear(replica: StorageLocation): Promise<void> {
     await this.#removeDerived(replica)
     await removeLabel(replica)
   }
 
   /** Removes indexes and temporary files. */
-  async #removeDerived(replica: QuarantineOptions): Promise<void> {
+  async #removeDerived(replica: StorageLocation): Promise<void> {
     await removeStagingDirectories(replica)
     await this.options.schema.removeFiles(replica)
     if (await replica.fs.isDirectory(replica.directory))

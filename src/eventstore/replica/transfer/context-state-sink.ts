@@ -8,7 +8,6 @@ import type { ContextState } from '../../core/context-state.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type { ReusableFiles } from '../recovery/returned-files.js'
 import { decodeChunk } from './chunks.js'
 import { requireSameHistory } from './history-check.js'
 import { decodeManifest, encodeInventory, type TransferManifest } from './manifest.js'
@@ -24,8 +23,6 @@ export interface StagedTransfer {
 export interface ContextStateSinkOptions {
   /** The current state, which the received state will replace. */
   readonly current: ContextState
-  /** If set, the transfer reuses these files instead of the files of `current`. */
-  readonly returned: ReusableFiles | undefined
   readonly staging: StagedTransfer
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
@@ -66,19 +63,18 @@ export class ContextStateSink implements StateSink {
   async #begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
-    const { current, returned, staging } = this.options
+    const { current, staging } = this.options
     const { contextId } = current.options
     if (manifest.contextId !== contextId) {
       const what = `A peer offered the state of context ${manifest.contextId}, but context ${contextId} was expected`
       throw new ServerError('AXONIQ-2200', what)
     }
     const { retention, integrity } = current.segments
-    const isOffloaded = (segment: number) =>
-      returned?.offloaded.has(segment) ?? retention.isOffloaded(segment)
-    const all = returned?.segments ?? (await this.#flushedSegments())
+    const isOffloaded = (segment: number) => retention.isOffloaded(segment)
+    const all = await this.#flushedSegments()
     const own = all.filter(
       mine =>
-        (returned !== undefined || !integrity.isCorrupt(mine.segment)) &&
+        !integrity.isCorrupt(mine.segment) &&
         (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
     )
     const stubs = chooseStubs(manifest, all, isOffloaded)

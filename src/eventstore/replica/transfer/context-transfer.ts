@@ -8,7 +8,6 @@ import type { ContextState } from '../../core/context-state.js'
 import { alternateKeySpace, initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import type { PinnedContext } from '../backup/pinned-state.js'
-import { ReusableSegments } from '../recovery/returned-files.js'
 import { ContextStateSink, type StagedTransfer } from './context-state-sink.js'
 import { ContextStateSource } from './context-state-source.js'
 import { decodeManifest } from './manifest.js'
@@ -137,11 +136,9 @@ export class ContextTransfer implements StateTransfer {
   async openSink(): Promise<StateSink> {
     this.#assertReady()
     this.#assertNoSink()
-    const returned = await new ReusableSegments(this.context.state.options).find()
-    const staging = await this.#openStaging(returned?.directory)
+    const staging = await this.#openStaging()
     const sink = new ContextStateSink({
       current: this.context.state,
-      returned,
       staging,
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
@@ -192,7 +189,7 @@ export class ContextTransfer implements StateTransfer {
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
   }
 
-  async #openStaging(ownDirectory: string | undefined): Promise<StagedTransfer> {
+  async #openStaging(): Promise<StagedTransfer> {
     this.#discardTimer?.cancel()
     await this.context.purged()
     await this.#discards.idle()
@@ -202,7 +199,7 @@ export class ContextTransfer implements StateTransfer {
     const incoming = stagingDirectoryName(nextStagingNumber(newest?.installed))
     const { store, schema } = state.options
     this.#staging = {
-      segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
+      segments: new SegmentStaging({ ...state.options, incoming }),
       state: new StateStaging(store, schema.keyKinds, alternateKeySpace(state.keySpace), this.options.purge)
     }
     return this.#staging

@@ -12,10 +12,8 @@ import {
   unlinkEventFile
 } from '../../../storage/index.js'
 import type { InstalledSegments } from '../../core/state-schema.js'
-import { type QuarantineOptions, quarantineFiles } from '../detached/detached-replicas.js'
-
-/** Subdirectory of a context's directory. When a node rejoins the context, the files of its preserved store are kept here for reuse. */
-export const REUSABLE_DIRECTORY = 'returned'
+import { quarantineFiles, type StorageLocation } from '../detached/detached-replicas.js'
+import { RETURNED_DIRECTORY } from '../directory/context-directories.js'
 
 const INCOMING = 'incoming-'
 
@@ -34,7 +32,7 @@ export function nextStagingNumber(installed: InstalledSegments | undefined): num
  * already durable, so this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
-  location: QuarantineOptions,
+  location: StorageLocation,
   { installed, segments }: { readonly installed?: InstalledSegments; readonly segments: SegmentCheckpoint }
 ): Promise<void> {
   if (installed === undefined) return
@@ -46,8 +44,8 @@ export async function finishInstall(
   const arriving = new Map<number, string>()
   for (const segment of await tokensIn(installed.directory))
     arriving.set(segment, pathOf(segment, installed.directory))
-  for (const segment of installed.returned === undefined ? [] : await tokensIn(REUSABLE_DIRECTORY))
-    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, REUSABLE_DIRECTORY))
+  for (const segment of installed.returned === undefined ? [] : await tokensIn(RETURNED_DIRECTORY))
+    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, RETURNED_DIRECTORY))
 
   const own = await tokensIn('')
   const retained = new Set(installed.segments.filter(segment => !arriving.has(segment)))
@@ -85,11 +83,7 @@ async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
 /** Removes the staging directories of finished and interrupted transfers. */
 export async function removeStagingDirectories({ fs, directory, suffix }: SegmentDirectory): Promise<void> {
   for (const name of await fs.list(directory)) {
-    if (isStagingDirectory(name))
+    if (STAGING_DIRECTORY.test(name))
       await removeSegments({ fs, directory: join(directory, name), suffix }, { kind: 'staging' })
   }
-}
-
-export function isStagingDirectory(name: string): boolean {
-  return STAGING_DIRECTORY.test(name)
 }

@@ -22,8 +22,6 @@ import type { SegmentChunk } from './chunks.js'
 export interface SegmentStagingOptions extends ContextOptions {
   /** Name of the staging directory within the context's directory. Events are never served from it. */
   readonly incoming: string
-  /** The location of this node's own files, if they are not in the context's directory. */
-  readonly ownDirectory?: string | undefined
 }
 
 interface StagedFile {
@@ -117,14 +115,7 @@ export class SegmentStaging {
     await this.close()
     await this.options.fs.syncDirectory(this.#directory)
     await this.options.fs.syncDirectory(this.options.directory)
-    const { incoming, ownDirectory } = this.options
-    const segments = this.offered.map(({ segment }) => segment)
-    const returned = ownDirectory && {
-      returned: segments.filter(
-        (segment, manifestIndex) => this.#own.has(manifestIndex) && !this.#stubs.includes(segment)
-      )
-    }
-    return { directory: incoming, segments, ...returned }
+    return { directory: this.options.incoming, segments: this.offered.map(({ segment }) => segment) }
   }
 
   async close(): Promise<void> {
@@ -171,7 +162,8 @@ export class SegmentStaging {
   async #copyOwn(offered: SegmentSummary, mine: SegmentSummary): Promise<void> {
     const length = Math.min(mine.dataLength, offered.dataLength)
     if (length === 0 || mine.version !== offered.version) return
-    const source = await this.options.fs.open(this.#ownPath(offered.segment), 'read')
+    const { fs, directory, suffix } = this.options
+    const source = await fs.open(join(directory, segmentFileName(offered.segment, suffix)), 'read')
     try {
       const file = await this.#openFile(offered.segment)
       const staged = this.#stagedFile(offered.segment)
@@ -269,11 +261,6 @@ export class SegmentStaging {
 
   #path(segment: number): string {
     return join(this.#directory, segmentFileName(segment, this.options.suffix))
-  }
-
-  #ownPath(segment: number): string {
-    const { directory, ownDirectory = directory, suffix } = this.options
-    return join(ownDirectory, segmentFileName(segment, suffix))
   }
 }
 

@@ -39,7 +39,7 @@ const PATCH_BYTES = 64 * 1024
 export async function rebuildSegment(fs: FileSystem, options: RebuildOptions): Promise<SegmentSummary> {
   const { expected, fill, path } = options
   const isProven = expected.recordsCrc !== undefined && fill === undefined
-  const sources = options.sources.filter(({ origin }) => isProven || origin !== 'spare')
+  const sources = options.sources.filter(({ origin }) => isProven || origin !== 'detached')
   for (let first = 0; ; first++) {
     try {
       const rotated = [...sources.slice(first), ...sources.slice(0, first)]

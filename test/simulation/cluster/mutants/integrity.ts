@@ -22,7 +22,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/replica/integrity/integrity-manager',
-        find: ', ...spare, ...peers.records]',
+        find: ', ...detached, ...peers.records]',
         replace: ']'
       }
     ],

@@ -105,7 +105,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       },
       {
         file: 'src/eventstore/replica/detached/detached-reader',
-        find: 'await this.listDirectories(context)',
+        find: 'await this.#listDirectories(context)',
         replace: '[]'
       }
     ],
@@ -140,7 +140,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/replica/detached/detached-reader',
-        find: 'await this.listDirectories(context)',
+        find: 'await this.#listDirectories(context)',
         replace: '[]'
       }
     ],
@@ -164,7 +164,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-spare-sources',
     description: 'a repair does not read the preserved stores and the quarantine of other nodes',
     patches: [
-      { file: 'src/cluster/repair/cluster-repair', find: '[...records, ...spares]', replace: 'records' }
+      { file: 'src/cluster/repair/cluster-repair', find: '[...records, ...detached]', replace: 'records' }
     ],
     with: ['bitFlips', 'preserve', 'members'],
     isExclusive: true,

@@ -1,4 +1,4 @@
-import type { TokenRange } from '../../../storage/index.js'
+import type { TokenRange } from '../../storage/index.js'
 
 const LISTED_RANGES_MAX = 5
 

@@ -4,9 +4,9 @@ import {
   iterateEvents,
   type LostFrames,
   type TransactionRecord
-} from '../../../storage/index.js'
-import { ServerError, withInt64, wrapMessage } from '../../../wire/index.js'
-import { encodeWithEmptyTags } from '../../core/append/stored-event.js'
+} from '../../storage/index.js'
+import { ServerError, withInt64, wrapMessage } from '../../wire/index.js'
+import { encodeWithEmptyTags } from './append/stored-event.js'
 
 /** The aggregate and sequence number of a lost event. */
 export interface LostEventIdentity {
