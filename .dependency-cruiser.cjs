@@ -132,6 +132,15 @@ module.exports = {
     },
     ...layered('eventstore/core', ['pacing', 'state', 'append', 'tags', 'index', 'read']),
     ...layered('eventstore/features/dcb', ['index']),
+    ...layered('eventstore/replica', [
+      'backup',
+      'directory',
+      'detached',
+      'transfer',
+      'recovery',
+      'integrity',
+      'removal'
+    ]),
     forbid('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'message routing persists nothing'),
     forbid(
       'consensus',

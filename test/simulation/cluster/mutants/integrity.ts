@@ -75,7 +75,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: 'false'
       },
       {
-        file: 'src/eventstore/replica/transfer/history-check',
+        file: 'src/eventstore/replica/transfer/context-state-sink',
         find: 'if (last === undefined)',
         replace: 'if (true)'
       }

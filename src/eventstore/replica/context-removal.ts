@@ -1,15 +1,15 @@
-import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpointer.js'
-import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
-import type { KeySpacePurger } from '../../core/state/purge.js'
-import { readLabel } from '../directory/replica-label.js'
-import { replayOnlySequencer } from '../recovery/replay-only.js'
-import { quarantineReturnedFiles } from '../recovery/returned-files.js'
-import type { RunningContext } from '../running-context.js'
-import type { UnavailableContexts } from '../unavailable-contexts.js'
-import { writePreservedStore } from './preserve.js'
-import type { ReplicaEraser } from './replica-eraser.js'
-import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
+import { StorageCorruptionError, StorageFullError } from '../../storage/index.js'
+import type { Checkpointer } from '../core/checkpointer.js'
+import type { ContextDefinition, CoreDeps } from '../core/event-store-options.js'
+import type { RecoveredLog, Sequencer } from '../core/ports.js'
+import type { KeySpacePurger } from '../core/state/purge.js'
+import { readLabel } from './directory/replica-label.js'
+import { quarantineReturnedFiles } from './recovery/returned-files.js'
+import { writePreservedStore } from './removal/preserve.js'
+import type { ReplicaEraser } from './removal/replica-eraser.js'
+import type { RemovalDetails, ReplicaFiles } from './removal/replica-files.js'
+import type { RunningContext } from './running-context.js'
+import type { UnavailableContexts } from './unavailable-contexts.js'
 
 export interface ContextRemovalDeps {
   readonly core: CoreDeps
@@ -135,5 +135,32 @@ export class ContextRemoval {
     await disposeOfFiles()
     await this.deps.purger.purgeContext(contextId)
     this.deps.checkpointer.remove(group)
+  }
+}
+
+/**
+ * Creates a sequencer that writes a replica's log to its event files before the replica is removed. `start` applies every log entry,
+ * committed or not, up to index `upTo` (by default, the end of the log). The sequencer never contacts other nodes. It reports an applied
+ * index of -1, which prevents checkpoints.
+ */
+function replayOnlySequencer(recoveredLog: RecoveredLog, upTo?: number): Sequencer {
+  return {
+    recoveredLog,
+    async start(group, machine, applied) {
+      machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
+      const lastIndex = upTo ?? recoveredLog.lastIndex(group)
+      for await (const entry of recoveredLog.entries(group, applied.index + 1, lastIndex)) {
+        await machine.prepare(entry.data)
+        machine.apply(entry)
+        await machine.endBatch()
+      }
+    },
+    applied: () => ({ index: -1, term: 0 }),
+    propose: () => Promise.reject(new Error('this replica is being removed')),
+    replayBytes: 0,
+    open: async () => [],
+    remove: () => {},
+    checkpointed: () => {},
+    close: async () => {}
   }
 }
