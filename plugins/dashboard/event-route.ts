@@ -46,12 +46,16 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
       memory,
       signal,
       query: { aggregate, from, since, count = COUNT_MAX }
-    }) => ({
-      headers: { 'Cache-Control': 'no-store' },
-      json: await whileBorrowing(memory, signal, () =>
-        reader.events({ context, aggregate: aggregate || undefined, from, sinceMs: since, count }, rights)
-      )
-    })
+    }) => {
+      const request = { context, aggregate: aggregate || undefined, from, sinceMs: since, count }
+      // Encoded under the loan, because the server can charge a response that waits for its turn only if it knows its size.
+      const read = async () => JSON.stringify(await reader.events(request, rights))
+      return {
+        headers: { 'Cache-Control': 'no-store' },
+        type: 'application/json; charset=utf-8',
+        body: await whileBorrowing(memory, signal, read)
+      }
+    }
   })
 }
 

@@ -216,9 +216,15 @@ function mount(app: FastifyInstance, route: HttpRoute, options: StepOptions): vo
       config: { route },
       async handler(request, reply) {
         const response = await runRoute(incoming(request), reply.raw, options)
-        const { owner } = incoming(request).memory
-        const isSent =
-          response && (await options.handlers.respond(owner, reply.raw, () => send(reply, response)))
+        if (response === undefined) return reply.hijack()
+        const { memory } = incoming(request)
+        // The body is in memory while the response waits for its turn. From then on, `send` charges it.
+        const waitingBytes = byteLengthOf(response.body)
+        memory.charge(waitingBytes)
+        const isSent = await options.handlers.respond(memory.owner, reply.raw, () => {
+          memory.release(waitingBytes)
+          send(reply, response)
+        })
         return isSent ? reply : reply.hijack()
       }
     })
@@ -234,8 +240,13 @@ function send(reply: FastifyReply, { status = 200, headers = {}, json, type, bod
   if (content !== undefined || type !== undefined) reply.type(type ?? defaultType)
   // Errors of the router are sent before any hook has run, so the request may have no reservation.
   const { memory } = incoming(reply.request) as Partial<IncomingRequest>
-  if (typeof content === 'string' || Buffer.isBuffer(content)) memory?.charge(Buffer.byteLength(content))
+  memory?.charge(byteLengthOf(content))
   return reply.code(status).headers(headers).send(content)
+}
+
+/** Returns 0 for a streamed body, which is charged chunk by chunk. */
+function byteLengthOf(body: HttpResponse['body']): number {
+  return typeof body === 'string' || Buffer.isBuffer(body) ? Buffer.byteLength(body) : 0
 }
 
 /** The cast is safe because the hook installed by `observeRequests` has added the members of `IncomingRequest`. */

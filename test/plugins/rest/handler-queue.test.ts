@@ -3,12 +3,14 @@ import type { ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { eventRoute } from '../../../plugins/dashboard/event-route.js'
+import type { EventPage } from '../../../plugins/dashboard/state.js'
 import { type AuthGuard, createAuthGuard } from '../../../plugins/rest/access/guard.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { HandlerQueue } from '../../../plugins/rest/handler-queue.js'
 import { LimitMeters } from '../../../plugins/rest/meters/limit-meters.js'
-import { SERVER_OWNER } from '../../../src/kernel/index.js'
-import type { HttpRoute } from '../../../src/wire/index.js'
+import { type Reservation, SERVER_OWNER } from '../../../src/kernel/index.js'
+import type { HttpRoute, RouteInput } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
 import { until } from '../../support/cluster-processes.js'
 import { manualScheduler } from '../../support/scheduler.js'
@@ -197,4 +199,34 @@ t.test('a streamed body is produced in turns', async t => {
   await port.authenticate()
   await until('the stream waits', () => port.scheduler.waiting === 1)
   t.equal(port.served.length, 10)
+})
+
+t.test('a response is charged while it waits for its turn', async t => {
+  const data = 'x'.repeat(1_000_000)
+  const page = {
+    firstPosition: 0,
+    lastPosition: 0,
+    events: [{ payloadBase64: data, metaData: [] }]
+  } as unknown as EventPage
+  const events = eventRoute({ events: async () => page })
+  const handlers: Record<string, HttpRoute['handle']> = {
+    body: () => ({ body: data }),
+    'page of events': request => events.handle(request, { query: {} } as RouteInput)
+  }
+  for (const [name, handle] of Object.entries(handlers)) {
+    const shared = latch()
+    const charged: Reservation[] = []
+    const port = await start(t, async (request, input) => {
+      await shared.wait()
+      port.scheduler.run('other', () => port.clock.advance(10))
+      charged.push(request.memory)
+      return handle(request, input)
+    })
+    await port.send('heavy', 5)
+    await port.authenticate()
+    await port.iterate()
+    await shared.open(5)
+    const uncharged = charged.filter(({ amount, isClosed }) => !isClosed && amount < data.length)
+    t.equal(uncharged.length, 0, name)
+  }
 })
