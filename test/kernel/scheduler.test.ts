@@ -162,3 +162,35 @@ t.test('flush finishes all jobs at once', async t => {
   scheduler.flush()
   t.same([clock.monotonicMs(), scheduler.waiting], [2000, 0])
 })
+
+t.test('flush leaves the tasks of callers to their turns', async t => {
+  const { scheduler, done, task, spend, finish } = setUp()
+  const owner = { context: 'one', caller: 'a' }
+  spend()
+  const calls = [
+    scheduler.forEach(owner, times(100, String), task('loop', 1)),
+    ...times(100, () => scheduler.nextTurn(owner).then(task('request', 1)))
+  ]
+  scheduler.run('one', task('cleanup', 0))
+  scheduler.flush()
+  await Promise.resolve()
+  t.equal(done.length, 1, 'only the cleanup has run')
+  t.equal(await finish(), 10)
+  await Promise.all(calls)
+})
+
+t.test('a loop that fails closes its iterator', async t => {
+  const { scheduler, done } = setUp()
+  function* items() {
+    try {
+      yield* [1, 2]
+    } finally {
+      done.push('closed')
+    }
+  }
+  const fail = () => {
+    throw new Error('broken')
+  }
+  await t.rejects(scheduler.forEach('one', items(), fail), /broken/)
+  t.same(done, ['closed'])
+})

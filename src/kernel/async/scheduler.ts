@@ -132,12 +132,11 @@ export class Scheduler {
   /** Calls the synchronous `visit` for each item, in as many turns as that takes. Stops and rejects at the first error. */
   forEach<T>(owner: TaskOwner, items: Iterable<T>, visit: (item: T) => void = () => {}): Promise<void> {
     return new Promise((resolve, reject) => {
-      const iterator = items[Symbol.iterator]()
+      const steps = visitEach(items, visit)
       this.job(owner, () => {
         try {
-          const { done, value } = iterator.next()
+          const { done } = steps.next()
           if (done) resolve()
-          else visit(value)
           return !done
         } catch (error) {
           reject(error)
@@ -189,13 +188,21 @@ export class Scheduler {
     if (this.#uncountedInputMs >= 1) this.#begin(endMs - this.#uncountedInputMs)
   }
 
-  /** Runs all waiting tasks now, including the remaining steps of jobs. It is meant for shutting down. */
+  /**
+   * Runs the waiting tasks that belong to no caller now, including the remaining steps of jobs. It is meant for shutting down. The tasks of
+   * callers keep waiting: they can take any time, and the node may still be a leader.
+   */
   flush(): void {
     const untilMs = this.#untilMs
     this.#untilMs = Number.POSITIVE_INFINITY
-    while (this.#waiting > 0)
-      for (const { callers } of this.#contexts.values())
-        for (const tasks of callers.values()) for (const task of tasks) this.#execute(tasks, task)
+    for (let hasRun = true; hasRun; ) {
+      hasRun = false
+      for (const context of this.#contexts.keys()) {
+        const tasks = this.#tasksOf(context) ?? new Set()
+        hasRun ||= tasks.size > 0
+        for (const task of tasks) this.#execute(tasks, task)
+      }
+    }
     this.#untilMs = untilMs
   }
 
@@ -274,6 +281,11 @@ export class Scheduler {
 
 const contextOf = (owner: TaskOwner) => (typeof owner === 'string' ? owner : owner.context)
 const callerOf = (owner: TaskOwner) => (typeof owner === 'string' ? '' : owner.caller)
+
+/** Visits one item in each step. `for…of` closes the iterator if `visit` throws. */
+function* visitEach<T>(items: Iterable<T>, visit: (item: T) => void): Generator<void> {
+  for (const item of items) yield visit(item)
+}
 
 /** Calls `task` once no microtask is left, and before the event loop continues. */
 function afterMicrotasks(task: Task): void {

@@ -77,7 +77,7 @@ t.test(
       open('noisy', 'n').stream.onMessage(large)
       t.ok(memory.used >= 300_000)
       t.throws(() => open('noisy', 'n').stream.onMessage(large), { code: 'AXONIQ-1900' })
-      scheduler.flush()
+      while (scheduler.waiting > 0) await new Promise(setImmediate)
       t.equal(memory.used, 0)
     }
   }
@@ -89,6 +89,6 @@ t.test('the outline of an oversize message is charged while the message arrives'
   const readers = [begin(), begin()]
   t.throws(begin, { code: 'AXONIQ-1900' })
   for (const reader of readers) reader.end()
-  scheduler.flush()
+  while (scheduler.waiting > 0) await new Promise(setImmediate)
   t.equal(memory.used, 0)
 })
