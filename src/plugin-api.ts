@@ -33,7 +33,7 @@ export {
 } from './client/index.js'
 export type { Message, NewEvent, ReceivedMessage, Reply, Schema, StoredEvent } from './client/types.js'
 export type { Reservation } from './kernel/admission/reservation.js'
-export { PluginScheduler as Scheduler, type TaskOwner } from './kernel/async/scheduler.js'
+export { type CallerOwner as TaskOwner, PluginScheduler as Scheduler } from './kernel/async/scheduler.js'
 export { Clock, type Timer } from './kernel/clock.js'
 export type { PropertyType } from './kernel/config/property.js'
 export { type Binding, contribute, provide } from './kernel/di/binding.js'

@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events'
 import t from 'tap'
 import type { TaskOwner } from '../../src/kernel/async/scheduler.js'
+import type { Scheduler as PluginScheduler } from '../../src/plugin-api.js'
 import { manualScheduler } from '../support/scheduler.js'
 
 const times = <T>(length: number, create: (i: number) => T) => Array.from({ length }, (_, i) => create(i))
@@ -72,6 +73,15 @@ t.test('a context gets the same time however many callers it has, and its caller
   queue('single', '-', 12, 1)
   await finish()
   t.equal(done.join(''), 'a--b--c--a--b--c--')
+})
+
+t.test('the jobs of a context get as much time as all of its connections together', async t => {
+  const { scheduler, done, queue, task, spend, finish } = setUp()
+  spend()
+  for (const client of times(100, String)) queue({ context: 'one', caller: client, client }, '-', 1, 2)
+  void scheduler.forEach('one', times(4, String), task('j', 2))
+  await finish()
+  t.equal(done.slice(0, 8).join(''), '-j-j-j-j')
 })
 
 t.test('a context makes up for a task that overran its turn', async t => {
@@ -177,6 +187,14 @@ t.test('flush leaves the tasks of callers to their turns', async t => {
   t.equal(done.length, 1, 'only the cleanup has run')
   t.equal(await finish(), 10)
   await Promise.all(calls)
+})
+
+t.test('a plugin cannot name an owner whose tasks are flushed', async t => {
+  const scheduler: PluginScheduler = setUp().scheduler
+  // @ts-expect-error
+  await t.resolves(scheduler.forEach('one', []))
+  // @ts-expect-error
+  await t.rejects(scheduler.nextTurn('one', AbortSignal.abort()))
 })
 
 t.test('a loop that fails closes its iterator', async t => {

@@ -5,22 +5,27 @@ import { gauge, type Measurement } from '../measurements.js'
 
 /** The time that scheduled work gets in one iteration of the event loop. */
 const BUDGET_MS = 10
-/** A context keeps its turn for this long. With one task per turn, cheap tasks would be paced by the costliest. */
+/** A queue keeps its turn for this long. With one task per turn, cheap tasks would be paced by the costliest. */
 export const TURN_MS = 2
 /** For how long new input still gets a turn once the budget is spent. Thousands of such turns would add up to seconds. */
 const GRACE_MS = 40
 /** A job lets the other tasks of its owner run after this many steps. */
 const STEPS_PER_TASK_MAX = 500
+const NO_CALLER = ''
 
-/** Whose turn a task waits for. A string names a context, or in angle brackets some work that belongs to none. */
-export type TaskOwner = string | Pick<Owner, 'context' | 'caller'>
+/** Whose turn a task waits for. It has a `client` if the task serves a connection, and none if it is a hook or a job. */
+export type CallerOwner = Omit<Owner, 'client'> & Partial<Owner>
+
+/** A string stands for the server's own work. It names a context, or in angle brackets some work that belongs to none. */
+export type TaskOwner = string | CallerOwner
 
 type Task = () => void
 
-interface ContextQueue {
+/** Each context has two queues; see `queueOf`. */
+interface Queue {
   /** The waiting tasks by caller, with the next caller first. */
   readonly callers: Map<string, Set<Task>>
-  /** By how much the context has overrun its turns. It skips turns until it has made up for that. */
+  /** By how much the queue has overrun its turns. It skips turns until it has made up for that. */
   debtMs: number
 }
 
@@ -32,8 +37,8 @@ interface ContextQueue {
  * The queues are not bounded here: each task must belong to something that admission control counts, such as a call or a connection.
  */
 export class Scheduler {
-  /** The contexts that have waiting tasks, with the next one first. */
-  readonly #contexts = new Map<string, ContextQueue>()
+  /** The queues that have waiting tasks, with the next one first. */
+  readonly #queues = new Map<string, Queue>()
   #waiting = 0
   /** Whether this iteration has a deadline yet. If so, `#runWaiting` is due or running. */
   #hasBegun = false
@@ -91,11 +96,11 @@ export class Scheduler {
   /** Like `run`, but never runs the task before returning. A task that is waiting already keeps its position, and runs once. */
   enqueue(owner: TaskOwner, task: Task): void {
     this.#begin(this.clock.monotonicMs())
-    const context = this.#contexts.get(contextOf(owner)) ?? { callers: new Map(), debtMs: 0 }
+    const queue = this.#queues.get(queueOf(owner)) ?? { callers: new Map(), debtMs: 0 }
     const tasks = this.#tasksOf(owner) ?? new Set()
     if (!tasks.has(task)) this.#waiting++
-    context.callers.set(callerOf(owner), tasks.add(task))
-    this.#contexts.set(contextOf(owner), context)
+    queue.callers.set(callerOf(owner), tasks.add(task))
+    this.#queues.set(queueOf(owner), queue)
   }
 
   /** Like `run`, for a task that has a result or may throw. By default, it belongs to work that serves all contexts. */
@@ -197,8 +202,8 @@ export class Scheduler {
     this.#untilMs = Number.POSITIVE_INFINITY
     for (let hasRun = true; hasRun; ) {
       hasRun = false
-      for (const context of this.#contexts.keys()) {
-        const tasks = this.#tasksOf(context) ?? new Set()
+      for (const { callers } of this.#queues.values()) {
+        const tasks = callers.get(NO_CALLER) ?? new Set()
         hasRun ||= tasks.size > 0
         for (const task of tasks) this.#execute(tasks, task)
       }
@@ -222,7 +227,7 @@ export class Scheduler {
     this.#untilMs = untilMs
     this.#graceUntilMs = undefined
     this.clock.defer(() => {
-      if (this.#contexts.size > 0) void this.#runWaiting()
+      if (this.#queues.size > 0) void this.#runWaiting()
       else this.#hasBegun = false
     })
   }
@@ -232,21 +237,21 @@ export class Scheduler {
     const endMs = this.clock.monotonicMs() + BUDGET_MS
     this.#isInTurn = true
     // An entry that is set again moves to the end, where this loop visits it again.
-    for (const [name, context] of this.#contexts) {
+    for (const [name, queue] of this.#queues) {
       const startMs = this.clock.monotonicMs()
       if (startMs >= endMs) break
-      this.#untilMs = startMs + TURN_MS - context.debtMs
-      if (context.debtMs < TURN_MS) await this.#takeTurn(context)
-      context.debtMs = Math.max(0, this.clock.monotonicMs() - this.#untilMs)
-      this.#contexts.delete(name)
-      if (context.callers.size > 0) this.#contexts.set(name, context)
+      this.#untilMs = startMs + TURN_MS - queue.debtMs
+      if (queue.debtMs < TURN_MS) await this.#takeTurn(queue)
+      queue.debtMs = Math.max(0, this.clock.monotonicMs() - this.#untilMs)
+      this.#queues.delete(name)
+      if (queue.callers.size > 0) this.#queues.set(name, queue)
     }
     this.#isInTurn = false
     this.#awaitNextIteration(endMs)
   }
 
   /** Runs at least one task. The caller who is being served when the turn ends goes to the back. */
-  async #takeTurn({ callers }: ContextQueue): Promise<void> {
+  async #takeTurn({ callers }: Queue): Promise<void> {
     for (const [caller, tasks] of callers) {
       for (const task of tasks) {
         this.#execute(tasks, task)
@@ -271,16 +276,24 @@ export class Scheduler {
   #cancel(owner: TaskOwner, task: Task): void {
     const tasks = this.#tasksOf(owner)
     if (tasks?.delete(task)) this.#waiting--
-    if (tasks?.size === 0) this.#contexts.get(contextOf(owner))!.callers.delete(callerOf(owner))
+    if (tasks?.size === 0) this.#queues.get(queueOf(owner))!.callers.delete(callerOf(owner))
   }
 
   #tasksOf(owner: TaskOwner): Set<Task> | undefined {
-    return this.#contexts.get(contextOf(owner))?.callers.get(callerOf(owner))
+    return this.#queues.get(queueOf(owner))?.callers.get(callerOf(owner))
   }
 }
 
-const contextOf = (owner: TaskOwner) => (typeof owner === 'string' ? owner : owner.context)
-const callerOf = (owner: TaskOwner) => (typeof owner === 'string' ? '' : owner.caller)
+/**
+ * A context's connections share one queue, and its jobs and hooks another. These finish what the connections have started, so they would fall
+ * ever further behind if they got one turn for each round of all connections.
+ */
+function queueOf(owner: TaskOwner): string {
+  if (typeof owner === 'string') return `jobs of ${owner}`
+  return owner.client === undefined ? `jobs of ${owner.context}` : owner.context
+}
+
+const callerOf = (owner: TaskOwner) => (typeof owner === 'string' ? NO_CALLER : owner.caller)
 
 /** Visits one item in each step. `for…of` closes the iterator if `visit` throws. */
 function* visitEach<T>(items: Iterable<T>, visit: (item: T) => void): Generator<void> {
@@ -297,7 +310,12 @@ export const systemScheduler = new Scheduler(systemClock)
 
 export const SchedulerToken = token<Scheduler>('kernel/Scheduler@1')
 
-/** The scheduler as a third-party plugin sees it. */
-export type PluginScheduler = Pick<Scheduler, 'isSpent' | 'nextTurn' | 'forEach'>
+/** The scheduler as a third-party plugin sees it. Its tasks must name a caller, so that they cannot delay a shutdown. */
+export interface PluginScheduler extends Pick<Scheduler, 'isSpent'> {
+  /** Resolves at the owner's next turn. If `signal` is aborted first, rejects with its reason. */
+  nextTurn(owner: CallerOwner, signal?: AbortSignal): Promise<void>
+  /** Calls the synchronous `visit` for each item, in as many turns as that takes. Stops and rejects at the first error. */
+  forEach<T>(owner: CallerOwner, items: Iterable<T>, visit?: (item: T) => void): Promise<void>
+}
 
 export const PluginScheduler = SchedulerToken as Token<PluginScheduler>
