@@ -69,10 +69,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
     this.#listener = listener
     this.#kind = kind
     if (messageBytesMax !== undefined) this.#deframer.limit(messageBytesMax)
-    stream.on('data', (chunk: Buffer) => {
-      this.#deframer.push(chunk, 0, chunk.length)
-      this.#updateFlow()
-    })
+    stream.on('data', (chunk: Buffer) => this.#deframer.push(chunk, 0, chunk.length))
     stream.on('end', () => {
       this.#hasEnded = true
       this.#deframer.end()
@@ -86,7 +83,6 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   resume(): void {
     this.#deframer.resume()
-    this.#updateFlow()
   }
 
   write(message: Buffer): boolean {
@@ -144,8 +140,8 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   }
 
   /** Node.js buffers the input of a paused stream without any event, so the call is charged for its whole window meanwhile. */
-  #updateFlow(): void {
-    const isFull = this.#deframer.heldBytes >= HELD_BYTES_MAX
+  onHeld(bytes: number): void {
+    const isFull = bytes >= HELD_BYTES_MAX
     if (isFull === this.#isStreamPaused) return
     this.#isStreamPaused = isFull
     this.memory.charge(isFull ? STREAM_WINDOW_BYTES : -STREAM_WINDOW_BYTES)

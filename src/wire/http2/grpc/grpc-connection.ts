@@ -128,7 +128,6 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
 
   resume(): void {
     this.#deframer.resume()
-    this.stream.hold(this.#deframer.heldBytes)
   }
 
   write(message: Buffer): boolean {
@@ -167,8 +166,6 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
 
   onData(bytes: Buffer, from: number, to: number): void {
     this.#deframer.push(bytes, from, to)
-    const { heldBytes } = this.#deframer
-    if (heldBytes !== this.stream.heldBytes) this.stream.hold(heldBytes)
   }
 
   onEnd(): void {
@@ -185,6 +182,10 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     if (this.#kind === 'clientStream' && this.metadata.mayBeNodeJsClient)
       this.connection.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
+  }
+
+  onHeld(bytes: number): void {
+    this.stream.hold(bytes)
   }
 
   onOversize(error: Error): OversizeReader | undefined {

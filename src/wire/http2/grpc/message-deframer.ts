@@ -1,16 +1,18 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
-import type { Reservation, Scheduler } from '../../../kernel/index.js'
+import { type Reservation, type Scheduler, UNAUTHENTICATED } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import { GrpcStatusError, MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { retainableSlice } from '../../retainable-slice.js'
 
-/** Receives the output of a `MessageDeframer`. Nothing follows `onComplete` or `onError`. */
+/** Receives the output of a `MessageDeframer`. No message follows `onComplete` or `onError`. */
 export interface MessageSink {
   onMessage(message: Buffer): void
   /** Called when the stream has ended and all messages have been delivered. */
   onComplete(): void
   onError(error: Error): void
+  /** Reports how many bytes are buffered because the deframer is paused or waits for its turn. Flow control must hold back further input. */
+  onHeld?(bytes: number): void
   /** See `StreamListener.onOversize`. If there is no reader, `onError` follows. */
   onOversize?(error: Error): OversizeReader | undefined
 }
@@ -31,7 +33,7 @@ const TOLERATED_BYTES = 16 * 1024
 
 /**
  * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2). Where possible, a message is a view of the input
- * rather than a copy. Input is buffered while the deframer is paused.
+ * rather than a copy. Input is buffered while the deframer is paused or waits for its turn.
  */
 export class MessageDeframer {
   /** The start of an incomplete message, or everything that arrived while paused. */
@@ -66,11 +68,6 @@ export class MessageDeframer {
   /** Lowers the maximum message size. */
   limit(bytesMax: number): void {
     this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
-  }
-
-  /** Number of bytes that are buffered because the deframer is paused. */
-  get heldBytes(): number {
-    return this.#isPaused ? this.#bufferedBytes : 0
   }
 
   /** Consumes the range [`from`, `to`) of `bytes` and delivers any complete messages. */
@@ -140,15 +137,18 @@ export class MessageDeframer {
   }
 
   /**
-   * Charges the buffered bytes, and fails the call with AXONIQ-1900 if they exceed a limit. A paused, authenticated call is exempt, because
-   * flow control already bounds its buffer.
+   * Charges the buffered bytes, and fails the call with AXONIQ-1900 if they exceed a limit. An authenticated call that is paused or waits for
+   * its turn is exempt, because flow control already bounds its buffer.
    */
   #chargeBuffered(): void {
     const { memory } = this
     const change = this.#bufferedBytes - this.#countedBytes
     this.#countedBytes = this.#bufferedBytes
     memory.charge(change)
-    const isExempt = this.#bufferedBytes <= TOLERATED_BYTES || (this.#isPaused && !this.#isUnauthenticated)
+    const isExempt =
+      this.#bufferedBytes <= TOLERATED_BYTES ||
+      (this.#isPaused && !this.#isUnauthenticated) ||
+      (this.#isDeferred && memory.owner.context !== UNAUTHENTICATED)
     if (change > 0 && !isExempt && !memory.fits(0)) this.#fail(overloadError(memory))
   }
 
@@ -169,7 +169,9 @@ export class MessageDeframer {
       this.#isDelivering = false
     }
     this.#chargeBuffered()
-    if (this.#hasEnded && !this.#isPaused && !this.#isDeferred && !this.#isDone) this.#finish()
+    const isHeld = this.#isPaused || this.#isDeferred
+    this.sink.onHeld?.(isHeld ? this.#bufferedBytes : 0)
+    if (this.#hasEnded && !isHeld && !this.#isDone) this.#finish()
   }
 
   #deliverMessages(): void {

@@ -1,10 +1,11 @@
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../../src/wire/http2/protocol.js'
-import { unhurriedScheduler } from '../../../support/scheduler.js'
+import { manualScheduler, unhurriedScheduler } from '../../../support/scheduler.js'
 import { connectionOptions } from '../support/body-server.js'
-import { frame } from '../support/fake-socket.js'
+import { frame, uint32 } from '../support/fake-socket.js'
 
 const request = Buffer.concat([
   Buffer.of(0x83, 0x86),
@@ -55,3 +56,36 @@ t.test(
     }
   }
 )
+
+t.test('compressed messages that wait for their turn hold back the window', async t => {
+  const { scheduler, clock, iterate } = manualScheduler()
+  scheduler.run('other', () => clock.advance(10))
+  let messages = 0
+  const listener = {
+    onMessage: () => void messages++,
+    onEnd() {},
+    onError() {},
+    onAbort: () => false,
+    onDrain() {}
+  }
+  const options = {
+    ...connectionOptions(),
+    scheduler,
+    messageBytesMax: 20_000,
+    onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
+  }
+  const written: Buffer[] = []
+  const sink = { schedule() {}, write: (bytes: Buffer) => void written.push(Buffer.from(bytes)), end() {} }
+  const { http2 } = new GrpcConnection(sink, 'test', options)
+  const hasSentWindowUpdate = () => {
+    http2.flush()
+    return Buffer.concat(written.splice(0)).includes(frame(8, 0, 1, Buffer.alloc(4)).subarray(0, 9))
+  }
+  const body = gzipSync(Buffer.alloc(16_000), { level: 0 })
+  const data = frame(0, 0, 1, Buffer.concat([Buffer.of(1), uint32(body.length), body]))
+  const headers = Buffer.concat([request, encodeLiteralFields([['grpc-encoding', 'gzip']])])
+  http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, headers), ...Array(32).fill(data)]))
+  t.same([messages, hasSentWindowUpdate()], [0, false])
+  await iterate()
+  t.same([messages, hasSentWindowUpdate()], [32, true])
+})

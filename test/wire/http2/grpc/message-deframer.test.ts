@@ -2,9 +2,11 @@ import assert from 'node:assert'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
-import { unlimitedReservation } from '../../../../src/kernel/index.js'
+import { AdmissionControl, unlimitedReservation } from '../../../../src/kernel/index.js'
 import type { GrpcStatusError } from '../../../../src/wire/grpc/index.js'
 import { MessageDeframer } from '../../../../src/wire/http2/index.js'
+import { unauthenticatedOwner } from '../../../../src/wire/index.js'
+import { exhaust, testOwner } from '../../../support/admission.js'
 import { liveBytes } from '../../../support/live-memory.js'
 import { manualScheduler, unhurriedScheduler } from '../../../support/scheduler.js'
 
@@ -169,6 +171,24 @@ t.test('spreads decompression over event loop iterations, and keeps the order of
     [1, 2, 3, 4, 5, 6]
   )
   t.same([sink.ends, sink.faults], [1, []])
+})
+
+t.test('waiting for a turn fails a call at its memory limit only if it is unauthenticated', async t => {
+  const message = frame(gzipSync(Buffer.alloc(10_000), { level: 0 })).fill(1, 0, 1)
+  for (const [owner, expected] of [
+    [testOwner(), [10, 0]],
+    [unauthenticatedOwner('a'), [0, 1]]
+  ] as const) {
+    const sink = new Sink()
+    const { scheduler, clock, iterate } = manualScheduler()
+    scheduler.run('other', () => clock.advance(10))
+    const memory = new AdmissionControl().memory.reserve(owner)
+    exhaust(memory)
+    const deframer = new MessageDeframer(sink, { scheduler, messageBytesMax: 10_100 }, 'gzip', memory)
+    feed(deframer, Buffer.concat(Array(10).fill(message)), [message.length])
+    await iterate()
+    t.same([sink.messages.length, sink.faults.length], expected)
+  }
 })
 
 t.test('an incomplete message does not pin the read buffer', async t => {
