@@ -187,6 +187,22 @@ t.test('the result of a costly handler is encoded before the next such handler s
   for (let i = 0; i < 4; i++) t.same(await port.iterate(), ['built', 'encoded'])
 })
 
+t.test('results that are built in turns after an await do not pile up uncharged', async t => {
+  const shared = latch()
+  const port = await start(t, async ({ memory }) => {
+    await shared.wait()
+    await port.scheduler.nextTurn(memory.owner)
+    port.clock.advance(20)
+    port.served.push('built')
+    return { json: { toJSON: () => port.served.push('encoded') } }
+  })
+  await port.send('heavy', 5)
+  await port.authenticate()
+  await port.iterate()
+  await shared.open(5)
+  for (let i = 0; i < 5; i++) t.same(await port.iterate(), ['built', 'encoded'])
+})
+
 t.test('a streamed body is produced in turns', async t => {
   async function* chunks() {
     for (let i = 0; i < 100; i++) {
