@@ -18,6 +18,9 @@ export function logSecuritySettings(settings: Settings, audit: Logger): void {
 
 const LIMITED_PATH_MAX = 200
 
+/** The status that is logged if a handler gave up because its caller had disconnected, as in nginx. The change may have been made. */
+export const CLIENT_CLOSED_REQUEST = 499
+
 /**
  * Returns a function that logs a completed mutating request with its caller, path, address and status. If access control is enabled,
  * rejections, logins and logouts are logged at a limited rate, because anyone can trigger them.
@@ -39,7 +42,7 @@ export function requestAuditor(
     const { method, ip: from, rights, route } = request
     // The step-down route is a GET, but it changes the leader.
     if (READING_METHODS.has(method) && route?.operation !== 'RAFT_STEPDOWN') return
-    const isRejected = status >= 400 && status < 500
+    const isRejected = status >= 400 && status < 500 && status !== CLIENT_CLOSED_REQUEST
     const isLimited = isGuarded && (!rights.isIdentified || isRejected || route?.operation === 'OPEN')
     const fields = isLimited ? limitedFields(request) : maskedParameters(request)
     if (fields === undefined) return

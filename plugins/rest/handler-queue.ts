@@ -27,6 +27,7 @@ export class HandlerQueue {
 
   /** Calls `send` in turn, because handlers that wait for the same thing all return at once. Returns false if the request was dropped. */
   async respond(owner: Owner, response: ServerResponse, send: () => void): Promise<boolean> {
+    if (response.destroyed) return false
     const hasTurn = this.scheduler.mayFinish() || (await this.#nextTurn(owner, response))
     if (hasTurn) send()
     return hasTurn

@@ -67,6 +67,7 @@ export interface HttpServerOptions {
 type StepOptions = HttpServerOptions &
   Required<Pick<HttpServerOptions, 'admission' | 'limitMeters' | 'scheduler'>> & {
     readonly handlers: HandlerQueue
+    readonly auditRequest: ReturnType<typeof requestAuditor> | undefined
   }
 
 const BODY_BYTES_MAX = 1024 * 1024
@@ -115,7 +116,8 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
     admission,
     limitMeters,
     scheduler,
-    handlers: new HandlerQueue(scheduler, limitMeters)
+    handlers: new HandlerQueue(scheduler, limitMeters),
+    auditRequest: options.audit && requestAuditor(options.audit, options.guard !== undefined)
   }
   observeRequests(app, steps)
   protectRoutes(app, steps)
@@ -131,8 +133,10 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
-function observeRequests(app: FastifyInstance, { guard, audit, requests, admission }: StepOptions): void {
-  const auditRequest = audit && requestAuditor(audit, guard !== undefined)
+function observeRequests(
+  app: FastifyInstance,
+  { guard, auditRequest, requests, admission }: StepOptions
+): void {
   app.decorateRequest('route').decorateRequest('rights').decorateRequest('memory')
   app.addHook('onRequest', (request, reply, done) => {
     const { route } = (request.routeOptions.config ?? {}) as { route?: HttpRoute }
@@ -140,9 +144,13 @@ function observeRequests(app: FastifyInstance, { guard, audit, requests, admissi
     Object.assign(request, { route, memory, rights: guard === undefined ? ALL_RIGHTS : NO_RIGHTS })
     done()
   })
+  // A caller could evade `onResponse` by disconnecting.
+  app.addHook('onSend', (request, { statusCode }, payload, done) => {
+    auditRequest?.(incoming(request), statusCode)
+    done(null, payload)
+  })
   app.addHook('onResponse', (request, { statusCode, elapsedTime }, done) => {
     requests?.record(request.method, request.routeOptions.url ?? 'NOT_FOUND', statusCode, elapsedTime)
-    auditRequest?.(incoming(request), statusCode)
     done()
   })
 }
@@ -225,7 +233,9 @@ function mount(app: FastifyInstance, route: HttpRoute, options: StepOptions): vo
           memory.release(waitingBytes)
           send(reply, response)
         })
-        return isSent ? reply : reply.hijack()
+        if (isSent) return reply
+        options.auditRequest?.(incoming(request), response.status ?? 200)
+        return reply.hijack()
       }
     })
   } catch (cause) {

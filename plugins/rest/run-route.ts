@@ -4,6 +4,7 @@ import { Readable } from 'node:stream'
 import type { Logger, Scheduler } from '../../src/kernel/index.js'
 import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from '../../src/wire/index.js'
 import { checkPermission, contextsToCheck } from './access/guard.js'
+import { CLIENT_CLOSED_REQUEST } from './audit.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
 import { chargeAfterDisconnect, chargedStream } from './request-memory.js'
@@ -11,8 +12,8 @@ import { chargeAfterDisconnect, chargedStream } from './request-memory.js'
 const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
 
 /**
- * Validates a request that the guard has admitted, and calls the handler of its route. Returns the response to send, or undefined if the
- * caller has disconnected. A streamed body is destroyed when the caller disconnects or loses its permission.
+ * Validates a request that the guard has admitted, and calls the handler of its route. Returns the response, or undefined if the caller
+ * disconnected before the handler could start. A streamed body is destroyed when the caller disconnects or loses its permission.
  */
 export async function runRoute(
   request: IncomingRequest,
@@ -28,7 +29,7 @@ export async function runRoute(
   const { signal } = closed
   raw.once('close', () => closed.abort())
   const result = await callHandler(request, input, signal)
-  if (signal.aborted) return undefined
+  if (signal.aborted) return { status: result.status ?? 200 }
   const { body, ...response } = result
   if (response.json !== undefined || body === undefined || typeof body === 'string' || Buffer.isBuffer(body))
     return result
@@ -66,7 +67,8 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
     )
   } catch (error) {
     // It is not an error if the handler aborted because the caller disconnected.
-    if (signal.aborted && /^(Abort|Closed)Error$/.test((error as Error | undefined)?.name ?? '')) return {}
+    if (signal.aborted && /^(Abort|Closed)Error$/.test((error as Error | undefined)?.name ?? ''))
+      return { status: CLIENT_CLOSED_REQUEST }
     throw error
   } finally {
     release()

@@ -1,12 +1,20 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import t from 'tap'
 import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
+import { createAuthGuard } from '../../../plugins/rest/access/guard.js'
+import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { logSecuritySettings } from '../../../plugins/rest/audit.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
 import { trustedProxies } from '../../../src/kernel/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
+import { BadRequest, type HttpRoute } from '../../../src/wire/index.js'
+import { accessControl } from '../../support/access-control.js'
+import { until } from '../../support/cluster-processes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { inject, plainNodeRoutes, serve } from './fixtures.js'
+import { manualScheduler } from '../../support/scheduler.js'
+import { inject, listener, plainNodeRoutes, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {
   const lines: string[] = []
@@ -38,6 +46,42 @@ t.test('the audit log records who changed what, and how the node is protected', 
     /GET \/internal\/context\/default\/stepdown /,
     'this GET changes the leader, so it is logged'
   )
+})
+
+t.test('a change is audited even if its caller disconnects before the response', async t => {
+  const { scheduler, clock, iterate } = manualScheduler()
+  const lines: string[] = []
+  const { logger } = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
+  const { gate } = accessControl({ app: ['PUBLISH_EVENTS@default'] })
+  const guard = createAuthGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
+  const http = listener(t, { scheduler, guard, audit: logger })
+  let started = 0
+  const handle: HttpRoute['handle'] = async ({ params: { outcome }, signal }) => {
+    started++
+    if (outcome === 'waiting') {
+      clock.advance(10)
+      scheduler.mayFinish()
+    } else await once(signal, 'abort')
+    if (outcome === 'aborted') signal.throwIfAborted()
+    if (outcome === 'failed') throw new BadRequest('refused')
+    return { status: 202 }
+  }
+  await http.listen([{ method: 'POST', path: '/:outcome', operation: 'APPEND_EVENT', handle }])
+  // More requests are aborted than the rate limit for rejections would let through.
+  const aborted = Array<[string, number]>(12).fill(['aborted', 499])
+  for (const [outcome, status] of [['done', 202], ['failed', 400], ...aborted, ['waiting', 202]]) {
+    started = 0
+    const socket = connect(http.port, '127.0.0.1')
+    socket.write(`POST /${outcome} HTTP/1.1\r\nHost: a\r\nAxonIQ-Access-Token: app\r\n\r\n`)
+    await until('the handler has started', () => started === 1)
+    socket.destroy()
+    await until(`the ${outcome} request is audited`, () => lines.length > 0)
+    await iterate()
+    t.same(
+      lines.splice(0).map(line => /\[app\] .*/.exec(line)?.[0]),
+      [`[app] POST /${outcome} from=127.0.0.1 status=${status}`]
+    )
+  }
 })
 
 t.test('only a listed proxy can report the address of a caller', async t => {
