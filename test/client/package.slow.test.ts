@@ -37,8 +37,11 @@ function install(directory: string): void {
   mkdirSync(join(modules, '.bin'), { recursive: true })
   execFileSync('tar', ['-xzf', tarball], { cwd: directory })
   renameSync(join(directory, 'package'), join(modules, 'myelin'))
-  const { dependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
-  for (const name of [...Object.keys(dependencies), '@types/node']) {
+  const manifest = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
+  for (const name of [
+    ...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }),
+    '@types/node'
+  ]) {
     mkdirSync(dirname(join(modules, name)), { recursive: true })
     symlinkSync(join(repository, 'node_modules', name), join(modules, name))
   }
