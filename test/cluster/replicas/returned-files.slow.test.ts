@@ -135,12 +135,10 @@ t.test('the store that 0.4.0 left stays whole if its context is preserved during
   const disk = await stopWhileRejoining(tiered, true)
   await putStore(disk.fs, store, segment => (segment < 20 ? RETURNED : OWN))
   await tiered.admin.deleteContext(CONTEXT, KEEP)
-  const { cluster } = await tiered.nodes.start('s', disk)
-  await until('s keeps the store', async () =>
-    (await cluster.quarantine.list()).some(({ keptBecause }) => /be preserved/.test(keptBecause))
-  )
-  const [entry] = await cluster.quarantine.list()
-  t.match(await cluster.quarantine.restore(entry!.id, 'again'), { events: 35, hasState: true })
+  const s = await tiered.nodes.start('s', disk)
+  await until('s has preserved the store', () => disk.fs.exists(`${OWN}/preserved/manifest`))
+  await create(tiered)
+  await untilRecovered(t, tiered, s)
 })
 
 t.test('the store that 0.4.0 left is erased with its context', async t => {

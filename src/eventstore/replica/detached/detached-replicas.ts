@@ -119,13 +119,17 @@ export class DetachedReplicas {
     return replicas
   }
 
-  /** Lists the purgeable replicas that hold, or may hold, events of this context. */
+  /**
+   * Lists the purgeable replicas that hold, or may hold, events of this context. These include the files that a transfer replaced in an
+   * earlier context with its name, because this context may have started from a store with the same events.
+   */
   async listQuarantinedOf({
     name,
     contextId
   }: Pick<ContextDefinition, 'name' | 'contextId'>): Promise<DetachedReplica[]> {
     return (await this.listQuarantined()).filter(
-      replica => replica.context === name && (replica.contextId ?? contextId) === contextId
+      ({ context, reason, contextId: owner = contextId }) =>
+        context === name && (owner === contextId || reason === 'replaced')
     )
   }
 

@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { reasonOf } from '../../../kernel/index.js'
 import {
   findUncheckpointedTransactions,
@@ -24,7 +24,13 @@ import {
   RETURNED_DIRECTORY
 } from '../directory/context-directories.js'
 import { PreservedState } from '../directory/preserved-state.js'
-import { LABEL_FILE, labelReplica, readLabel, removeLabel } from '../directory/replica-label.js'
+import {
+  LABEL_FILE,
+  labelReplica,
+  type ReplicaLabel,
+  readLabel,
+  removeLabel
+} from '../directory/replica-label.js'
 import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
@@ -118,7 +124,11 @@ export class ReplicaFiles {
     const { directory } = replica
     // Purge incomplete replicas here: they can no longer be completed, and the quarantine cleanup purges only complete ones.
     for (const begun of await detached.listQuarantinedOf(definition))
-      if (!begun.isComplete && begun.contextId !== undefined && begun.cluster === definition.cluster)
+      if (
+        !begun.isComplete &&
+        begun.contextId === definition.contextId &&
+        begun.cluster === definition.cluster
+      )
         await detached.purge(begun, { kind: 'ordered' })
     if (await new PreservedState(replica).isComplete()) return
     if (isCertain) {
@@ -139,13 +149,23 @@ export class ReplicaFiles {
       )
   }
 
-  /** Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. */
+  /**
+   * Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. If the
+   * member was rejoining with a store, that store takes the directory's place, because a context never starts from the quarantine.
+   */
   async removeIfNothingPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
       (await new PreservedState(replica).isComplete()) ||
       (await this.options.directories.holdsEvents(replica.directory))
-    if (!isUsed) await this.#clear(replica)
+    if (isUsed) return
+    const label = await readLabel(replica)
+    const store = label && (await this.#findRejoinedStore(label))
+    await this.#clear(replica)
+    if (store === undefined) return
+    await replica.fs.rename(store.directory, replica.directory)
+    await replica.fs.syncDirectory(dirname(replica.directory))
+    await replica.fs.syncDirectory(dirname(store.directory))
   }
 
   /**
@@ -191,6 +211,21 @@ export class ReplicaFiles {
         })
       await removeLabel(replica)
     }
+  }
+
+  /** Returns the store that `quarantineStore` moved when this member joined, unless it has been purged. */
+  async #findRejoinedStore({
+    cluster,
+    contextId,
+    member
+  }: ReplicaLabel): Promise<DetachedReplica | undefined> {
+    const { fs, detached } = this.options
+    for (const store of await detached.listQuarantined()) {
+      const isOwn = store.cluster === cluster && store.contextId === contextId && store.member === member
+      const state = new PreservedState({ fs, directory: store.directory })
+      if (isOwn && store.reason === 'replaced' && (await state.isComplete())) return store
+    }
+    return undefined
   }
 
   /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
