@@ -70,7 +70,12 @@ export {
   type QuarantineReason,
   writeNote
 } from './replica/detached/detached-replicas.js'
-export { BACKUP_SUFFIX, ContextDirectories, restoreTarget } from './replica/directory/context-directories.js'
+export {
+  BACKUP_SUFFIX,
+  ContextDirectories,
+  restoreTarget,
+  SET_ASIDE_SUFFIX
+} from './replica/directory/context-directories.js'
 export { BACKUP_CONTEXT_ID, PreservedState } from './replica/directory/preserved-state.js'
 export { type EventStore, EventStoreToken } from './replica/event-store.js'
 export type { RepairDirectory } from './replica/integrity/repair-directories.js'

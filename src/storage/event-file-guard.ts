@@ -101,7 +101,8 @@ export function protectEventFiles(fs: FileSystem, suffix: string): FileSystem {
     },
     removeIfEmpty: directory => fs.removeIfEmpty(directory),
     syncDirectory: path => fs.syncDirectory(path),
-    freeBytes: path => fs.freeBytes(path)
+    freeBytes: path => fs.freeBytes(path),
+    realPath: async path => fs.realPath?.(path)
   }
   unprotectedFileSystems.set(view, unprotectedFileSystems.get(fs) ?? fs)
   return view

@@ -41,8 +41,13 @@ t.test('the store of a returning node is kept while no member has an intact copy
   for (const { disk } of [a, b]) disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
   const original = b.disk.fs.contentOf(`/events/default/${FIRST}`)
   await addBackup(a)
-  const { directory } = await untilKept(b, /too few members/)
-  t.ok(b.disk.fs.contentOf(`${directory}/${FIRST}`).equals(original), 'the file is unchanged')
+  const { integrity } = a.eventStore.get('default').state.segments
+  await until('the transfer has found the corruption', () => integrity.isCorrupt(0))
+  await virtualTime.sleep(5000)
+  t.ok(
+    b.disk.fs.contentOf(`/events/default.before.rejoin/${FIRST}`).equals(original),
+    'the file is unchanged'
+  )
   a.disk.fs.flipBit(`/events/default/${FIRST}`, 5000, 1)
   await until('b has the same files', () => filesOf(b) === filesOf(a))
 })
@@ -87,16 +92,16 @@ t.test('a power loss at any step of returning leaves the store whole', async t =
     // Lose the power only once the store is about to change.
     let cutAt = Infinity
     const { files } = b.eventStore
-    const quarantineStore = files.quarantineStore.bind(files)
+    const setStoreAside = files.setStoreAside.bind(files)
     let isDone = false
-    files.quarantineStore = async (...details) => {
+    files.setStoreAside = async (...details) => {
       cutAt = fs.operations + step
       fs.crashAfter(step)
-      await quarantineStore(...details)
+      await setStoreAside(...details)
       isDone = fs.operations < cutAt
     }
     await addBackup(a)
-    await until('the power is cut or the store is quarantined', () => isDone || fs.operations >= cutAt)
+    await until('the power is cut or the store is set aside', () => isDone || fs.operations >= cutAt)
     isCut = !isDone
     const disk = nodes.crash('b')
     const manifests = fs.paths.filter(path => path.endsWith('/preserved/manifest'))

@@ -1,3 +1,4 @@
+import { type DetachedReplica, SET_ASIDE_SUFFIX, transformationFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
@@ -105,6 +106,7 @@ async function summaryFor(
  * state to a node that needs the segment in full. The summary breaks that deadlock.
  *
  * A summary cannot be verified, so it must come from files whose history matched that of this context, or of the one that it started from.
+ * The same goes for their transformations, unless the replica is still empty and has none to compare.
  */
 export async function describeDetached(
   { metadata, eventStore }: ClusterDeps,
@@ -112,14 +114,21 @@ export async function describeDetached(
 ): Promise<SegmentSummary | undefined> {
   const record = metadata().find(name)
   if (record?.group !== group || nextToken === undefined || versionMin === undefined) return undefined
-  for (const replica of await eventStore.detached.listQuarantined()) {
+  const { detached, detachedReader } = eventStore
+  const store = eventStore.find(record)
+  const describe = async (replica: DetachedReplica) => {
+    const { checkpoint } = await detachedReader.manifest(replica)
+    const isComparable = store !== undefined && store.state.segments.nextToken > 0
+    if (isComparable && !(await store.feature(transformationFeature).hasTransformationsOf(checkpoint)))
+      return undefined
+    return detachedReader.describe(replica, [segment, nextToken], versionMin)
+  }
+  for (const replica of await detached.list(name)) {
     const isOurs =
       replica.cluster === metadata().cluster &&
       [record.contextId, record.firstStore].includes(replica.contextId)
-    if (!isOurs || replica.reason !== 'replaced') continue
-    const summary = await eventStore.detachedReader
-      .describe(replica, [segment, nextToken], versionMin)
-      .catch(() => undefined)
+    if (!isOurs || (replica.reason !== 'replaced' && !replica.id.endsWith(SET_ASIDE_SUFFIX))) continue
+    const summary = await describe(replica).catch(() => undefined)
     if (summary !== undefined) return summary
   }
   return undefined

@@ -135,7 +135,8 @@ export class RetentionRound {
   async #reclaimLocalFiles(): Promise<void> {
     const offloaded = new Map(this.#segments.offloaded.map(summary => [summary.segment, summary]))
     if (offloaded.size === 0) return
-    const { adoption } = this.options.eventStore
+    const { adoption, files } = this.options.eventStore
+    await files.quarantineReplacedStore(this.replica.record)
     const { name, directory } = this.replica.store.options
     for (const { segment, path } of await adoption.listAdoptableFiles(name, directory)) {
       const summary = offloaded.get(segment)

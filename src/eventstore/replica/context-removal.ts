@@ -4,7 +4,8 @@ import type { ContextDefinition, CoreDeps } from '../core/event-store-options.js
 import type { RecoveredLog, Sequencer } from '../core/ports.js'
 import type { KeySpacePurger } from '../core/state/purge.js'
 import { readLabel } from './directory/replica-label.js'
-import { quarantineReturnedFiles } from './recovery/returned-files.js'
+import { hasReceivedData } from './recovery/directory-checks.js'
+import { convertReturnedFiles } from './recovery/returned-files.js'
 import { writePreservedStore } from './removal/preserve.js'
 import type { ReplicaEraser } from './removal/replica-eraser.js'
 import type { RemovalDetails, ReplicaFiles } from './removal/replica-files.js'
@@ -36,7 +37,12 @@ export class ContextRemoval {
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
-    await this.#remove(definition, () => this.deps.files.erase(definition, isCertain))
+    const { files, checkpointer } = this.deps
+    const replica = await files.locate(definition)
+    // A store that release 0.4.0 kept for a transfer is still a preserved one. An open replica has converted it already.
+    if (isCertain && !checkpointer.isBeingRemoved(definition.group) && !hasReceivedData(replica, definition))
+      await convertReturnedFiles(replica, definition)
+    await this.#remove(definition, () => files.erase(definition, isCertain))
   }
 
   /** Removes a context, and leaves all of its data in its directory as a preserved store. */
@@ -109,7 +115,7 @@ export class ContextRemoval {
     await this.deps.closeContext(definition, async () => sequencer.halt?.(group))
     const newest = this.deps.checkpointer.newest(group)
     if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
-    await quarantineReturnedFiles(await this.deps.files.locate(definition), definition)
+    await convertReturnedFiles(await this.deps.files.locate(definition), definition)
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
@@ -119,6 +125,7 @@ export class ContextRemoval {
     await this.deps.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.deps.running(definition)?.store.closeStreams()
       await this.deps.closeContext(definition, async () => sequencer.halt?.(definition.group))
+      await this.deps.files.quarantineReplacedStore(definition)
       await this.#removeState(definition, disposeOfFiles)
     })
     this.deps.unavailable.clear(definition)

@@ -44,7 +44,7 @@ import {
   requireEmptyCheckpoint
 } from './recovery/directory-checks.js'
 import { checkLogIdentity } from './recovery/log-identity.js'
-import { quarantineReturnedFiles } from './recovery/returned-files.js'
+import { convertReturnedFiles } from './recovery/returned-files.js'
 import { ReplicaEraser } from './removal/replica-eraser.js'
 import { ReplicaFiles } from './removal/replica-files.js'
 import { RunningContext } from './running-context.js'
@@ -207,7 +207,7 @@ export class EventStore {
    */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
-    await quarantineReturnedFiles(replica, definition)
+    await convertReturnedFiles(replica, definition)
     if (definition.membership?.members.length === 0)
       await quarantineFiles(replica, 'unclaimed', await this.detached.eventFiles(replica.directory))
     await this.openContext(definition)
@@ -366,10 +366,7 @@ export class EventStore {
     if (this.hasFailed(definition)) await checkDirectoryWritable(deps.fs, directory)
     if (hasOtherFiles) {
       const { suffix } = this.options
-      await quarantineReturnedFiles(
-        { ...deps, checkpointer: this.checkpointer, directory, suffix },
-        definition
-      )
+      await convertReturnedFiles({ ...deps, checkpointer: this.checkpointer, directory, suffix }, definition)
       await this.adoption.restoreLog(directory, definition)
     }
     const context: ContextOptions = {

@@ -18,6 +18,7 @@ import type { FeatureSet } from '../core/feature-set.js'
 import { alternateKeySpace } from '../core/state/keys.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
 import { detachedBeside, NOTE_FILE, quarantineFiles } from './detached/detached-replicas.js'
+import { SET_ASIDE_SUFFIX } from './directory/context-directories.js'
 import { PreservedState } from './directory/preserved-state.js'
 import type { IntegrityManager } from './integrity/integrity-manager.js'
 import { OnlineReplicaFiles } from './integrity/online-replica-files.js'
@@ -248,7 +249,9 @@ export class RunningContext implements StateMachine {
     this.state.startWork({
       store: this.store,
       discardReceived: () => this.transfer.discardReceived(),
-      hasQuarantinedFiles: async () => (await detachedBeside(config).listQuarantinedOf(config)).length > 0,
+      hasQuarantinedFiles: async () =>
+        (await config.fs.isDirectory(config.directory + SET_ASIDE_SUFFIX)) ||
+        (await detachedBeside(config).listQuarantinedOf(config)).length > 0,
       checkpointer,
       isCopying,
       repairSources

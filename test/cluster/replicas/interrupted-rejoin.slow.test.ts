@@ -2,7 +2,10 @@ import t, { type Test } from 'tap'
 import { transformationFeature } from '../../../src/eventstore/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../../eventstore/transformations/transformation-fixture.js'
+import { Gate } from '../memory/gate.js'
+import type { MemoryNode } from '../memory/memory-node.js'
 import { until } from '../memory/memory-nodes.js'
+import { write } from '../repair/corruption.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
@@ -23,8 +26,14 @@ function create({ admin }: TieredNodes, node: string) {
   return eventually(() => admin.createContext({ context: CONTEXT, roles: [{ node, role: 'PRIMARY' }] }))
 }
 
-t.test('a store is preserved again if its context is preserved before the member has rejoined', async t => {
-  const { tiered, b } = await withPreservedStore(t)
+function untilFound({ admin }: TieredNodes, text: string): Promise<void> {
+  return until(`the status says "${text}"`, () =>
+    admin.health().findings.some(({ meaning }) => meaning.includes(text))
+  )
+}
+
+/** Recreates the context on `a`, adds `b`, and makes every transfer to `b` fail. */
+async function interruptTransfer(tiered: TieredNodes, b: MemoryNode): Promise<void> {
   await create(tiered, 'a')
   let isInterrupted = false
   b.disk.fs.injectFault((_, path) => {
@@ -34,19 +43,21 @@ t.test('a store is preserved again if its context is preserved before the member
   })
   await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
   await until('the transfer to b has failed', () => isInterrupted)
-  await tiered.admin.deleteContext(CONTEXT, KEEP)
-  b.disk.fs.injectFault(undefined)
+}
 
+/** Takes away the store of `a`, and checks that the context can be recreated from that of `b`. */
+async function recreateFromB(t: Test, tiered: TieredNodes): Promise<void> {
   const { fs } = tiered.nodes.node('a').disk
   await until('a has preserved its store', () => fs.exists(`/events/${CONTEXT}.2/preserved/manifest`))
   await fs.rename(`/events/${CONTEXT}.2`, '/lost')
   await create(tiered, 'b')
   await until('the context is open', () => tiered.has('b'))
   t.same(await eventually(() => tiered.read('b')), range(0, 25))
-  t.same(await b.cluster.quarantine.list(), [])
-})
+  t.same(await tiered.nodes.node('b').cluster.quarantine.list(), [])
+}
 
-t.test('a compaction waits for the store with which a member rejoined before a recreation', async t => {
+/** Lets `b` rejoin, and recreates the context on `b` before the store with which it rejoined is purged. */
+async function withLeftoverEntry(t: Test) {
   const { tiered, b } = await withPreservedStore(t)
   const { detached } = b.eventStore
   const purge = detached.purge.bind(detached)
@@ -59,7 +70,121 @@ t.test('a compaction waits for the store with which a member rejoined before a r
   await create(tiered, 'b')
   await until('the context is open', () => tiered.has('b'))
   detached.purge = purge
+  return { tiered, b }
+}
 
+t.test('a store stays preserved if its context is preserved before the member has rejoined', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  await interruptTransfer(tiered, b)
+  await tiered.admin.deleteContext(CONTEXT, KEEP)
+  b.disk.fs.injectFault(undefined)
+  await recreateFromB(t, tiered)
+})
+
+t.test('a store stays preserved if its node is killed while it removes the empty replica', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  const { fs } = b.disk
+  await interruptTransfer(tiered, b)
+  const rename = fs.rename.bind(fs)
+  fs.rename = (from, to) => (from.startsWith('/events/') ? new Gate().opened : rename(from, to))
+  await tiered.admin.deleteContext(CONTEXT, KEEP)
+  fs.injectFault(undefined)
+  await until('b has removed its label', async () => !(await fs.exists(`/events/${CONTEXT}.2/replica.json`)))
+  await fs.syncDirectory('/events')
+  const disk = tiered.nodes.crash('b')
+  fs.rename = rename
+  await tiered.nodes.start('b', disk)
+  await until('b is connected', () => tiered.nodes.isSettled)
+  await recreateFromB(t, tiered)
+})
+
+t.test('deleting a context leaves the store of a member that has received nothing', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  await interruptTransfer(tiered, b)
+  await tiered.admin.deleteContext(CONTEXT)
+  b.disk.fs.injectFault(undefined)
+  await until('b has removed its replica', async () => !(await b.disk.fs.exists(`/events/${CONTEXT}.2`)))
+  t.ok(await b.eventStore.detached.find(CONTEXT, 'preserved'))
+  t.same(await b.cluster.quarantine.list(), [])
+})
+
+t.test('deleting a context erases the store of a member that has only just rejoined', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  b.cluster.quarantine.stop()
+  await create(tiered, 'a')
+  await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
+  await tiered.untilEvent(24, 'b')
+  await tiered.admin.deleteContext(CONTEXT)
+  await until('b has removed its replica', async () => !(await b.disk.fs.exists(`/events/${CONTEXT}.2`)))
+  const { disk } = await tiered.nodes.restart('b')
+  await until('b has no files left', () => !disk.fs.paths.some(path => path.includes(CONTEXT)))
+  t.pass()
+})
+
+t.test('the files that an operator has restored stay with a rejoining member', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  await write(b.disk.fs, `/events/${CONTEXT}/restored/copy`, Buffer.from('events'))
+  await create(tiered, 'a')
+  await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
+  await tiered.untilEvent(24, 'b')
+  t.ok(await b.disk.fs.exists(`/events/${CONTEXT}.2/restored/copy`))
+})
+
+t.test('a store behind a symbolic link is not moved, and the status says what to do', async t => {
+  const { tiered, b } = await withPreservedStore(t)
+  const link = `/events/${CONTEXT}`
+  const { fs } = b.disk
+  const attach = fs.attach.bind(fs)
+  fs.attach = () => ({ ...attach(), realPath: async path => (path === link ? '/volume' : path) })
+  await tiered.nodes.restart('b')
+  await create(tiered, 'a')
+  await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
+  await untilFound(tiered, 'is a symbolic link')
+  t.ok(await b.disk.fs.exists(`${link}/preserved/manifest`))
+  await b.disk.fs.rename(link, '/elsewhere')
+  await tiered.untilEvent(24, 'b')
+})
+
+t.test('a store does not describe segments that a different transformation has rewritten', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: BACKUP.role })
+  const { admin } = tiered
+  const { disk, eventStore } = tiered.nodes.node('a')
+  const transform = async (node: string, text: string) => {
+    const store = tiered.store(node)
+    await eventually(() => beginApplying(store, new Map([[3, event('long', 3, 1003, text)]])))
+    await until('the transformation is applied', () => isFinished(store))
+  }
+  await tiered.fill(25)
+  await tiered.untilEvent(24, 'b')
+  // The store of `b` serves as a backup from before the first transformation.
+  await admin.removeMember(CONTEXT, 'b', KEEP)
+  await until('b has left', () => tiered.nodes.isSettled && !tiered.has('b'))
+  await transform('a', 'abandoned')
+  await admin.deleteContext(CONTEXT, KEEP)
+  await until('a has preserved its store', () => disk.fs.exists(`/events/${CONTEXT}/note.json`))
+  await disk.fs.rename(`/events/${CONTEXT}`, '/elsewhere')
+  await create(tiered, 'b')
+  await disk.fs.rename('/elsewhere', `/events/${CONTEXT}`)
+  eventStore.detached.purge = () => Promise.reject(new Error('not yet'))
+  await eventually(() => admin.setMember(CONTEXT, { ...BACKUP, node: 'a' }))
+  await tiered.untilEvent(24, 'a')
+  await transform('b', 'current')
+  await until('a has finished too', () => isFinished(tiered.store('a')))
+
+  const { summaries } = await eventStore.integrity.repairSources(tiered.store('a').options)
+  const found = new Set((await summaries(0, 10, 1)).map(({ recordsCrc }) => recordsCrc))
+  t.same([...found], [tiered.store('b').state.segments.summaries()[0]!.recordsCrc])
+})
+
+t.test('the status names an entry from before a recreation once the context is deleted', async t => {
+  const { tiered } = await withLeftoverEntry(t)
+  await eventually(() => tiered.admin.deleteContext(CONTEXT))
+  await untilFound(tiered, 'may still hold its events')
+  t.pass()
+})
+
+t.test('a compaction waits for the store with which a member rejoined before a recreation', async t => {
+  const { tiered, b } = await withLeftoverEntry(t)
   const store = tiered.store('b')
   await eventually(() => beginApplying(store, new Map([[3, event('long', 3, 1003, 'erased')]])))
   await until('the transformation is applied', () => isFinished(store))

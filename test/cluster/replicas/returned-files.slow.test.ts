@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import type { ContextCheckpoint } from '../../../src/eventstore/index.js'
 import { labelReplica } from '../../../src/eventstore/replica/directory/replica-label.js'
+import { StorageFullError } from '../../../src/storage/index.js'
 import { Gate } from '../memory/gate.js'
 import type { MemoryDisk, MemoryNode } from '../memory/memory-node.js'
 import { until } from '../memory/memory-nodes.js'
@@ -136,17 +137,30 @@ t.test('the store that 0.4.0 left stays whole if its context is preserved during
   await putStore(disk.fs, store, segment => (segment < 20 ? RETURNED : OWN))
   await tiered.admin.deleteContext(CONTEXT, KEEP)
   const s = await tiered.nodes.start('s', disk)
-  await until('s has preserved the store', () => disk.fs.exists(`${OWN}/preserved/manifest`))
+  await until('s has preserved the store', () => disk.fs.exists(`${OWN}.before.rejoin/preserved/manifest`))
   await create(tiered)
   await untilRecovered(t, tiered, s)
 })
 
-t.test('the store that 0.4.0 left is erased with its context', async t => {
+t.test('a replica opens with the store that 0.4.0 left, even if there is no space for a note', async t => {
+  const { tiered, store } = await preserve(t)
+  const disk = await stopWhileRejoining(tiered, true)
+  await putStore(disk.fs, store, () => RETURNED)
+  disk.fs.injectFault((operation, path) =>
+    operation === 'write' && path.startsWith('/events/') ? new StorageFullError('ENOSPC') : undefined
+  )
+  const s = await tiered.nodes.start('s', disk)
+  await until('s has opened its replica', () => tiered.has('s'))
+  disk.fs.injectFault(undefined)
+  await untilRecovered(t, tiered, s)
+})
+
+t.test('the store that 0.4.0 left is preserved if its context is deleted before the transfer', async t => {
   const { tiered, store } = await preserve(t)
   const disk = await stopWhileRejoining(tiered, true)
   await putStore(disk.fs, store, () => RETURNED)
   await tiered.admin.deleteContext(CONTEXT)
   await tiered.nodes.start('s', disk)
-  await until('s has no files left', () => !disk.fs.paths.some(path => path.includes(CONTEXT)))
-  t.pass()
+  await until('s has removed its replica', async () => !(await disk.fs.exists(OWN)))
+  t.ok(await disk.fs.exists(`${OWN}.before.rejoin/preserved/manifest`))
 })

@@ -63,7 +63,7 @@ export class InitialStoreSelector {
     const found = new Map<string, PreservedStoreInfo>()
     const queryOne = async (node: string) => {
       const { store } = await query(node, request).catch((error: unknown): PreservedStoreResponse => {
-        // Fail only for a corrupt store. A node that is unreachable or runs release 0.3.0 must not block the creation of every context.
+        // Fail only for a corrupt store. A node that is unreachable must not block the creation of every context.
         if (error instanceof ServerError && error.code === 'AXONIQ-9000')
           throw new ServerError('AXONIQ-9000', `${node}: ${error.message}`)
         return {}

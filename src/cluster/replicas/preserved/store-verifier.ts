@@ -3,7 +3,8 @@ import {
   BACKUP_CONTEXT_ID,
   type ContextDefinition,
   type DetachedEvents,
-  type DetachedReplica
+  type DetachedReplica,
+  SET_ASIDE_SUFFIX
 } from '../../../eventstore/index.js'
 import { reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
@@ -30,7 +31,7 @@ const POLL_MS = 1000
 
 /**
  * Verifies that a preserved or restored store matches its context, and delays the creation of the local replica until then. The context's
- * initial member then adopts its store. Any other member quarantines it, and receives a state transfer (ADR 53). A store that does not
+ * initial member then adopts its store. Any other member sets it aside, and receives a state transfer (ADR 53). A store that does not
  * match is left as it is.
  */
 export class PreservedStoreVerifier {
@@ -54,7 +55,7 @@ export class PreservedStoreVerifier {
 
   /**
    * Returns true if the caller must now create the replica. That is the case if this node has no preserved store for the context, or if the
-   * store has just been adopted or quarantined.
+   * store has just been adopted or set aside.
    */
   async isReady(record: ContextRecord & ContextDefinition, member: Member): Promise<boolean> {
     const { checkpointer } = this.options.eventStore
@@ -70,7 +71,7 @@ export class PreservedStoreVerifier {
       if (check.state !== 'fits' && check.state !== 'unidentified') return false
       await (isInitialMember
         ? this.#initialiseFrom(store!, record, member)
-        : this.#quarantine(check, record, member))
+        : this.#setAside(check, record, member))
     }
     this.#checks.delete(group)
     return true
@@ -86,13 +87,12 @@ export class PreservedStoreVerifier {
     this.#timer.cancel()
   }
 
-  /** A store in the context's own directory comes first, because an earlier attempt may have moved it there. */
+  /** A store in or next to the context's own directory comes first, because an earlier attempt may have moved it there. */
   async #find({ name, directory, firstStore }: ContextRecord): Promise<DetachedReplica | undefined> {
     const { detached, directories } = this.options.eventStore
-    const own = await detached.findIn(await directories.resolve(directory), {
-      reason: 'preserved',
-      context: name
-    })
+    const path = await directories.resolve(directory)
+    const note = { reason: 'preserved', context: name } as const
+    const own = (await detached.findIn(path, note)) ?? (await detached.findIn(path + SET_ASIDE_SUFFIX, note))
     const restored = firstStore === BACKUP_CONTEXT_ID ? await detached.find(name, 'restored') : undefined
     return own ?? restored ?? detached.find(name, 'preserved')
   }
@@ -166,13 +166,13 @@ export class PreservedStoreVerifier {
   }
 
   /** Only a store that fits becomes the context's property. Nothing but an operator's command purges one that is unidentified. */
-  #quarantine(
+  #setAside(
     { store, state }: Check,
     record: ContextRecord & ContextDefinition,
     { id }: Member
   ): Promise<void> {
     const { eventStore, metadata, node } = this.options
-    const { name: context, cluster, contextId, directory } = record
+    const { name: context, cluster, contextId } = record
     const peers = metadata()
       .nodes.filter(({ name }) => name !== node)
       .map(peerAddress)
@@ -180,7 +180,7 @@ export class PreservedStoreVerifier {
       state === 'fits'
         ? ({ reason: 'replaced', context, cluster, contextId, member: id, peers } as const)
         : ({ reason: 'unclaimed', context } as const)
-    return eventStore.files.quarantineStore(store!, `${directory}.member-${id}.${note.reason}`, note)
+    return eventStore.files.setStoreAside(store!, record, note)
   }
 
   /**

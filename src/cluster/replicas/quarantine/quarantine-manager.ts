@@ -63,16 +63,21 @@ export class QuarantineManager {
     }
   }
 
-  /** The entries that may hold events of a deleted context, but cannot be erased automatically because their origin is uncertain. */
+  /**
+   * The entries that may hold events of a deleted context, but cannot be erased automatically. Either their origin is uncertain, or they
+   * belong to a replica that was preserved, and whose store may since have been used again.
+   */
   get unerased(): ContextFailure[] {
     const metadata = this.options.metadata()
     const origins = [undefined, ...metadata.recoveries.map(({ lostCluster }) => lostCluster)]
+    const isLeftOver = (entry: DetachedReplica) =>
+      entry.reason === 'replaced' &&
+      this.#dispositionOf(entry) === 'preserve' &&
+      !metadata.snapshot().preserved?.some(({ name }) => name === entry.context)
     return [...this.#entries.values()]
       .map(({ entry }) => entry)
-      .filter(
-        ({ cluster, context }) =>
-          origins.includes(cluster) && metadata.hasEverHad(context) && !metadata.find(context)
-      )
+      .filter(({ context }) => metadata.hasEverHad(context) && !metadata.find(context))
+      .filter(entry => origins.includes(entry.cluster) || isLeftOver(entry))
       .map(({ context, id }) => ({
         context,
         reason: `the context no longer exists, but quarantine entry ${id} may still hold its events. Purge or restore that entry with "myelin quarantine"`
@@ -160,6 +165,7 @@ export class QuarantineManager {
   async #poll(): Promise<void> {
     const { clock, log } = this.options
     try {
+      await this.#quarantineReplacedStores()
       await this.#refresh()
       for (const state of [...this.#entries.values()]) {
         const isDue = clock.monotonicMs() >= state.dueMs || this.#dispositionOf(state.entry) === 'erase'
@@ -171,6 +177,19 @@ export class QuarantineManager {
       log.debug({ reason: reasonOf(error) }, 'failed to list the quarantine')
     }
     this.start()
+  }
+
+  async #quarantineReplacedStores(): Promise<void> {
+    const { eventStore, metadata, log } = this.options
+    for (const context of await eventStore.detached.listRejoining()) {
+      const record = metadata().find(context)
+      if (record === undefined || this.#nextPoll.isStopped) continue
+      await eventStore.files
+        .quarantineReplacedStore(record)
+        .catch((error: unknown) =>
+          log.debug({ context, reason: reasonOf(error) }, 'failed to quarantine a replaced store; retrying')
+        )
+    }
   }
 
   async #readEntries(): Promise<void> {

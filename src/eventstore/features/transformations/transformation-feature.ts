@@ -7,6 +7,7 @@ import {
 } from '../../core/feature.js'
 import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import { checkSpaceToApply } from './disk-space.js'
 import { type CheckedChange, prepareChange } from './event-change.js'
 import { removeTemporaryFile } from './segment-rewrite.js'
@@ -51,6 +52,7 @@ export type TransformationProgress = Pick<
   | 'stallReason'
 >
 
+const NAME = 'transformations'
 const DESCRIPTION_CHARACTERS_MAX = 2000
 /** Limits on the changes in one entry. A larger entry would delay the appends that are queued behind it. */
 const ENTRY_CHANGES_MAX = 16
@@ -82,6 +84,19 @@ export class TransformationApi {
       return this.state.read(({ stored }) => stored.before(previous.number, LIST_PAGE_SIZE))
     await this.store.caughtUp()
     return this.state.read(state => state.list(LIST_PAGE_SIZE))
+  }
+
+  /**
+   * Returns whether this replica has the newest transformation of another store's checkpoint, and therefore all earlier ones too. If not,
+   * the same segment version may stand for different changes, as it does after an older backup has been restored.
+   */
+  async hasTransformationsOf(checkpoint: FeatureCheckpoints): Promise<boolean> {
+    const theirs = (checkpoint[NAME] as SavedTransformations | undefined)?.newest
+    if (theirs === undefined) return false
+    const [own] = await this.state.read(async ({ newest, stored }) =>
+      newest?.number === theirs.number ? [newest] : stored.before(theirs.number + 1, 1)
+    )
+    return own?.id === theirs.id && (theirs.state === 'ACTIVE' || own.sequence === theirs.sequence)
   }
 
   /** Starts a transformation and returns its id. */
@@ -194,7 +209,7 @@ async function storedEvent(
 
 /** Replaces and blanks stored events. */
 export const transformationFeature = defineFeature({
-  name: 'transformations',
+  name: NAME,
   entryKinds: TransformationEntry,
   interceptedKinds: [TransformationEntry.step],
   keyKinds: TransformationKeyKind,

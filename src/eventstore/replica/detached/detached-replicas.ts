@@ -6,10 +6,11 @@ import {
   listGenerations,
   RESTORED_DIRECTORY,
   RETURNED_DIRECTORY,
-  restoreTarget
+  restoreTarget,
+  SET_ASIDE_SUFFIX
 } from '../directory/context-directories.js'
 import { readJsonFile, writeJsonFile } from '../directory/json-file.js'
-import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
+import { PreservedState } from '../directory/preserved-state.js'
 import { LABEL_FILE, readLabel, readLabelIfIntact } from '../directory/replica-label.js'
 
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
@@ -196,32 +197,41 @@ export class DetachedReplicas {
     this.#logQuarantined(directory, note)
   }
 
-  /**
-   * Moves a detached replica to the quarantine with one rename, under a new note. Throws, and changes nothing, if its directory holds
-   * anything other than event files, their state and a note, because the rename would take that along.
-   */
-  async quarantineDirectory(
-    directory: string,
-    stem: string,
-    note: Note & { readonly atMs: number }
-  ): Promise<void> {
-    const { fs, suffix } = this.storage
-    const others = (await fs.list(directory)).filter(
-      name =>
-        ![PRESERVED_DIRECTORY, NOTE_FILE].includes(name) && parseSegmentFileName(name, suffix) === undefined
-    )
-    if (others.length > 0)
-      throw new Error(
-        `${directory} cannot be moved to the quarantine, because it also holds ${others.join(', ')}. Move these files elsewhere`
-      )
-    await writeNote({ fs, directory }, note)
+  /** Lists the names of the contexts for which a store is set aside. */
+  async listRejoining(): Promise<string[]> {
+    const { fs, directory } = this.storage
+    return (await fs.list(directory)).filter(name => name.endsWith(SET_ASIDE_SUFFIX)).map(contextNameOf)
+  }
+
+  /** Moves a store next to a replica's directory with one rename. It is a preserved store there, from which a context can still start. */
+  async setAside(store: string, directory: string): Promise<void> {
+    const { fs } = this.storage
+    const target = directory + SET_ASIDE_SUFFIX
+    // Create the quarantine now, because the transfer may fill the disk.
     await fs.createDirectory(this.#quarantine)
+    if (store !== target) await fs.rename(store, target)
+    await fs.syncDirectory(dirname(target))
+    await fs.syncDirectory(dirname(store))
+  }
+
+  /** Moves the store that is set aside for a replica's directory to the quarantine with one rename, if there is such a store. */
+  async quarantineSetAside(directory: string): Promise<void> {
+    const { fs, directory: root } = this.storage
+    const store = directory + SET_ASIDE_SUFFIX
+    if (!(await fs.isDirectory(store))) return
+    let note = (await readJsonFile(fs, join(store, NOTE_FILE))) as Note | undefined
+    if (note === undefined) {
+      note = await noteFromLabel({ ...this.storage, directory }, 'replaced')
+      await writeNote({ fs, directory: store }, { ...note, atMs: 0 })
+    }
+    await fs.createDirectory(this.#quarantine)
+    const stem = `${basename(directory)}.rejoined`
     let attempt = 1
     while (await fs.exists(this.#directoryFor(stem, attempt))) attempt++
     const target = this.#directoryFor(stem, attempt)
-    await fs.rename(directory, target)
+    await fs.rename(store, target)
     await fs.syncDirectory(this.#quarantine)
-    await fs.syncDirectory(dirname(directory))
+    await fs.syncDirectory(root)
     this.#logQuarantined(target, note)
   }
 

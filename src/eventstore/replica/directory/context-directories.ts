@@ -26,20 +26,23 @@ export const RESTORED_DIRECTORY = 'restored'
 /** Subdirectory of a context's directory, in which release 0.4.0 kept the preserved store of a rejoining member. */
 export const RETURNED_DIRECTORY = 'returned'
 
+/** Appended to the path of a context's directory. A rejoining member keeps its store there until it has received some of the context. */
+export const SET_ASIDE_SUFFIX = '.before.rejoin'
+
 /** Parses the first token from the name of an event file that has `suffix` or `BACKUP_SUFFIX`. Returns undefined for any other name. */
 export function parseEventFileName(name: string, suffix: string): number | undefined {
   return parseSegmentFileName(name, suffix) ?? parseSegmentFileName(name, BACKUP_SUFFIX)
 }
 
 /** Captures the context name and the generation. */
-const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
+const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?(?:\.before\.rejoin)?$/
 
 /** Returns the generation of a context directory: 1 for the first context with its name, 2 for `orders.2`, and so on. */
 export function directoryGeneration(directory: string): number {
   return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
 }
 
-/** Lists the existing directories of all contexts that have had this name, newest first. */
+/** Lists the existing directories of all contexts that have had this name, newest first. Each is followed by the store set aside for it. */
 export async function listGenerations(
   { fs, directory }: Pick<ContextDirectoriesOptions, 'fs' | 'directory'>,
   context: string

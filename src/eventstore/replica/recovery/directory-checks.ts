@@ -49,6 +49,14 @@ export async function adoptOrphanedDirectory(
   }
 }
 
+/** Returns whether a replica has a state or a log entry. Its checkpoint alone proves neither, because it may hold only the membership. */
+export function hasReceivedData(
+  { checkpointer, sequencer }: Pick<UnknownDirectoryOptions, 'checkpointer' | 'sequencer'>,
+  { group }: Pick<ContextDefinition, 'group'>
+): boolean {
+  return Boolean(checkpointer.newest(group)?.position.index || sequencer.recoveredLog?.lastIndex(group))
+}
+
 /** Throws a StorageCorruptionError if a context's checkpoint has events. Call it when the context's directory is missing or empty. */
 export function requireEmptyCheckpoint(
   context: string,

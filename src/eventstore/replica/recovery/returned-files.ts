@@ -1,22 +1,29 @@
 import { basename, join } from 'node:path'
+import { StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextRef, CoreDeps } from '../../core/event-store-options.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import { detachedBeside, noteFromLabel, type StorageLocation } from '../detached/detached-replicas.js'
-import { RETURNED_DIRECTORY } from '../directory/context-directories.js'
+import {
+  detachedBeside,
+  noteFromLabel,
+  type StorageLocation,
+  writeNote
+} from '../detached/detached-replicas.js'
+import { RETURNED_DIRECTORY, SET_ASIDE_SUFFIX } from '../directory/context-directories.js'
 import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
 import { finishInstall } from '../transfer/segment-install.js'
+import { hasReceivedData } from './directory-checks.js'
 
 /**
- * Quarantines the preserved store that release 0.4.0 kept for a member's first state transfer, if there is one. That release renamed the
- * state to `returned`, moved the event files in, and took some of them back when it installed the transfer. It may have stopped at any
- * point. The replica must not be open. Safe to retry after a crash.
+ * Sets aside or quarantines the preserved store that release 0.4.0 kept for a member's first state transfer, if there is one. That release
+ * renamed the state to `returned`, moved the event files in, and took some of them back when it installed the transfer. It may have stopped
+ * at any point. The replica must not be open. Safe to retry after a crash.
  */
-export async function quarantineReturnedFiles(
+export async function convertReturnedFiles(
   replica: StorageLocation & Pick<CoreDeps, 'sequencer'> & { readonly checkpointer: Checkpointer },
   { group }: ContextRef
 ): Promise<void> {
-  const { fs, directory, checkpointer, sequencer } = replica
+  const { fs, directory, checkpointer } = replica
   const returned = new PreservedState(replica, RETURNED_DIRECTORY)
   if ((await fs.list(returned.path)).length === 0) return
   const detached = detachedBeside(replica)
@@ -25,7 +32,7 @@ export async function quarantineReturnedFiles(
   const isRemoving = checkpointer.isBeingRemoved(group)
   const newest = isRemoving ? undefined : checkpointer.newest(group)
   if (newest !== undefined) await finishInstall(replica, newest.payload as ContextCheckpoint)
-  if (isRemoving || newest?.position.index || sequencer.recoveredLog?.lastIndex(group)) {
+  if (isRemoving || hasReceivedData(replica, { group })) {
     // The member has received a newer state. The stem is that of 0.4.0, so that this finishes a move which that release began.
     await detached.quarantineFiles(stem, note, await detached.eventFiles(returned.path))
     return returned.remove()
@@ -46,5 +53,13 @@ export async function quarantineReturnedFiles(
   if ((await returned.isComplete()) && !rest.some(name => moved.includes(name)))
     await move(rest, directory, returned.path)
   await move(state, returned.path, join(returned.path, PRESERVED_DIRECTORY))
-  await detached.quarantineDirectory(returned.path, stem, { ...note, atMs: 0 })
+  // An older store may have been set aside, because no search finds the one in `returned`.
+  await detached.quarantineSetAside(directory)
+  await detached.setAside(returned.path, directory)
+  // A full disk must not keep the replica from opening or being removed. A missing note is written when the store is quarantined.
+  await writeNote({ fs, directory: directory + SET_ASIDE_SUFFIX }, { ...note, atMs: 0 }).catch(
+    (error: unknown) => {
+      if (!(error instanceof StorageFullError)) throw error
+    }
+  )
 }

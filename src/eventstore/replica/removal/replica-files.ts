@@ -1,7 +1,8 @@
 import { basename, dirname, join } from 'node:path'
-import { reasonOf } from '../../../kernel/index.js'
+import { Mutex, reasonOf } from '../../../kernel/index.js'
 import {
   findUncheckpointedTransactions,
+  parseSegmentFileName,
   removeSegments,
   StorageCorruptionError,
   StorageFullError,
@@ -11,27 +12,24 @@ import {
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type {
-  DetachedReplica,
-  DetachedReplicas,
-  Note,
-  QuarantineReason,
-  StorageLocation
+import {
+  type DetachedReplica,
+  type DetachedReplicas,
+  NOTE_FILE,
+  type Note,
+  type QuarantineReason,
+  type StorageLocation,
+  writeNote
 } from '../detached/detached-replicas.js'
 import {
   type ContextDirectories,
   RESTORED_DIRECTORY,
-  RETURNED_DIRECTORY
+  RETURNED_DIRECTORY,
+  SET_ASIDE_SUFFIX
 } from '../directory/context-directories.js'
-import { PreservedState } from '../directory/preserved-state.js'
-import {
-  LABEL_FILE,
-  labelReplica,
-  type ReplicaLabel,
-  readLabel,
-  removeLabel
-} from '../directory/replica-label.js'
-import { missingDirectoryMessage } from '../recovery/directory-checks.js'
+import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
+import { LABEL_FILE, labelReplica, readLabel, removeLabel } from '../directory/replica-label.js'
+import { hasReceivedData, missingDirectoryMessage } from '../recovery/directory-checks.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
 import { writePreservedStore } from './preserve.js'
@@ -49,6 +47,7 @@ export interface ReplicaFilesOptions extends CoreDeps {
 /** Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is idempotent. */
 export class ReplicaFiles {
   readonly labelQueue = new LabelCheckQueue()
+  readonly #quarantining = new Mutex()
 
   constructor(private readonly options: ReplicaFilesOptions) {}
 
@@ -107,14 +106,52 @@ export class ReplicaFiles {
   }
 
   /**
-   * Moves a preserved or restored store to the quarantine, because this node is joining a context of that name and receives its events from
-   * the leader. With an owner in `note`, the store is purged once the members have attested its events, or when that context is deleted.
+   * Sets a preserved or restored store aside, because this node is joining a context of that name and receives its events from the leader.
+   * `note` takes effect once the store is quarantined. Throws, and leaves the store where it is, if a rename would move the wrong things.
    */
-  async quarantineStore({ directory, atMs }: DetachedReplica, stem: string, note: Note): Promise<void> {
-    const { fs, detached } = this.options
-    await fs.removeIfEmpty(join(directory, RESTORED_DIRECTORY))
+  async setStoreAside(
+    { directory, atMs }: DetachedReplica,
+    definition: ContextDefinition,
+    note: Note
+  ): Promise<void> {
+    const { fs, detached, suffix } = this.options
+    const replica = await this.locate(definition)
+    const parent = await fs.realPath?.(dirname(directory))
+    if (parent !== undefined && (await fs.realPath?.(directory)) !== join(parent, basename(directory)))
+      throw new Error(
+        `${directory} cannot be moved to the quarantine, because it is a symbolic link. Move the files in it out of the event storage, but do not delete them`
+      )
     await this.#clear({ ...this.options, directory })
-    await detached.quarantineDirectory(directory, stem, { ...note, atMs })
+    const others = (await fs.list(directory)).filter(
+      name =>
+        ![PRESERVED_DIRECTORY, RESTORED_DIRECTORY, NOTE_FILE].includes(name) &&
+        parseSegmentFileName(name, suffix) === undefined
+    )
+    if (others.length > 0)
+      throw new Error(
+        `${directory} cannot be moved to the quarantine, because it also holds ${others.join(', ')}. Move these files elsewhere`
+      )
+    await writeNote({ fs, directory }, { ...note, atMs })
+    await detached.setAside(directory, replica.directory)
+    // Without a label, the replica could choose a different directory, and would not find the store again.
+    if ((await fs.list(replica.directory)).length === 0) {
+      await fs.createDirectory(replica.directory)
+      await labelReplica(replica, definition, definition.membership?.self)
+    }
+    const restored = join(replica.directory + SET_ASIDE_SUFFIX, RESTORED_DIRECTORY)
+    if (!(await fs.isDirectory(restored))) return
+    await fs.rename(restored, join(replica.directory, RESTORED_DIRECTORY))
+    await fs.syncDirectory(replica.directory)
+    await fs.syncDirectory(dirname(restored))
+  }
+
+  /** Quarantines the store that was set aside for a replica, provided that the replica has received a state or a log entry since. */
+  quarantineReplacedStore(definition: ContextDefinition): Promise<void> {
+    const { checkpointer, detached } = this.options
+    return this.#quarantining.run(async () => {
+      if (checkpointer.isBeingRemoved(definition.group) || !hasReceivedData(this.options, definition)) return
+      await detached.quarantineSetAside((await this.locate(definition)).directory)
+    })
   }
 
   /** Permanently deletes a replica's files. If `isCertain` is false, the event files may belong to another context, and are kept. */
@@ -149,23 +186,13 @@ export class ReplicaFiles {
       )
   }
 
-  /**
-   * Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. If the
-   * member was rejoining with a store, that store takes the directory's place, because a context never starts from the quarantine.
-   */
+  /** Removes a preserved replica's directory if there was nothing to preserve, as happens when the replica never had a log entry. */
   async removeIfNothingPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
       (await new PreservedState(replica).isComplete()) ||
       (await this.options.directories.holdsEvents(replica.directory))
-    if (isUsed) return
-    const label = await readLabel(replica)
-    const store = label && (await this.#findRejoinedStore(label))
-    await this.#clear(replica)
-    if (store === undefined) return
-    await replica.fs.rename(store.directory, replica.directory)
-    await replica.fs.syncDirectory(dirname(replica.directory))
-    await replica.fs.syncDirectory(dirname(store.directory))
+    if (!isUsed) await this.#clear(replica)
   }
 
   /**
@@ -211,21 +238,6 @@ export class ReplicaFiles {
         })
       await removeLabel(replica)
     }
-  }
-
-  /** Returns the store that `quarantineStore` moved when this member joined, unless it has been purged. */
-  async #findRejoinedStore({
-    cluster,
-    contextId,
-    member
-  }: ReplicaLabel): Promise<DetachedReplica | undefined> {
-    const { fs, detached } = this.options
-    for (const store of await detached.listQuarantined()) {
-      const isOwn = store.cluster === cluster && store.contextId === contextId && store.member === member
-      const state = new PreservedState({ fs, directory: store.directory })
-      if (isOwn && store.reason === 'replaced' && (await state.isComplete())) return store
-    }
-    return undefined
   }
 
   /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
