@@ -52,6 +52,8 @@ export class Fixture {
       ...(checkout !== undefined && { checkout }),
       env: {
         NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${new URL('probe.js', import.meta.url)}`,
+        // As `deploy/` starts a node. Otherwise the memory that glibc keeps from earlier floods counts against later ones.
+        MALLOC_MMAP_THRESHOLD_: '131072',
         COST_PROBE_SOCKET: join(directory, 'probe')
       },
       properties: {
