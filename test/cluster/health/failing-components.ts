@@ -64,6 +64,7 @@ export async function failingComponents(
     diskSpaceHealth({ stores: () => new Map([['state', '/']]), thresholdBytes: Number.MAX_SAFE_INTEGER }),
     diskSpaceHealth({ stores: () => new Map([['state', '/dev/null/data']]), thresholdBytes: 0 }),
     stateStoreHealth({ info: {}, get: async () => {}, writeFailure: 'EIO' } as never),
+    stateStoreHealth({ info: { isFallback: true }, get: async () => {} } as never),
     tlsHealth(tls, inDays(90)),
     tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
     processorHealth({
