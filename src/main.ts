@@ -5,6 +5,7 @@ import {
   type ConfigCheckResult,
   type DemoRequest,
   exitOnUnexpectedErrors,
+  limitYoungGeneration,
   listenForStop,
   PidFile,
   printChunks,
@@ -31,6 +32,7 @@ const printError = printerOf(process.stderr)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
+  limitYoungGeneration()
   process.exitCode = await runCommandLine(argv, createEnvironment())
   statusLine.clear()
 }

@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Kernel } from '../kernel/index.js'
 
 /** A shutdown request, triggered by a signal. */
@@ -65,6 +65,26 @@ export function tuneGarbageCollection(): void {
     currentPercent = percent
   }
   tune()
+  setInterval(tune, TUNING_INTERVAL_MS).unref()
+}
+
+/** Just below the 16 MiB at which Node.js 20 stops growing each half of the young generation. */
+const SEMI_SPACE_BYTES_MAX = 15 * 1024 * 1024
+
+/**
+ * Keeps the young generation as small as on Node.js 20, unless `--max-semi-space-size` is given. Node.js 24 lets it grow four times as large,
+ * and dead buffers then wait that much longer to be freed. V8 reads that option only at startup, but the growth factor each time it grows.
+ */
+export function limitYoungGeneration(): void {
+  if (/max.semi.space.size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) return
+  let currentFactor = 2
+  const tune = () => {
+    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
+    const bytes = young === undefined ? 0 : young.space_used_size + young.space_available_size
+    const factor = bytes < SEMI_SPACE_BYTES_MAX ? 2 : 1
+    if (factor !== currentFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`)
+    currentFactor = factor
+  }
   setInterval(tune, TUNING_INTERVAL_MS).unref()
 }
 
