@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { type FileSystem, parseSegmentFileName, readFile } from '../../src/storage/index.js'
 
 /** Holds the version that last started on the data. It cannot collide with a context, whose name must start with a letter. */
@@ -31,6 +31,8 @@ export async function rejectOutdatedData({
   // What cannot be listed proves nothing here. If the node needs it, the code that opens it reports the error.
   const list = (directory: string) => fs.list(directory).catch((): string[] => [])
   if ((await list(control)).some(name => name === RELEASE_FILE || name === BACKUP_TIMES_FILE)) return
+  // Release 0.4 leaves neither file on a single node that dates from 0.1, whose journal was outside the control directory.
+  if (resolve(journal, '..') !== resolve(control)) return
   if (!(await list(journal)).some(name => name.endsWith('.journal'))) return
   let hasEvents = false
   for (const directory of await list(events)) {

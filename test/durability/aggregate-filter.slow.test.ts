@@ -1,14 +1,9 @@
-import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
 import t from 'tap'
 import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
-import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
-import { testDirectory } from '../support/test-directory.js'
+import { earlierData } from './earlier-data.js'
 
-/** Contains the aggregates `a` and `b`, in 4 KB segments. */
-const EARLIER_DATA = join(repository, 'test/durability/earlier-data/16d989d-stopped.tar.gz')
 const PROPERTIES = { 'axoniq.axonserver.event.segment-size': '16KB', 'myelin.checkpoint.interval': '1s' }
 /** Enough to make a context build its aggregate filter, and to make the build take more than one slice. */
 const NEW_AGGREGATES = 700
@@ -17,8 +12,8 @@ t.test(
   'the aggregate filter covers aggregates written by an earlier version, including after a shutdown and a kill',
   { timeout: 300_000 },
   async t => {
-    const directory = testDirectory(t)
-    execFileSync('tar', ['xzf', EARLIER_DATA, '-C', directory])
+    // Contains the aggregates `a` and `b`, in 4 KB segments.
+    const directory = await earlierData(t, 'stopped', PROPERTIES)
     const stored = ['a', 'b']
     for (const [run, signal] of (['SIGTERM', 'SIGKILL', 'SIGTERM'] as const).entries()) {
       const server = await ServerProcess.start({ directory, properties: PROPERTIES })

@@ -1,29 +1,21 @@
-import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { repository } from '../support/repository.js'
-import { testDirectory } from '../support/test-directory.js'
 import { aggregates } from '../upgrade/content/aggregates.js'
 import { clockOneDayAfter } from '../upgrade/saved-clock.js'
-
-/** The last commit before clustering was added. A node of that version had no name and no peers. */
-const PRE_CLUSTER_COMMIT = '16d989d'
+import { earlierData } from './earlier-data.js'
 
 for (const ending of ['stopped', 'killed']) {
   t.test(
     `data from a ${ending} standalone node opens unchanged, and the node can grow into a cluster`,
     { timeout: 300_000 },
     async t => {
-      const directory = testDirectory(t)
-      const archive = join(
-        repository,
-        'test/durability/earlier-data',
-        `${PRE_CLUSTER_COMMIT}-${ending}.tar.gz`
-      )
-      t.equal(spawnSync('tar', ['xzf', archive, '-C', directory]).status, 0)
       const nodes = new ClusterProcesses()
       t.teardown(() => nodes.remove())
+      const directory = await earlierData(t, ending, {
+        'axoniq.axonserver.name': 'node-1',
+        'axoniq.axonserver.internal-port': String((await nodes.ports('node-1')).internal)
+      })
       const env = clockOneDayAfter(join(directory, 'data'))
       await nodes.start('node-1', { directory, env })
       await t.resolves(aggregates.check(nodes.server('node-1')))
