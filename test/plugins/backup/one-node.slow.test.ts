@@ -41,7 +41,11 @@ t.test('backups of one node', async t => {
   const root = testDirectory(t, { node: {}, restored: {}, partial: {} })
   const at = (...path: string[]) => join(root, 'node', ...path)
   const start = (directory = at(), properties = {}) =>
-    ServerProcess.start({ directory, properties: { ...PROPERTIES, ...properties } })
+    ServerProcess.start({
+      directory,
+      properties: { ...PROPERTIES, ...properties },
+      ...(directory === join(root, 'restored') && { engine: 'classic-level' })
+    })
   let server = await start()
   t.teardown(() => server.stop('SIGKILL'))
   const send = (
@@ -302,11 +306,7 @@ t.test('backups of one node', async t => {
       writeFileSync(mark, '')
       await t.rejects(start(join(root, 'restored')), /A restore into this node has not finished/)
       rmSync(mark)
-      server = await ServerProcess.start({
-        directory: join(root, 'restored'),
-        properties: PROPERTIES,
-        engine: 'classic-level'
-      })
+      server = await start(join(root, 'restored'))
       t.match(server.output, /classic-level/)
       const client = new EventClient(server.address, 'state', TOKEN)
       t.teardown(() => client.close())
