@@ -205,7 +205,9 @@ t.test(
   'the evaluator of persistent streams stops after one idle minute, and none starts after shutdown',
   async t => {
     const clock = new ManualClock()
-    const selector = new PooledEventSelector({ ...LIMITS, evaluatorsMax: 1, stepTimeoutMs: 60_000 }, clock)
+    // With the lowest memory limit, even an idle process of Node.js 24 is too large to be reused.
+    const limits = { ...LIMITS, rssBytesMax: 2 ** 28, evaluatorsMax: 1, stepTimeoutMs: 60_000 }
+    const selector = new PooledEventSelector(limits, clock)
     t.teardown(() => selector.stop())
     const validate = () => selector.check({ selection: { filter: '', paths: [] }, context: 'a', caller: '' })
     const evaluators = () =>
