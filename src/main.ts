@@ -5,6 +5,7 @@ import {
   type ConfigCheckResult,
   type DemoRequest,
   exitOnUnexpectedErrors,
+  limitBufferPool,
   limitYoungGeneration,
   listenForStop,
   PidFile,
@@ -78,6 +79,7 @@ async function runServerProcess(
 ): Promise<never> {
   const stop = listenForStop()
   tuneGarbageCollection()
+  limitBufferPool()
   restrictFilePermissions()
   // Keep the process alive even if the plugins have no open handles and are only waiting on promises.
   setInterval(() => {}, 2 ** 30)

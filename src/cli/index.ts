@@ -19,6 +19,7 @@ export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
 export {
   exitOnUnexpectedErrors,
+  limitBufferPool,
   limitYoungGeneration,
   listenForStop,
   restrictFilePermissions,

@@ -88,6 +88,11 @@ export function limitYoungGeneration(): void {
   setInterval(tune, TUNING_INTERVAL_MS).unref()
 }
 
+/** Keeps Node's pool of small buffers at 8 KiB, as on Node.js 20. Whatever retains a small buffer pins its whole pool, and is not charged. */
+export function limitBufferPool(): void {
+  Buffer.poolSize = 8 * 1024
+}
+
 /** The permission bits for users other than the owner and the group. */
 export const OTHERS = 0o007
 

@@ -1,7 +1,10 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { limitBufferPool } from '../../src/cli/server-process.js'
 import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
 
+// What a buffer pins must be the same as in a server.
+limitBufferPool()
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 
