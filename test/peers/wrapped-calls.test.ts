@@ -61,18 +61,35 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
     t.same(service!.received, ['1', '(drain)'])
   })
 
-t.test('a route that a plugin declares under its former names is honoured', async t => {
-  const placeOf = () => 'leader' as const
-  const open = (call: StreamCall) => new TrackedStream(call)
-  const routed = new StoreNodes().a.forwarding.route({
-    path,
-    kind: 'serverStream',
-    place: 'store',
-    placeOf,
-    open
-  })
-  const { route, routeOf, open: wrapped } = routed as StreamMethod
-  t.strictSame([route, routeOf, wrapped === open], ['store', placeOf, false])
+t.test('a method that uses the names of release 0.4 is routed, even if it is a class', async t => {
+  class OldMethod {
+    readonly path = path
+    readonly kind = 'clientStream'
+    readonly place = 'store'
+    readonly #leader = 'leader'
+    opened = 0
+
+    placeOf() {
+      return this.#leader
+    }
+
+    repeatable() {
+      return { mark: () => Buffer.alloc(0), isVerdict: (error: unknown) => error === 'conflict' }
+    }
+
+    open(call: StreamCall) {
+      this.opened++
+      return new TrackedStream(call)
+    }
+  }
+  const method = new OldMethod()
+  const nodes = new StoreNodes()
+  nodes.elect(nodes.a)
+  const routed = nodes.a.forwarding.route(method as unknown as StreamMethod) as StreamMethod
+  const caller = new Caller(path, call => routed.open(call))
+  const retry = routed.repeatable!(caller as unknown as StreamCall)!
+  t.same([routed.route, routed.routeOf!(Buffer.alloc(0)), method.opened], ['store', 'leader', 1])
+  t.same([retry.provesFailure('conflict'), retry.provesFailure('timeout')], [true, false])
 })
 
 t.test('a stream fails once no node has served it within the timeout', async t => {

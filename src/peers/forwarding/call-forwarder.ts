@@ -1,5 +1,5 @@
 import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
-import type { GrpcMethod } from '../../wire/grpc/index.js'
+import type { GrpcMethod, IdempotentRetry } from '../../wire/grpc/index.js'
 import { CALL_LIMITS } from '../calls/call-channel.js'
 import { retryableClientStream, retryableUnary } from './retryable-call.js'
 import { RouteWatcher } from './route-watcher.js'
@@ -52,9 +52,24 @@ export class CallForwarder implements MetricsSource {
   }
 }
 
-/** A plugin may still declare its route under the names that release 0.4 used. */
+/** A plugin may still use the names of release 0.4. Its method may be an instance of a class, whose functions a copy would lose. */
 export function withCurrentNames(method: GrpcMethod): GrpcMethod {
   if (method.place === undefined) return method
-  const routeOf = method.kind === 'unary' ? undefined : method.placeOf
-  return { ...method, route: method.place, ...(routeOf && { routeOf }) }
+  const route = method.place
+  if (method.kind === 'unary') return { ...method, route, handle: method.handle.bind(method) }
+  return {
+    ...method,
+    route,
+    open: method.open.bind(method),
+    ...(method.placeOf && { routeOf: method.placeOf.bind(method) }),
+    ...(method.refuseSize && { refuseSize: method.refuseSize.bind(method) }),
+    ...(method.repeatable && { repeatable: call => withProvesFailure(method.repeatable!(call)) })
+  }
+}
+
+function withProvesFailure(
+  retry: IdempotentRetry & { isVerdict?(error: unknown): boolean }
+): IdempotentRetry {
+  const { isVerdict = retry.provesFailure } = retry
+  return { mark: () => retry.mark(), provesFailure: isVerdict.bind(retry) }
 }
