@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { killOnExit } from '../support/process-guard.js'
 import { repository } from '../support/repository.js'
+import { shippedServer } from '../support/shipped-server.js'
 import { type Report, readReport } from './report.js'
 import { isSlow, runsAlone, runsInBackground, shareOf } from './test-kinds.js'
 
@@ -25,8 +26,8 @@ const { values, positionals } = parseArgs({
     durations: { type: 'string' }
   }
 })
-// Fast tests mostly wait for disks and elections, so they get one extra job. Slow tests already start several processes each.
-const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1))
+// Tests spend much of their time waiting for disks and elections, so there is one more job than there are cores.
+const jobs = Number(values.jobs ?? availableParallelism() + 1)
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const REPEATED_CHARACTERS = 500
@@ -59,6 +60,7 @@ const totals = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 const durations: { file: string; seconds: number }[] = []
 
+shippedServer()
 const workers = Array.from({ length: jobs }, () => work(ordinary).then(() => work(background)))
 await Promise.all([...workers, work(background)])
 await work(chosen.filter(runsAlone))
@@ -96,7 +98,12 @@ async function run(file: string): Promise<Report> {
   const timeoutSeconds = runsInBackground(file) ? BACKGROUND_TIMEOUT_SECONDS : TIMEOUT_SECONDS
   const child = spawn(process.execPath, [join('dist', file.replace(/\.ts$/, '.js'))], {
     cwd: repository,
-    env: { ...COMPILE_CACHE, ...process.env, TAP_TIMEOUT: String(timeoutSeconds) },
+    env: {
+      ...COMPILE_CACHE,
+      ...process.env,
+      TAP_TIMEOUT: String(timeoutSeconds),
+      MYELIN_TEST_IS_BUNDLED: '1'
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
     // Kills a test that blocks the event loop and so cannot notice its own timeout.

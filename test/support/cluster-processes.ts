@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { runInProcess } from './command-line.js'
 import { freePorts } from './free-ports.js'
 import { ServerProcess, type ServerProcessOptions } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
@@ -66,10 +67,10 @@ export class ClusterProcesses {
     await this.server(name).stop('SIGKILL')
   }
 
-  /** Runs a `myelin` command against a node. */
+  /** Runs a `myelin` command against a node, in this process. */
   async run(node: string, ...args: string[]): Promise<{ exitCode: number; output: string; errors: string }> {
     const { http } = await this.ports(node)
-    return runMyelin([...args, '-S', `http://localhost:${http}`])
+    return runInProcess([...args, '-S', `http://localhost:${http}`])
   }
 
   async contexts(node: string): Promise<ListedContext[]> {
