@@ -12,7 +12,7 @@ import { frame } from './support/fake-socket.js'
 import { Random, RandomClient } from './support/random-client.js'
 
 /** A few seconds find most bugs. CI runs longer, and so should you after changing the protocol code. */
-const durationMs = Number(process.env.MYELIN_FUZZ_MS ?? 5_000)
+const durationMs = Number(process.env.MYELIN_FUZZ_MS ?? (process.env.CI_FULL === '1' ? 120_000 : 5_000))
 const firstSeed = Number(process.env.MYELIN_FUZZ_SEED ?? Date.now() % 1_000_000_000)
 /** CPU time after which one seed counts as too slow. */
 const slowMicros = 2_000_000
