@@ -50,6 +50,8 @@ export class QuarantineManager {
   /** Returns the current entries. Concurrent callers share the result, because it may require reading a file of each entry. */
   readonly list = batched<void, QuarantineStatus[]>(new Mutex(), () => this.#describeEntries())
   readonly #nextPoll: DelayedTask
+  /** The contexts whose replaced store could not be moved. Only the first failure is a warning, because every poll retries. */
+  readonly #unmoved = new Set<string>()
 
   constructor(private readonly options: QuarantineManagerOptions) {
     this.#nextPoll = new DelayedTask(options.clock, () => void this.#poll())
@@ -184,11 +186,14 @@ export class QuarantineManager {
     for (const context of await eventStore.detached.listRejoining()) {
       const record = metadata().find(context)
       if (record === undefined || this.#nextPoll.isStopped) continue
-      await eventStore.files
-        .quarantineReplacedStore(record)
-        .catch((error: unknown) =>
-          log.debug({ context, reason: reasonOf(error) }, 'failed to quarantine a replaced store; retrying')
-        )
+      try {
+        await eventStore.files.quarantineReplacedStore(record)
+        this.#unmoved.delete(context)
+      } catch (error) {
+        const level = this.#unmoved.has(context) ? 'debug' : 'warn'
+        log[level]({ context, reason: reasonOf(error) }, 'failed to quarantine a replaced store; retrying')
+        this.#unmoved.add(context)
+      }
     }
   }
 
