@@ -17,10 +17,12 @@ export function readReport(output: string, exitCode: number | null): Report {
   const failed = ran.filter(line => line.startsWith('not')).length
   const isComplete = exitCode === 0 && /^1\.\.\d+/m.test(output)
   const failures = output.match(/^ *not ok \d+.*\n( +---\n[\s\S]*?^ +\.\.\.\n)?/gm)?.join('')
+  // After a crash, tap reports only that the test is unfinished. The error is at the end of the output.
+  const hasReason = failures !== undefined && !failures.includes('test unfinished')
   return {
     passed: ran.length - failed,
     failed: isComplete ? failed : Math.max(1, failed),
     skipped: output.match(/(?<=^(ok \d+ -|1\.\.0) ).*# (SKIP|TODO).*/gim) ?? [],
-    details: failures?.slice(0, DETAIL_CHARACTERS_MAX) ?? output.slice(-DETAIL_CHARACTERS_MAX)
+    details: hasReason ? failures.slice(0, DETAIL_CHARACTERS_MAX) : output.slice(-DETAIL_CHARACTERS_MAX)
   }
 }

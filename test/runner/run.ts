@@ -31,6 +31,7 @@ const jobs = Number(values.jobs ?? availableParallelism() + 1)
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const REPEATED_CHARACTERS = 500
+const PRELOAD = `--import=${new URL('without-async-hooks.js', import.meta.url)}`
 /** Saves about a fifth of each server's startup time, on Node 22 and later. Cached code would make the coverage imprecise. */
 const COMPILE_CACHE = process.env.NODE_V8_COVERAGE
   ? {}
@@ -96,7 +97,7 @@ async function work(waiting: string[]): Promise<void> {
 
 async function run(file: string): Promise<Report> {
   const timeoutSeconds = runsInBackground(file) ? BACKGROUND_TIMEOUT_SECONDS : TIMEOUT_SECONDS
-  const child = spawn(process.execPath, [join('dist', file.replace(/\.ts$/, '.js'))], {
+  const child = spawn(process.execPath, [PRELOAD, join('dist', file.replace(/\.ts$/, '.js'))], {
     cwd: repository,
     env: {
       ...COMPILE_CACHE,
