@@ -78,7 +78,6 @@ async function runServerProcess(
   explain: boolean
 ): Promise<never> {
   const stop = listenForStop()
-  tuneGarbageCollection()
   limitBufferPool()
   restrictFilePermissions()
   // Keep the process alive even if the plugins have no open handles and are only waiting on promises.
@@ -94,6 +93,7 @@ async function runServerProcess(
 
 async function runDemo(request: DemoRequest, stop: StopRequest): Promise<number> {
   const { runDemo } = await import('./demo.js')
+  tuneGarbageCollection()
   return runDemo(request, stop, createEnvironment())
 }
 
@@ -102,6 +102,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
   const { publishEndpoint } = await import('./cli/endpoint/publish.js')
   const defaults = loopback ? [{ key: 'myelin.bind-address', value: '127.0.0.1', where: '--loopback' }] : []
   const kernel = await Kernel.prepare({ argv, defaults, ...processInputs(), cancel: stop.signal })
+  tuneGarbageCollection()
   exitOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)

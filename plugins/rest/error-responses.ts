@@ -1,4 +1,4 @@
-import { STATUS_CODES } from 'node:http'
+import { createRequire } from 'node:module'
 import { EpochMs, type Infer, Type } from '../../src/api/index.js'
 import { ConnectionError, MyelinError } from '../../src/client/index.js'
 import type { Logger } from '../../src/kernel/index.js'
@@ -12,6 +12,9 @@ import {
   ServerError
 } from '../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, requestPath } from './incoming-request.js'
+
+// An `import` would evaluate the module's lazy exports too, and loading its WebSocket client adds a tenth to the startup time.
+export const { STATUS_CODES }: typeof import('node:http') = createRequire(import.meta.url)('node:http')
 
 export interface ErrorResponseOptions {
   readonly product: string

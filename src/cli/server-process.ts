@@ -55,6 +55,8 @@ const TUNING_INTERVAL_MS = 100
  *
  * V8 applies the growth rate to the heap that survives the next collection. A flood can fill the heap within a second, so the rate follows
  * the current size of the heap. Otherwise, a full heap would be allowed to quadruple.
+ *
+ * Call it after the plugins are loaded. Once a flag has changed, V8 rejects all cached code, including that of Node's own modules.
  */
 export function tuneGarbageCollection(): void {
   let currentPercent = 0

@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http'
 import {
   type ContentDescription,
   ERROR_CODES,
@@ -9,7 +8,7 @@ import {
   type ParameterDescription,
   type RouteDescription
 } from '../../../src/wire/index.js'
-import { SpringErrorJson } from '../error-responses.js'
+import { SpringErrorJson, STATUS_CODES } from '../error-responses.js'
 import { allowNulls, buildExample } from './schemas.js'
 
 export interface OpenApiOptions {
