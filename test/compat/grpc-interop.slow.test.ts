@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { serve } from '../plugins/grpc/fixture.js'
-import { missingProgram, run } from '../support/client-checks.js'
-import { javaProject } from '../support/java-project.js'
+import { missingProgram, reportChecks, run } from '../support/client-checks.js'
+import { installGoProgram } from '../support/go-program.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { repository } from '../support/repository.js'
+import { testDirectory } from '../support/test-directory.js'
 import { interopMethods } from './support/interop-service.js'
 
 t.setTimeout(900_000)
@@ -26,29 +27,21 @@ const cases = [
   'unimplemented_service'
 ]
 
-async function tryAll(t: Test, command: (port: number, name: string) => string[]): Promise<void> {
-  const { port } = await serve(t, interopMethods)
-  for (const name of cases) {
-    const { code, output } = await run(command(port, name), { deadlineMs: 60_000 })
-    t.equal(code, 0, code === 0 ? name : `${name}: ${output.slice(-3000)}`)
-  }
+async function tryAll(t: Test, command: (port: number) => string[]): Promise<void> {
+  for (const transport of ['own', 'grpc-js'] as const)
+    await t.test(`over the transport ${transport}`, async t => {
+      const { port } = await serve(t, interopMethods, { transport })
+      reportChecks(t, await run([...command(port), ...cases], { deadlineMs: 60_000 }), cases.length)
+    })
 }
 
 t.test(
   'the gRPC interoperability tests pass with the Go client',
   { skip: missingProgram('go') ?? false, timeout: 600_000 },
   async t => {
-    const programs = mkdtempSync(join(tmpdir(), 'myelin-interop-'))
-    t.teardown(() => rmSync(programs, { recursive: true, force: true }))
-    const install = ['go', 'install', 'google.golang.org/grpc/interop/client@v1.60.0']
-    const installed = await run(install, { env: { GOBIN: programs }, deadlineMs: 400_000 })
-    t.equal(installed.code, 0, installed.output)
-    await tryAll(t, (port, name) => [
-      join(programs, 'client'),
-      '--server_host=127.0.0.1',
-      `--server_port=${port}`,
-      `--test_case=${name}`
-    ])
+    const programs = testDirectory(t)
+    await installGoProgram('.', programs, join(repository, 'test', 'compat', 'go'))
+    await tryAll(t, port => [join(programs, 'interop'), `127.0.0.1:${port}`])
   }
 )
 
@@ -57,15 +50,6 @@ t.test(
   { skip: missingProgram('java', 'mvn') ?? false, timeout: 600_000 },
   async t => {
     const classPath = await javaProject('interop')
-    await tryAll(t, (port, name) => [
-      'java',
-      '-cp',
-      classPath,
-      'io.grpc.testing.integration.TestServiceClient',
-      '--server_host=127.0.0.1',
-      `--server_port=${port}`,
-      '--use_tls=false',
-      `--test_case=${name}`
-    ])
+    await tryAll(t, port => ['java', ...JAVA_OPTIONS, '-cp', classPath, 'myelin.compat.Interop', `${port}`])
   }
 )

@@ -67,6 +67,12 @@ export function run(
   })
 }
 
+/** Runs a program to completion, and rejects with its output if it fails. */
+export async function succeed(...args: Parameters<typeof run>): Promise<void> {
+  const { code, output } = await run(...args)
+  if (code !== 0) throw new Error(output)
+}
+
 /** Turns the `ok -` and `not ok -` lines of a client program into assertions of the test. */
 export function reportChecks(t: Test, finished: ProgramResult, expectedCount: number): void {
   const lines = finished.output.split('\n').filter(line => /^(not )?ok - /.test(line))

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { run } from './client-checks.js'
+import { succeed } from './client-checks.js'
 import { buildOnce } from './fixture-build.js'
 import { repository } from './repository.js'
 
@@ -14,12 +14,12 @@ export async function javaProject(
   const sources = join(repository, 'test', 'compat', 'java', name)
   const directory = join(sources, 'target', connectorVersion ?? '')
   const properties = connectorVersion === undefined ? [] : [`-Dconnector.version=${connectorVersion}`]
-  const env = name === 'framework5' ? { JAVA_HOME: java21Home()! } : {}
-  const build = async () => {
-    const command = ['mvn', '-q', '-B', 'package', ...properties]
-    const { code, output } = await run(command, { cwd: sources, env, deadlineMs: 400_000 })
-    if (code !== 0) throw new Error(output)
+  const env = {
+    MAVEN_OPTS: [process.env.MAVEN_OPTS ?? '', ...JAVA_OPTIONS].join(' '),
+    ...(name === 'framework5' && { JAVA_HOME: java21Home()! })
   }
+  const build = () =>
+    succeed(['mvn', '-q', '-B', 'package', ...properties], { cwd: sources, env, deadlineMs: 400_000 })
   await buildOnce({ directory, sources, build })
   return [join(directory, 'classes'), join(directory, 'lib', '*')].join(':')
 }
@@ -44,5 +44,7 @@ export const JAVA_21 = home === undefined ? 'Java 21 (MYELIN_TEST_JAVA_HOME)' : 
 export const JAVA_OPTIONS = [
   '-XX:TieredStopAtLevel=1',
   '-XX:+UseSerialGC',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
   '-Daxoniq.update-checker.disabled=true'
 ]

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { run } from './client-checks.js'
+import { succeed } from './client-checks.js'
 import { buildOnce } from './fixture-build.js'
 import { repository } from './repository.js'
 
@@ -16,15 +16,11 @@ export async function pythonFor(programs: string): Promise<string> {
   const directory = join(programs, 'target')
   const python = join(directory, 'bin', 'python')
   const requirements = join(programs, 'requirements.txt')
+  const deadlineMs = 180_000
   const build = async () => {
-    await succeed(['python3', '-m', 'venv', '--clear', directory], 180_000)
-    await succeed([python, '-m', 'pip', 'install', '-q', '--no-compile', '-r', requirements], 180_000)
+    await succeed(['python3', '-m', 'venv', '--clear', directory], { deadlineMs })
+    await succeed([python, '-m', 'pip', 'install', '-q', '--no-compile', '-r', requirements], { deadlineMs })
   }
   await buildOnce({ directory, sources: programs, build })
   return python
-}
-
-async function succeed(command: readonly string[], deadlineMs: number): Promise<void> {
-  const { code, output } = await run(command, { deadlineMs })
-  if (code !== 0) throw new Error(output)
 }

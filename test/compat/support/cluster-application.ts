@@ -1,3 +1,5 @@
+import { JAVA_OPTIONS } from '../../support/java-project.js'
+
 /**
  * Returns the command that starts a Java application from the `framework` project. By default this is `ClusterMain`, whose three clients
  * run continuously and connect to whichever nodes the cluster assigns them.
@@ -7,6 +9,13 @@ export function javaApplication(
   servers: readonly string[],
   main = 'ClusterMain'
 ): string[] {
-  const light = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx256m']
-  return ['java', ...light, '-cp', classPath, `myelin.compat.framework.${main}`, servers.join(',')]
+  return [
+    'java',
+    ...JAVA_OPTIONS,
+    '-Xmx256m',
+    '-cp',
+    classPath,
+    `myelin.compat.framework.${main}`,
+    servers.join(',')
+  ]
 }

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram, run } from '../../support/client-checks.js'
+import { installGoProgram } from '../../support/go-program.js'
+import { testDirectory } from '../../support/test-directory.js'
 import { connectionOptions, serveBodies } from './support/body-server.js'
 
 const version = 'github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible'
@@ -11,10 +11,8 @@ t.test(
   'all test cases of h2spec pass, including the strict ones',
   { skip: missingProgram('go') ?? false, timeout: 400_000 },
   async t => {
-    const programs = mkdtempSync(join(tmpdir(), 'myelin-h2spec-'))
-    t.teardown(() => rmSync(programs, { recursive: true, force: true }))
-    const installed = await run(['go', 'install', version], { env: { GOBIN: programs }, deadlineMs: 240_000 })
-    t.equal(installed.code, 0, installed.output)
+    const programs = testDirectory(t)
+    await installGoProgram(version, programs)
     const port = await serveBodies(t, connectionOptions({ streamsMax: 100 }))
     const command = [join(programs, 'h2spec'), '--strict', '-h', '127.0.0.1', '-p', `${port}`]
     const { code, output } = await run(command, { deadlineMs: 120_000 })
