@@ -1,22 +1,29 @@
 package myelin.compat;
 
+import java.util.Scanner;
+
 /**
- * Arguments: host, gRPC port, and a mode. `all` runs the general checks. `append COUNT` and `verify COUNT` run before and after a
- * server crash. `restart` and `streams` run during a graceful shutdown.
+ * Arguments: host and gRPC port. Each input line names checks to run with new clients, after which "done" is printed. `all` runs the
+ * general checks. `append COUNT` and `verify COUNT` run before and after a server crash. `restart` and `streams` run during a graceful
+ * shutdown.
  */
 public final class Main {
 
     public static void main(String[] arguments) throws Exception {
-        Server server = new Server(arguments[0], Integer.parseInt(arguments[1]));
-        int failed = switch (arguments[2]) {
-            case "all" -> all(server);
-            case "append" -> CrashChecks.append(server, Integer.parseInt(arguments[3]));
-            case "restart" -> RestartChecks.run(server);
-            case "streams" -> RestartChecks.streams(server);
-            case "verify" -> CrashChecks.verify(server, Integer.parseInt(arguments[3]));
-            default -> throw new IllegalArgumentException(arguments[2]);
-        };
-        server.close();
+        int failed = 0;
+        for (Scanner input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
+            Server server = new Server(arguments[0], Integer.parseInt(arguments[1]));
+            String mode = input.next();
+            failed += switch (mode) {
+                case "all" -> all(server);
+                case "append" -> CrashChecks.append(server, input.nextInt());
+                case "restart" -> RestartChecks.run(server);
+                case "streams" -> RestartChecks.streams(server);
+                case "verify" -> CrashChecks.verify(server, input.nextInt());
+                default -> throw new IllegalArgumentException(mode);
+            };
+            server.close();
+        }
         System.out.flush();
         System.exit(failed == 0 ? 0 : 1);
     }
