@@ -130,7 +130,9 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     const program = Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), match => match[1]).join('\n')
     writeFileSync(join(directory, 'reference.ts'), program)
     cpSync(join(repository, 'test/client/support/type-errors.txt'), join(directory, 'type-errors.ts'))
-    const compile = 'tsc --strict --module nodenext --target es2022 --types node reference.ts type-errors.ts'
+    // The tutorials check the declaration files themselves.
+    const compile =
+      'tsc --strict --skipLibCheck --module nodenext --target es2022 --types node reference.ts type-errors.ts'
     const comments = Array.from(program.matchAll(/console\.log\(.* \/\/ (.*)/g), match => match[1])
     const output = ['The context has 0 events', ...comments, ''].join('\n')
     t.strictSame(await shell(`${compile} && node reference.js`), { code: 0, output })

@@ -9,6 +9,7 @@ import { javaApplication } from './support/cluster-application.js'
 
 /** Each name tags both a node and the client in the Java application that connects to that node. */
 const seats = ['aggregates', 'views', 'calling'] as const
+const REST_MS = process.env.CI_FULL === '1' ? 0 : 20
 
 t.test(
   'Axon Framework and Python applications keep working while each node is restarted and killed',
@@ -20,16 +21,10 @@ t.test(
     t.teardown(() => nodes.remove())
     await Promise.all(seats.map(name => start(nodes, name)))
     await nodes.settled(seats[0])
+    const addresses = seats.map(name => nodes.server(name).address)
+    const java = javaApplication(classPath, addresses).toSpliced(1, 0, `-DrestMs=${REST_MS}`)
     const programs = [
-      {
-        program: new ClientProgram(
-          javaApplication(
-            classPath,
-            seats.map(name => nodes.server(name).address)
-          )
-        ),
-        checks: 5
-      },
+      { program: new ClientProgram(java), checks: 5 },
       { program: new ClientProgram(pythonApplication(python, nodes)), checks: 2 }
     ]
     t.teardown(() => {

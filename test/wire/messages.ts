@@ -8,6 +8,11 @@ import type {
 import type { Event } from '../../src/wire/generated/event.js'
 import type { QueryRequest, QueryResponse } from '../../src/wire/generated/query.js'
 
+/** The options for a property that is checked `count` times, or ten times as often with CI_FULL=1. */
+export function runs(count: number): { numRuns: number } {
+  return { numRuns: process.env.CI_FULL === '1' ? 10 * count : count }
+}
+
 /** Generators of random messages for property-based tests. */
 const text = fc.oneof(fc.string({ maxLength: 40 }), fc.string({ unit: 'binary', maxLength: 12 }), fc.uuid())
 const int64 = fc.oneof(

@@ -31,12 +31,10 @@ import {
   events,
   queryRequests,
   queryResponses,
+  runs,
   unknownFields
 } from './messages.js'
 import { isWellFormed } from './strict-fields.js'
-
-/** A scan does not validate the contents of responses and their errors, so it does not detect corruption there. */
-const runs = { numRuns: Number(process.env.FC_RUNS ?? 600) }
 
 interface Subject<T> {
   readonly codec: Codec<T>
@@ -91,6 +89,7 @@ const queryRequestSubject: Subject<QueryRequest> = {
   })
 }
 
+// A scan does not validate the contents of responses and their errors, so it does not detect corruption there.
 const commandResponseSubject: Subject<CommandResponse> = {
   codec: CommandResponse,
   messages: commandResponses,
@@ -122,7 +121,7 @@ function holds<T>(name: string, subject: Subject<T>): void {
         const merged = Buffer.concat([bytes, encodeMessage(codec, later)])
         assert.deepStrictEqual(scan(merged), expected(decodeMessage(codec, merged)))
       }),
-      runs
+      runs(200)
     )
     t.pass('the results were equal for every message')
   })
@@ -142,9 +141,9 @@ function holds<T>(name: string, subject: Subject<T>): void {
             assert.deepStrictEqual(scanned.value, expected(decoded.value))
           }
         }),
-        runs
+        runs(200)
       )
-      t.ok(refused > 50, 'enough messages were corrupted')
+      t.ok(refused > 50, `${refused} corrupted messages were refused`)
     }
   )
 }
@@ -181,7 +180,7 @@ t.test('scanning consecutive events in one buffer gives the same values as scann
         start = end
       }
     }),
-    runs
+    runs(200)
   )
   t.pass('the results were equal for every event')
 })
@@ -202,9 +201,9 @@ t.test('a message that passes validation can be decoded by its readers', async t
         if (attempt(() => [check(bytes)]) === undefined) refused++
         else decodeMessage(codec, bytes)
       }),
-      { numRuns: 3000 }
+      runs(1000)
     )
-    t.ok(refused > 50, 'enough messages were corrupted')
+    t.ok(refused > 50, `${refused} corrupted messages were refused`)
   }
 })
 
@@ -250,7 +249,7 @@ t.test('random bytes cause no exception other than MalformedMessageError', async
     fc.property(fc.uint8Array({ maxLength: 60 }), array => {
       for (const scan of scans) attempt(() => scan(Buffer.from(array)))
     }),
-    { numRuns: 3000 }
+    runs(3000)
   )
   t.pass('no other error was thrown')
 })

@@ -26,10 +26,10 @@ import {
   corruptions,
   events,
   queryRequests,
+  runs,
   unknownFields
 } from './messages.js'
 
-const runs = { numRuns: Number(process.env.FC_RUNS ?? 400) }
 const EVENT = messageSchema('event.Event')
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
 const repeat = (field: Buffer, times: number): Buffer => Buffer.alloc(field.length * times, field)
@@ -94,7 +94,7 @@ function agreesWithDecoders<T>(type: MessageType, codec: Codec<T>, messages: fc.
           } else outcomes.refused++
         }
       }),
-      runs
+      runs(150)
     )
     t.ok(outcomes.accepted > 200 && outcomes.refused > 200, JSON.stringify(outcomes))
   })
@@ -155,7 +155,7 @@ t.test('accepts exactly the strings that are UTF-8', async t => {
       const event = Buffer.concat([wrapMessage(1, text), hex('8001 00')])
       return isAccepted(() => validateMessage(event, EVENT)) === isUtf8(text)
     }),
-    { numRuns: 10 * runs.numRuns }
+    runs(4000)
   )
   t.pass()
 })

@@ -1,9 +1,13 @@
 /** Enrols students until standard input ends, and prints each enrolment. Arguments: a name, the seats per course, and the servers. */
+import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../../src/client/entry.js'
 
 interface Courses {
   events: { Enrolled: { course: string; student: string } }
 }
+
+/** Without a rest, the loops take all the CPU time that there is. */
+const REST_MS_MAX = process.env.CI_FULL === '1' ? 0 : 100
 
 const [name, seats, ...servers] = process.argv.slice(2)
 const client = await connect<Courses>({ servers, name, context: 'default', retryTimeoutMs: 60_000 })
@@ -27,6 +31,7 @@ const enrol = async () => {
     })
     if (ids.length === 0) firstOpen = Math.max(firstOpen, index + 1)
     else console.log(`enrolled ${data.student}`)
+    await setTimeout(Math.random() * REST_MS_MAX)
   }
 }
 await Promise.all([enrol(), enrol(), enrol()])

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
-import { allSettled, runMyelin } from '../../support/cluster-processes.js'
+import { allSettled } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 export const CONTEXTS = { classic: 'default', dcb: 'tagged' }
@@ -14,7 +15,7 @@ export async function startServer(t: Test, properties: Record<string, string> = 
 }
 
 export async function addDcbContext({ url }: ServerProcess, name: string): Promise<void> {
-  const { exitCode, errors } = await runMyelin([
+  const { exitCode, errors } = await runInProcess([
     'register-context',
     '-c',
     name,

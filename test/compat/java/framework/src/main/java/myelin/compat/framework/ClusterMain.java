@@ -5,6 +5,7 @@ import java.io.InputStreamReader;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.BooleanSupplier;
@@ -29,6 +30,8 @@ import org.axonframework.serialization.json.JacksonSerializer;
 public final class ClusterMain {
 
     private static final int CALLERS = 4;
+    /** How long a caller rests after each command and query. Without a rest, the callers take all the CPU time that there is. */
+    private static final long REST_NS = TimeUnit.MILLISECONDS.toNanos(Long.getLong("restMs", 0));
     private static final long WAIT_NS = 30_000_000_000L;
 
     private final String servers;
@@ -105,6 +108,7 @@ public final class ClusterMain {
             commands.record(number, () -> calling.commandGateway().send(new Write(ledger, number)));
             queries.record(number, () -> calling.queryGateway().query(new Echo(number), Integer.class));
             calls.readLock().unlock();
+            LockSupport.parkNanos(REST_NS);
         }
     }
 
