@@ -6,7 +6,7 @@ import { Random } from './support/random.js'
 import { isFullRun, mebibytes, pause, ServerMonitor } from './support/server-monitor.js'
 import { WellBehavedClient } from './support/well-behaved-client.js'
 
-const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 100_000 : 4_000))
+const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 100_000 : 1_500))
 const attackers = 24
 const growthBytesMax = 96 * 1024 * 1024
 

@@ -8,7 +8,7 @@ import { RpcAttacker } from './support/rpc-attacker.js'
 import { isFullRun, mebibytes, pause, ServerMonitor } from './support/server-monitor.js'
 import { WellBehavedClient } from './support/well-behaved-client.js'
 
-const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 200_000 : 6_000))
+const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 200_000 : 2_000))
 const growthBytesMax = 96 * 1024 * 1024
 const attackersPerRound = 48
 /** These methods are not fuzzed, because a valid call could remove the context that all other calls use. */

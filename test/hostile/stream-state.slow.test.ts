@@ -12,9 +12,9 @@ const commandService = '/io.axoniq.axonserver.grpc.command.CommandService/OpenSt
 const listEvents = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'
 
 t.setTimeout(300_000)
+const siege = await Siege.start(t)
 
 t.test('a stream can register at most 10,000 commands', async t => {
-  const siege = await Siege.start(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
   const stream = client.duplex(commandService)
@@ -41,28 +41,26 @@ t.test('a stream can register at most 10,000 commands', async t => {
   await siege.server.waitFor(/suppressing further message errors/, 5_000)
   const loggedErrors = siege.server.output.match(/failed to process a message/g)?.length
   t.equal(loggedErrors, 10, 'only the first ten errors are logged')
-  await siege.assertOthersServed(500)
+  await siege.assertOthersServed(t)
   stream.cancel()
   client.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
 
 t.test('invalid messages on a handler stream do not flood the log', async t => {
-  const siege = await Siege.start(t)
   const connection = new RawConnection(siege.server.grpcPort)
   await connection.ready
   const id = connection.call(commandService, grpcHeaders, () => {})
   const invalidMessages = Buffer.concat(Array<Buffer>(1_000).fill(grpcMessage(Buffer.from([0x0a, 0x7f]))))
   const lengthBefore = siege.server.output.length
   for (let batch = 0; batch < 20; batch++) await connection.writeAll(id, invalidMessages)
-  await siege.assertOthersServed(500)
+  await siege.assertOthersServed(t)
   t.ok(siege.server.output.length - lengthBefore < 10_000, '20,000 messages produce only a few log lines')
   connection.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
 
 t.test('a stream can exclude at most 10,000 payload types, and further exclusions are ignored', async t => {
-  const siege = await Siege.start(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
   const others = Array.from({ length: 10_000 }, (_, number) => ({ type: `Other${number}`, revision: '' }))
@@ -70,7 +68,7 @@ t.test('a stream can exclude at most 10,000 payload types, and further exclusion
   t.equal(await receives(client, [...others.slice(1), happened]), false, 'the 10,000th type is excluded')
   t.equal(await receives(client, [...others, happened]), true, 'the next type is not excluded')
   client.close()
-  await siege.assertRecovered(['myelin_event_trackers'])
+  await siege.assertRecovered(t, ['myelin_event_trackers'])
 })
 
 /** Returns whether a stream with these exclusions receives any event within 500 ms. */

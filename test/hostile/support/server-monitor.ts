@@ -62,7 +62,7 @@ export class ServerMonitor {
     const endMs = Date.now() + deadlineMs
     let seen = await this.metric(name)
     while (!holds(seen) && Date.now() < endMs) {
-      await pause(50)
+      await pause(100)
       seen = await this.metric(name)
     }
     return seen

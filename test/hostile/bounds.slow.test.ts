@@ -3,7 +3,7 @@ import { CommandProviderOutbound, CommandResponse } from '../../src/wire/generat
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { BytesClient } from '../support/bytes-client.js'
-import { EventClient, testEvent } from '../support/event-client.js'
+import { testEvent } from '../support/event-client.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './support/raw-connection.js'
 import { isFullRun, mebibytes, pause } from './support/server-monitor.js'
 import { Siege } from './support/siege.js'
@@ -17,9 +17,10 @@ const commandService = '/io.axoniq.axonserver.grpc.command.CommandService'
 const mebibyte = 1024 * 1024
 const noop = () => {}
 
-t.test('idle connections use little memory', async t => {
+t.test('idle connections use little memory, and only clients that ignore pings are disconnected', async t => {
   const count = isFullRun ? 10_000 : 2_000
   const siege = await Siege.start(t)
+  await appendStock(siege)
   const before = siege.residentBytes
   const connections: RawConnection[] = []
   const startMs = Date.now()
@@ -32,14 +33,22 @@ t.test('idle connections use little memory', async t => {
   t.equal(await siege.watch.metric('grpc_server_connections'), count + 2, 'all connections are accepted')
   const eachBytes = (siege.residentBytes - before) / count
   t.comment(`${count} connections in ${Date.now() - startMs} ms, ${(eachBytes / 1024).toFixed(1)} KiB each`)
-  await siege.assertOthersServed(8_000)
+  await siege.assertOthersServed(t)
+  const readers = Array.from({ length: 10 }, (_, number) => slowReader(siege, number % 2 === 0))
+  t.equal(await siege.watch.reached('myelin_event_trackers', 10), 10)
+  // By then, the older connections have had to respond to a ping too.
+  t.equal(
+    await siege.watch.settled('myelin_event_trackers', 5, 60_000),
+    5,
+    'readers that ignore pings are disconnected'
+  )
   t.notOk(
     connections.some(({ isClosed }) => isClosed),
     'clients that respond to pings stay connected'
   )
   t.ok((siege.residentBytes - before) / count < 100 * 1024, 'each connection uses less than 100 KiB')
-  for (const connection of connections) connection.close()
-  await siege.assertRecovered()
+  for (const connection of [...connections, ...readers]) connection.close()
+  await siege.assertRecovered(t, ['myelin_event_trackers'])
 })
 
 t.test('connections over the limit are refused, and existing ones keep working', async t => {
@@ -53,36 +62,37 @@ t.test('connections over the limit are refused, and existing ones keep working',
     52,
     'refused connections are counted'
   )
-  await siege.assertOthersServed(500)
+  await siege.assertOthersServed(t)
   for (const connection of connections) connection.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
 
 t.test('a client that does not read uses no more memory than its stream buffer allows', async t => {
   const count = 1_000
-  // Long enough for all clients to be connected at the same time, even on a slow machine.
-  const siege = await Siege.start(t, { 'axoniq.axonserver.keep-alive-timeout': '30000' })
-  const events = new EventClient(siege.server.address)
-  for (let batch = 0; batch < 40; batch++) await events.append(`stock-${batch}`, 0, 100, 2_000)
-  events.close()
+  // Without pings, all clients stay connected at the same time, even on a slow machine.
+  const siege = await Siege.start(t, { 'axoniq.axonserver.keep-alive-time': '0' })
+  await appendStock(siege)
   const before = siege.residentBytes
   const growthBytes: number[] = []
   for (const round of [1, 2]) {
     const connections = Array.from({ length: count }, (_, number) => slowReader(siege, number % 2 === 0))
-    await siege.assertOthersServed(4_000)
     t.equal(await siege.watch.reached('myelin_event_trackers', count), count, 'all clients are served')
+    await siege.assertOthersServed(t, 1_000)
     growthBytes.push(siege.residentBytes - before)
     t.comment(
       `round ${round}: ${count} slow readers, ${(growthBytes.at(-1)! / count / 1024).toFixed(1)} KiB each`
     )
-    const left = await siege.watch.settled('myelin_event_trackers', count / 2, 60_000)
-    t.equal(left, count / 2, 'only the clients that ignore pings are disconnected')
     for (const connection of connections) connection.close()
-    await siege.assertRecovered(['myelin_event_trackers'])
+    await siege.assertRecovered(t, ['myelin_event_trackers'])
   }
   t.ok(growthBytes[0]! / count < 1024 * 1024, 'each client uses less than 1 MiB')
   t.ok(growthBytes[1]! - growthBytes[0]! < 200 * mebibyte, 'the second round reuses the memory of the first')
 })
+
+/** Appends more events than a connection can buffer. */
+async function appendStock({ good }: Siege): Promise<void> {
+  for (let batch = 0; batch < 40; batch++) await good.events.append(`stock-${batch}`, 0, 100, 2_000)
+}
 
 /** Opens an event stream and does not consume it: the client either lets its HTTP/2 window fill up or stops reading from the socket. */
 function slowReader(siege: Siege, respondsToPings: boolean): RawConnection {
@@ -125,7 +135,7 @@ t.test('unfinished transactions share a memory limit', async t => {
   t.ok(heldBytes <= (0.75 + 1 / 16) * 400 * mebibyte, 'the buffered events stay within the limit')
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   for (const connection of connections) connection.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
 
 t.test('unfinished messages share a memory limit', async t => {
@@ -140,9 +150,9 @@ t.test('unfinished messages share a memory limit', async t => {
     `${streams} callers sent ${mebibytes(streams * sentBytes)}, ${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
-  await siege.assertOthersServed(1_000)
+  await siege.assertOthersServed(t)
   for (const connection of connections) connection.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
 
 /** Opens calls that send data and never half-close, ten per connection. */
@@ -171,7 +181,8 @@ async function holdOpen(
 }
 
 t.test('once the queue of an unresponsive handler is full, further commands are rejected', async t => {
-  const [commandCount, permits, queueMax] = [30_000, 5_000, 10_000]
+  const [commandCount, permits] = isFullRun ? [30_000, 5_000] : [12_000, 1_000]
+  const queueMax = 10_000
   const siege = await Siege.start(t)
   const before = siege.residentBytes
   const handler = new BytesClient(siege.server.address)
@@ -219,7 +230,7 @@ t.test('once the queue of an unresponsive handler is full, further commands are 
   t.comment(
     `${commandCount} commands in ${Date.now() - startMs} ms, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
-  await siege.assertOthersServed(1_000)
+  await siege.assertOthersServed(t)
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
 
   stream.cancel()
@@ -238,7 +249,7 @@ t.test('once the queue of an unresponsive handler is full, further commands are 
   t.equal(failed, 0, 'every caller gets a response')
   handler.close()
   for (const caller of callers) caller.close()
-  await siege.assertRecovered(['axon_commands_active'])
+  await siege.assertRecovered(t, ['axon_commands_active'])
 })
 
 t.test('a subscriber that does not read is disconnected', async t => {
@@ -253,7 +264,7 @@ t.test('a subscriber that does not read is disconnected', async t => {
   t.ok(flood.isCutOff(), 'the subscriber is disconnected')
   t.comment(`after ${flood.updates()} updates of 10 KB, memory grew by at most ${mebibytes(growthBytes)}`)
   t.ok(growthBytes < 256 * mebibyte, 'memory stays bounded')
-  await siege.assertOthersServed(1_000)
+  await siege.assertOthersServed(t)
   flood.close()
-  await siege.assertRecovered()
+  await siege.assertRecovered(t)
 })
