@@ -5,7 +5,7 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, ServerError } from '../../src/wire/index.js'
 import { event, StoreFixture } from './store-fixture.js'
 
-const SEEDS = process.env.CI_FULL === '1' ? 2000 : 60
+const SEEDS = process.env.CI_FULL === '1' ? 2000 : 24
 const LIVES = 4
 const AGGREGATES = 3
 

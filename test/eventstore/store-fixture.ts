@@ -45,6 +45,7 @@ export class StoreFixture {
       batchBytesMax: 4 * 1024 * 1024,
       queueBytesMax: 64 * 1024 * 1024,
       reserveBytes: 64 * 1024,
+      tailBytesMax: 1024 * 1024,
       ...(options.newIdentity && { newIdentity: options.newIdentity }),
       onFatal: fatal
     })

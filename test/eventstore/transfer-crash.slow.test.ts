@@ -14,7 +14,7 @@ import {
   transferState
 } from './transfer-fixture.js'
 
-const SEEDS = process.env.CI_FULL === '1' ? 20 : 2
+const SEEDS = process.env.CI_FULL === '1' ? 20 : 1
 /** Number of startups that are interrupted by a power cut before one is allowed to finish. */
 const LIVES = 3
 

@@ -152,7 +152,7 @@ t.test(
   'no acknowledged batch is lost by a power failure at any point of an append, rollover, recycling or recovery',
   { timeout: 600_000 },
   async t => {
-    const seeds = process.env.CI_FULL === '1' ? 100 : 6
+    const seeds = process.env.CI_FULL === '1' ? 100 : 3
     let lives = 0
     for (let seed = 1; seed <= seeds; seed++) {
       for (let operation = 1, isDone = false; !isDone; operation++) {

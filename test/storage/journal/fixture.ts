@@ -20,6 +20,8 @@ export function journalOn(fs: FileSystem, options: Partial<JournalOptions> = {})
     queueBytesMax: 16 * 1024 * 1024,
     reserveBytes: 0,
     fillBytes: 0,
+    // Allocating the default size for each of thousands of journals would keep the garbage collector busy.
+    tailBytesMax: 256 * 1024,
     onFatal: () => {},
     ...options
   })

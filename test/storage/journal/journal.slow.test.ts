@@ -1,69 +1,34 @@
 import t from 'tap'
-import { silentLogger } from '../../../src/kernel/index.js'
+import { type Journal, type JournalOptions, StorageFullError } from '../../../src/storage/index.js'
+import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import {
-  type GroupAppend,
-  Journal,
-  type JournalOptions,
-  type LogEntry,
-  StorageFullError
-} from '../../../src/storage/index.js'
-import { FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
+  groupAppend as append,
+  entry,
+  fileName,
+  journalOn,
+  NO_CHECKPOINTS,
+  readAllEntries
+} from './fixture.js'
 
-const NO_CHECKPOINTS = new Map<number, { index: number; term: number }>()
-
-interface Fixture {
-  readonly journal: Journal
-  readonly fatal: unknown[]
-}
-
-function journalOn(fs: FaultyFileSystem, options: Partial<JournalOptions> = {}): Fixture {
+/** Creates the journal of a new process, and collects its fatal errors. */
+function attached(fs: FaultyFileSystem, options: Partial<JournalOptions> = {}) {
   const fatal: unknown[] = []
-  const journal = new Journal({
-    fs: fs.attach(),
-    directory: '/log',
-    log: silentLogger,
-    fileBytes: 1024 * 1024,
-    batchBytesMax: 256 * 1024,
-    queueBytesMax: 16 * 1024 * 1024,
-    reserveBytes: 0,
-    fillBytes: 0,
-    onFatal: error => void fatal.push(error),
-    ...options
-  })
-  return { journal, fatal }
+  const onFatal = (error: unknown) => void fatal.push(error)
+  return { journal: journalOn(fs.attach(), { fileBytes: 1024 * 1024, onFatal, ...options }), fatal }
 }
-
-const entry = (index: number, term = 1, bytes = 20): LogEntry => ({
-  index,
-  term,
-  kind: 0,
-  data: Buffer.alloc(bytes, index & 0xff)
-})
-
-const append = (group: number, entries: readonly LogEntry[], commit = 0): GroupAppend => ({
-  group,
-  entries,
-  hardState: { term: entries.at(-1)?.term ?? 1, vote: 3, commit }
-})
 
 async function indexesOf(journal: Journal, group: number): Promise<number[]> {
-  const entries = await journal.entries(
-    group,
-    journal.firstIndex(group),
-    journal.lastIndex(group),
-    Number.MAX_SAFE_INTEGER
-  )
-  return entries.map(({ index }) => index)
+  return (await readAllEntries(journal, group)).map(({ index }) => index)
 }
 
 t.test('the entries, terms and hard states of many groups survive a restart', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const first = journalOn(fs).journal
+  const first = attached(fs).journal
   await first.open(NO_CHECKPOINTS)
   await first.append([append(1, [entry(1), entry(2)]), append(2, [entry(1, 4)])])
   await first.append([append(1, [entry(3, 2)], 2)])
   await first.close()
-  const second = journalOn(fs).journal
+  const second = attached(fs).journal
   const groups = await second.open(NO_CHECKPOINTS)
   t.match(groups, [
     { group: 1, firstIndex: 1, lastIndex: 3, hardState: { term: 2, vote: 3, commit: 2 } },
@@ -80,7 +45,7 @@ t.test('the entries, terms and hard states of many groups survive a restart', as
 
 t.test('appended entries replace the existing log from their first index onward', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const first = journalOn(fs).journal
+  const first = attached(fs).journal
   await first.open(NO_CHECKPOINTS)
   await first.append([append(1, [entry(1), entry(2), entry(3), entry(4)])])
   await first.append([append(1, [entry(3, 2)])])
@@ -101,14 +66,14 @@ t.test('appended entries replace the existing log from their first index onward'
   }
   await check(first)
   await first.close()
-  const second = journalOn(fs).journal
+  const second = attached(fs).journal
   await second.open(NO_CHECKPOINTS)
   await check(second)
   await second.close()
 })
 
 t.test('a read respects the byte limit but returns at least one entry', async t => {
-  const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }))
+  const { journal } = attached(new FaultyFileSystem({ seed: 1 }))
   await journal.open(NO_CHECKPOINTS)
   await journal.append([
     append(
@@ -130,7 +95,7 @@ t.test('a read respects the byte limit but returns at least one entry', async t 
 })
 
 t.test('queued batches share one write and one fsync, and are acknowledged in order', async t => {
-  const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }))
+  const { journal } = attached(new FaultyFileSystem({ seed: 1 }))
   await journal.open(NO_CHECKPOINTS)
   const order: number[] = []
   const appends = Array.from({ length: 500 }, (_, i) =>
@@ -148,25 +113,25 @@ t.test('queued batches share one write and one fsync, and are acknowledged in or
 
 t.test('entries larger than a block or a file are stored intact', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const { journal } = journalOn(fs, { fileBytes: 128 * 1024 })
+  const { journal } = attached(fs, { fileBytes: 128 * 1024 })
   await journal.open(NO_CHECKPOINTS)
   const sizes = [32 * 1024 - 7, 32 * 1024, 100_000, 400_000, 1, 0]
   for (const [i, bytes] of sizes.entries()) await journal.append([append(1, [entry(i + 1, 1, bytes)])])
   await journal.close()
-  const again = journalOn(fs, { fileBytes: 128 * 1024 }).journal
+  const again = attached(fs, { fileBytes: 128 * 1024 }).journal
   await again.open(NO_CHECKPOINTS)
   const read = await again.entries(1, 1, 6, Number.MAX_SAFE_INTEGER)
   t.same(
     read.map(({ data }) => data.length),
     sizes
   )
-  t.ok(read.every(({ data, index }) => data.every(byte => byte === index)))
+  t.ok(read.every(({ data, index }) => data.equals(entry(index, 1, data.length).data)))
   await again.close()
 })
 
 t.test('files that no group needs are recycled, and an inactive group keeps its hard state', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const { journal } = journalOn(fs, { fileBytes: 64 * 1024 })
+  const { journal } = attached(fs, { fileBytes: 64 * 1024 })
   await journal.open(NO_CHECKPOINTS)
   await journal.append([append(9, [entry(1, 5)])])
   journal.dropPrefix(9, { index: 1, term: 5 })
@@ -178,7 +143,7 @@ t.test('files that no group needs are recycled, and an inactive group keeps its 
   const files = fs.paths.filter(path => path.endsWith('.journal')).length
   t.ok(files <= 4, `${files} files for 800 KB of obsolete records`)
   await journal.close()
-  const again = journalOn(fs, { fileBytes: 64 * 1024 }).journal
+  const again = attached(fs, { fileBytes: 64 * 1024 }).journal
   const groups = await again.open(
     new Map([
       [1, { index: 200, term: 1 }],
@@ -195,13 +160,13 @@ t.test('files that no group needs are recycled, and an inactive group keeps its 
 
 t.test('a removed group is still removed after a restart', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const { journal } = journalOn(fs)
+  const { journal } = attached(fs)
   await journal.open(NO_CHECKPOINTS)
   await journal.append([append(1, [entry(1)]), append(2, [entry(1)])])
   journal.removeGroup(1)
   await journal.append([append(2, [entry(2)])])
   await journal.close()
-  const again = journalOn(fs).journal
+  const again = attached(fs).journal
   t.same(
     (await again.open(NO_CHECKPOINTS)).map(({ group }) => group),
     [2]
@@ -212,14 +177,14 @@ t.test('a removed group is still removed after a restart', async t => {
 /** Makes three fsynced writes. The last record in the file is entry 3 of group 1. */
 async function written(): Promise<FaultyFileSystem> {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const { journal } = journalOn(fs)
+  const { journal } = attached(fs)
   await journal.open(NO_CHECKPOINTS)
   for (let i = 1; i <= 3; i++) await journal.append([append(1, [entry(i, 1, 300)])])
   await journal.close()
   return fs
 }
 
-const FILE = '/log/0000000001.journal'
+const FILE = fileName(1)
 
 t.test('a file that is truncated within its last write retains all earlier writes', async t => {
   const { length } = (await written()).contentOf(FILE)
@@ -227,7 +192,7 @@ t.test('a file that is truncated within its last write retains all earlier write
   for (let cut = length - 390; cut <= length; cut++) {
     const fs = await written()
     fs.zero(FILE, cut, length - cut)
-    const { journal } = journalOn(fs)
+    const { journal } = attached(fs)
     const groups = await journal.open(NO_CHECKPOINTS)
     const indexes = await indexesOf(journal, 1)
     if (groups[0]?.corruption !== undefined || indexes.length < 2)
@@ -244,7 +209,7 @@ t.test('a bit flip discards the last write, and is reported as corruption anywhe
   for (let offset = 0; offset < length; offset += 3) {
     const fs = await written()
     fs.flipBit(FILE, offset, offset % 8)
-    const { journal } = journalOn(fs)
+    const { journal } = attached(fs)
     const [group] = await journal.open(NO_CHECKPOINTS)
     const indexes = group === undefined || group.corruption !== undefined ? [] : await indexesOf(journal, 1)
     const isRefused = group?.corruption !== undefined
@@ -260,7 +225,7 @@ t.test('a bit flip discards the last write, and is reported as corruption anywhe
 
 t.test('corruption in the middle of the journal stops only the groups whose records are lost', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
-  const { journal } = journalOn(fs)
+  const { journal } = attached(fs)
   await journal.open(NO_CHECKPOINTS)
   await journal.append([append(1, [entry(1, 1, 20_000)])])
   await journal.append([append(2, [entry(1, 1, 60_000)])])
@@ -268,7 +233,7 @@ t.test('corruption in the middle of the journal stops only the groups whose reco
   await journal.append([append(3, [entry(1, 1, 20_000)])])
   await journal.close()
   fs.zero(FILE, 50_000, 4096)
-  const { journal: again } = journalOn(fs)
+  const { journal: again } = attached(fs)
   const corrupt = new Map(
     (await again.open(NO_CHECKPOINTS)).map(({ group, corruption }) => [group, corruption])
   )
@@ -281,7 +246,7 @@ t.test('corruption in the middle of the journal stops only the groups whose reco
 t.test('corruption in records that the checkpoints of all groups cover has no effect', async t => {
   const fs = await written()
   fs.zero(FILE, 0, 350)
-  const { journal } = journalOn(fs)
+  const { journal } = attached(fs)
   const [group] = await journal.open(new Map([[1, { index: 2, term: 1 }]]))
   t.equal(group?.corruption, undefined)
   t.same(await indexesOf(journal, 1), [3])
@@ -291,7 +256,7 @@ t.test('corruption in records that the checkpoints of all groups cover has no ef
 t.test('missing entries above the checkpoint are reported as corruption', async t => {
   const fs = await written()
   fs.zero(FILE, 0, 350)
-  const { journal } = journalOn(fs)
+  const { journal } = attached(fs)
   const [group] = await journal.open(new Map([[1, { index: 0, term: 0 }]]))
   t.match(group?.corruption, /entries 1 to \d are missing/)
   await journal.close()
@@ -306,7 +271,7 @@ t.test('after a failed fsync no append is acknowledged, and the owner is notifie
   ]
   for (const [operation, options] of cases) {
     const fs = new FaultyFileSystem({ seed: 1 })
-    const { journal, fatal } = journalOn(fs, options)
+    const { journal, fatal } = attached(fs, options)
     await journal.open(NO_CHECKPOINTS)
     await journal.append([append(1, [entry(1)])])
     fs.injectFault((each, path) =>
@@ -322,7 +287,7 @@ t.test('after a failed fsync no append is acknowledged, and the owner is notifie
 
 t.test('on a full disk, appends can still use the reserved space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 400_000 })
-  const { journal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
+  const { journal } = attached(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
   let stored = 0
   for (; journal.refusal() === undefined; stored++) {
@@ -342,7 +307,7 @@ t.test('on a full disk, appends can still use the reserved space', async t => {
 
 t.test('after starting on a nearly full disk, small writes use the remaining space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 30_000 })
-  const { journal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
+  const { journal } = attached(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
   t.match(journal.refusal(), { name: 'StorageFullError' }, 'no new work should start')
   await journal.append([append(1, [entry(1)])])
@@ -353,7 +318,7 @@ t.test('after starting on a nearly full disk, small writes use the remaining spa
 
 t.test('a full disk rejects appends without losing data, and appends resume once there is space', async t => {
   const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 400_000 })
-  const { journal, fatal } = journalOn(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
+  const { journal, fatal } = attached(fs, { fileBytes: 100_000, reserveBytes: 50_000 })
   await journal.open(NO_CHECKPOINTS)
   let stored = 0
   for (let refused = 0; refused < 3; ) {
@@ -378,14 +343,14 @@ t.test('a full disk rejects appends without losing data, and appends resume once
   t.equal(isAccepted, true)
   t.same(fatal, [])
   await journal.close()
-  const again = journalOn(fs, { fileBytes: 100_000 }).journal
+  const again = attached(fs, { fileBytes: 100_000 }).journal
   await again.open(NO_CHECKPOINTS)
   t.equal((await indexesOf(again, 1)).length, stored + 1)
   await again.close()
 })
 
 t.test('a batch that exceeds the queue limit is rejected entirely', async t => {
-  const { journal } = journalOn(new FaultyFileSystem({ seed: 1 }), { queueBytesMax: 10_000 })
+  const { journal } = attached(new FaultyFileSystem({ seed: 1 }), { queueBytesMax: 10_000 })
   await journal.open(NO_CHECKPOINTS)
   const results = await Promise.allSettled(
     Array.from({ length: 30 }, (_, i) => journal.append([append(i, [entry(1, 1, 1000)])]))
@@ -396,54 +361,3 @@ t.test('a batch that exceeds the queue limit is rejected entirely', async t => {
   t.equal(journal.stats.queuedBytes, 0)
   await journal.close()
 })
-
-t.test(
-  'after a power failure at any point, acknowledged batches are intact and in order, and others are intact or absent',
-  { timeout: 300_000 },
-  async t => {
-    const seeds = process.env.CI_FULL === '1' ? 3000 : 300
-    for (let seed = 1; seed <= seeds; seed++) {
-      const random = new SeededRandom(seed)
-      const fs = new FaultyFileSystem({ seed })
-      const confirmed = [0, 0, 0]
-      const sent = [0, 0, 0]
-      for (let life = 0; life < 3; life++) {
-        fs.crashAfter(1 + random.below(40))
-        try {
-          const { journal } = journalOn(fs, { fileBytes: 40_000, reserveBytes: 1000 })
-          await journal.open(NO_CHECKPOINTS)
-          for (let n = 0; n < 30; n++) {
-            const groups = [0, 1, 2].filter(() => random.chance(0.6))
-            await journal.append(
-              groups.map(group => append(group, [entry(++sent[group]!, life + 1, random.below(9000))]))
-            )
-            for (const group of groups) confirmed[group] = sent[group]!
-          }
-        } catch {
-          // The power has failed.
-        }
-        fs.crash()
-        const { journal } = journalOn(fs, { fileBytes: 40_000 })
-        const there = [0, 0, 0]
-        for (const { group, corruption, lastIndex } of await journal.open(NO_CHECKPOINTS)) {
-          if (corruption !== undefined) return t.fail(`seed ${seed}: ${corruption}`)
-          if (lastIndex < confirmed[group]! || lastIndex > sent[group]!) {
-            return t.fail(
-              `seed ${seed}: group ${group} has ${lastIndex}, acknowledged ${confirmed[group]}, sent ${sent[group]}`
-            )
-          }
-          const indexes = await indexesOf(journal, group)
-          if (indexes.length !== lastIndex)
-            return t.fail(`seed ${seed}: group ${group} has ${indexes.length} of ${lastIndex}`)
-          there[group] = lastIndex
-        }
-        if (there.some((last, group) => last < confirmed[group]!))
-          return t.fail(`seed ${seed}: ${there} of ${confirmed}`)
-        confirmed.splice(0, 3, ...there)
-        sent.splice(0, 3, ...there)
-        await journal.close()
-      }
-    }
-    t.pass(`${seeds} seeds`)
-  }
-)

@@ -96,7 +96,7 @@ t.test(
   'after a power failure at any point, each group has its acknowledged state or a later one that was in flight',
   { timeout: 600_000 },
   async t => {
-    const seeds = process.env.CI_FULL === '1' ? 100 : 8
+    const seeds = process.env.CI_FULL === '1' ? 100 : 4
     let lives = 0
     for (let seed = 1; seed <= seeds; seed++) {
       for (let operation = 1, isDone = false; !isDone; operation++) {

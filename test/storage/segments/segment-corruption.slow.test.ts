@@ -16,6 +16,8 @@ import {
 } from './stores.js'
 import { firstDifference, Model, readFrom } from './transactions.js'
 
+const IS_FULL = process.env.CI_FULL === '1'
+
 t.test(
   'corruption below the checkpoint fails recovery with a clear error, and the files stay unchanged',
   async t => {
@@ -83,7 +85,10 @@ t.test(
     const { positions, events } = contentOf(model, second.segment)
     const dataLength = model.locations.findIndex(each => each.segment > second.segment)
     const dataEnd = framePositions(model, dataLength - 1).at(-1)! + FRAME + 50
+    // The records have the same layout, so the short form only samples those between the first one and the footer.
+    const isSampled = (offset: number) => !IS_FULL && offset > positions[3]! && offset < dataEnd
     for (let offset = 0; offset < second.length; offset++) {
+      if (isSampled(offset) && offset % 7 !== 0) continue
       disk.flipBit(path, offset, offset % 8)
       const corruptStore = await reopen(disk, at)
       const expected = { name: 'StorageCorruptionError', message: new RegExp(`${path} is corrupt`) }

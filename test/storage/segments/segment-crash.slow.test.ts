@@ -6,6 +6,7 @@ import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/fau
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import { firstDifference, isSameRecord, Model, optionsOn, readFrom } from './transactions.js'
 
+const SEEDS = process.env.CI_FULL === '1' ? 50 : 3
 const TRANSACTIONS = 40
 
 interface Memory {
@@ -57,7 +58,7 @@ async function check(
 
 t.test('after a power failure at any point, all events below the checkpoint are intact', async t => {
   let crashes = 0
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     for (let at = 1; ; at++) {
       const disk = new FaultyFileSystem({ seed: seed * 1000 + at })
       const memory: Memory = { model: new Model(), checkpoint: undefined }

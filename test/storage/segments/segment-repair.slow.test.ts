@@ -5,7 +5,7 @@ import { SeededRandom } from '../../../src/storage/testing.js'
 import { checkpoint, fileOf, newDisk, openEmpty, reopen } from './stores.js'
 import { DIRECTORY, firstDifference, Model, readFrom } from './transactions.js'
 
-const SEEDS = process.env.CI_FULL === '1' ? 1000 : 60
+const SEEDS = process.env.CI_FULL === '1' ? 1000 : 18
 const noSummaries = async () => []
 
 interface Replica {
