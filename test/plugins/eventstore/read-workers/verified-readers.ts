@@ -10,7 +10,8 @@ import { until } from '../../../support/cluster-processes.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../../../support/stream-client.js'
 
-export const EVENTS = 2000
+const IS_FULL = process.env.CI_FULL === '1'
+export const EVENTS = IS_FULL ? 2000 : 1000
 const AGGREGATES = 10
 /** Leaves some CPU time for the changes that a test makes. */
 const PAUSE_MS = 20
