@@ -22,7 +22,8 @@ import {
   runWorkload
 } from './transfer-fixture.js'
 
-const EVENTS = 200_000
+const SCALE = process.env.CI_FULL === '1' ? 4 : 1
+const EVENTS = SCALE * 50_000
 const EVENTS_PER_TRANSACTION = 200
 
 /** Streams the newest checkpoint from one member to another, as two consensus drivers would. */
@@ -66,7 +67,7 @@ async function onDisk(t: Test, history: GroupHistory): Promise<MemberOptions> {
     fs,
     log: silentLogger
   })
-  const event = { segmentBytesMax: 4 * 1024 * 1024, tailBytesMax: 1024 * 1024 }
+  const event = { segmentBytesMax: SCALE * 1024 * 1024, tailBytesMax: 1024 * 1024 }
   return { fs, store, directory: join(directory, 'events'), history, event }
 }
 
@@ -91,7 +92,7 @@ t.test('a state transfer interrupted at any frame leaves either the old state or
   await joined.close()
 })
 
-t.test('transfers 200,000 events to disk over a stream that is interrupted several times', async t => {
+t.test(`transfers ${EVENTS} events to disk over a stream that is interrupted several times`, async t => {
   const history = new GroupHistory()
   const leader = await Member.open(await onDisk(t, history))
   const ids = Array.from({ length: 500 }, (_, i) => `order-${i}`)
@@ -117,8 +118,8 @@ t.test('transfers 200,000 events to disk over a stream that is interrupted sever
   const options = await onDisk(t, history)
   const joined = await Member.open(options)
   let bytes = 0
-  for (const breakAt of [20, 40, 60]) {
-    const { pair, received } = await stream(leader, joined, { breakAt })
+  for (const breakAt of [5, 10, 15]) {
+    const { pair, received } = await stream(leader, joined, { breakAt: SCALE * breakAt })
     t.equal(received.ok, false)
     bytes += pair.bytes
     await append(2000)

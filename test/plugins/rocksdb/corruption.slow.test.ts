@@ -6,8 +6,11 @@ import { BINDINGS, type BindingName } from '../../../plugins/rocksdb/bindings.js
 import { BATCHES, corruptionChild, type Findings } from './support/corruption-child.js'
 import { reasonToSkip, temporaryDirectory } from './support/state-stores.js'
 
-// The test starts about thirty child processes.
+// The test starts many child processes.
 t.setTimeout(300_000)
+
+/** Where in a table the corruption is. Both are in data blocks. */
+const FRACTIONS = process.env.CI_FULL === '1' ? [0.3, 0.7] : [0.3]
 
 type Corrupter = (bytes: Buffer, position: number) => void
 const CORRUPTERS: Readonly<Record<string, Corrupter>> = {
@@ -62,7 +65,7 @@ async function testCorruptTable(t: Test, engine: BindingName): Promise<void> {
   const original = await temporaryDirectory(t)
   t.equal((await child('write-tables', original, engine)).code, 0)
   for (const [what, corrupt] of Object.entries(CORRUPTERS)) {
-    for (const fraction of [0.3, 0.7]) {
+    for (const fraction of FRACTIONS) {
       const directory = await copyOf(t, original)
       await corruptLargestFile(join(directory, 'db'), /\.(sst|ldb)$/, { corrupt, fraction })
       const { findings, signal } = await child('read', directory, engine)

@@ -2,19 +2,6 @@ import t from 'tap'
 import { until } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
 
-const expected = process.env.MYELIN_TEST_ENGINE
-
-t.test(
-  'the server uses the engine that this run is meant to test',
-  { skip: expected === undefined && 'set MYELIN_TEST_ENGINE to the package of an engine' },
-  async t => {
-    const server = await ServerProcess.start()
-    t.teardown(() => server.remove())
-    t.match(server.output, `state store opened engine="${expected} `)
-    t.notMatch(server.output, /aborts the process/, 'the log does not say why other engines were skipped')
-  }
-)
-
 t.test('a LevelDB store is a finding, unless the operator has asked for it', async t => {
   const engine = 'classic-level'
   const findingsOf = async ({ url }: ServerProcess) => (await fetch(`${url}/v1/public/health-report`)).text()

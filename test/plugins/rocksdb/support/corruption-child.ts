@@ -100,7 +100,7 @@ async function walk(store: KeyValueStore, findings: Findings): Promise<void> {
 }
 
 async function lookUp(store: KeyValueStore, findings: Findings): Promise<void> {
-  for (let row = 0; row < TABLE_ROWS; row++) {
+  const check = async (_: unknown, row: number) => {
     try {
       const value = await store.get(keyOf(row))
       if (value !== undefined && !value.equals(noiseOf(row))) findings.wrongValues++
@@ -109,6 +109,7 @@ async function lookUp(store: KeyValueStore, findings: Findings): Promise<void> {
       findings.corruptionReports++
     }
   }
+  await Promise.all(Array.from({ length: TABLE_ROWS }, check))
 }
 
 async function openChain(store: KeyValueStore, findings: Findings): Promise<void> {
