@@ -1,16 +1,10 @@
 import t from 'tap'
 import { BootstrapGuard } from '../../src/cluster/membership/bootstrap-guard.js'
-import type { PeerHandshake } from '../../src/peers/index.js'
-import { MemoryNode } from './memory/memory-node.js'
+import type { MemoryNode } from './memory/memory-node.js'
 import { createNodes, until } from './memory/memory-nodes.js'
 
-const listeners = new WeakMap<MemoryNode, ((handshake: PeerHandshake) => void)[]>()
-MemoryNode.prototype.onHandshake = function (listener) {
-  listeners.set(this, [...(listeners.get(this) ?? []), listener])
-}
-
 function callFromOldCluster(node: MemoryNode): void {
-  for (const listener of listeners.get(node)!)
+  for (const listener of node.link.handshakeListeners)
     listener({ node: 'b', address: { host: 'b', port: 8224 }, cluster: 'old', target: node.name })
 }
 

@@ -85,9 +85,9 @@ t.test('a survivor that starts slowly never connects to its former cluster', asy
   const survivor = nodes.node('c')
   const described = { ...survivor.describe(), tags: { zone: 'another' } }
   survivor.describe = () => ({ ...described, disk: survivor.journal.identity ?? 0 })
-  const setCluster = survivor.setCluster.bind(survivor)
+  const setCluster = survivor.link.setCluster.bind(survivor.link)
   const clusters: (string | undefined)[] = []
-  survivor.setCluster = cluster => {
+  survivor.link.setCluster = cluster => {
     clusters.push(cluster)
     setCluster(cluster)
   }

@@ -1,18 +1,14 @@
-import type { Cluster, ClusterAdministration, ContextRouter } from '../../src/cluster/index.js'
-import { Consensus } from '../../src/consensus/index.js'
-import {
-  aggregateFeature,
-  assembleEventStore,
-  type ContextStore,
-  type EventStore,
-  type EventStoreOptions
-} from '../../src/eventstore/index.js'
-import { ManualClock, silentLogger } from '../../src/kernel/index.js'
-import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/index.js'
+import { type ClusterAdministration, MarkerFiles } from '../../src/cluster/index.js'
+import { aggregateFeature, type ContextStore, type EventStoreOptions } from '../../src/eventstore/index.js'
+import { ManualClock, silentLogger, systemClock } from '../../src/kernel/index.js'
+import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
+import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
-import { singleNodeCluster } from '../support/single-node-cluster.js'
-import { TAG_LIMITS } from '../support/tag-limits.js'
+import { VirtualNode } from '../support/virtual-node.js'
+
+/** Shared by all nodes of a test, so that no two clusters have the same id. */
+let clusterIds = 0
 
 export interface StoreFixtureOptions {
   readonly fs: FileSystem
@@ -25,76 +21,47 @@ export interface StoreFixtureOptions {
   readonly newIdentity?: () => number
 }
 
-/** A journal, single-voter consensus, event store and contexts, wired as in the server, on a disk that the test provides. */
-export class StoreFixture {
-  readonly clock = new ManualClock()
-  readonly eventStore: EventStore
-  readonly cluster: Cluster
-  readonly router: ContextRouter
-  readonly contexts: ClusterAdministration
-  readonly journal: Journal
-  #ids = 0
+/** A node without peers, on a manual clock and a disk that the test provides. */
+export class StoreFixture extends VirtualNode {
+  readonly clock: ManualClock
+  readonly contexts: ClusterAdministration = this.administration
 
   private constructor(options: StoreFixtureOptions) {
-    const fatal = (error: unknown) => options.onFatal?.(error)
-    this.journal = new Journal({
+    const clock = new ManualClock()
+    let ids = 0
+    super({
+      name: 'node-1',
       fs: options.fs,
-      directory: `${options.directory}/log`,
+      store: options.store,
+      clock,
       log: silentLogger,
-      fileBytes: options.journalFileBytes ?? 1024 * 1024,
-      batchBytesMax: 4 * 1024 * 1024,
-      queueBytesMax: 64 * 1024 * 1024,
-      reserveBytes: 64 * 1024,
-      tailBytesMax: 1024 * 1024,
-      ...(options.newIdentity && { newIdentity: options.newIdentity }),
-      onFatal: fatal
-    })
-    const sequencer = new Consensus({
-      node: 'node-1',
-      log: this.journal,
-      clock: this.clock,
-      runtime: { defer: task => setImmediate(task) },
-      random: () => 0.5,
-      logger: silentLogger,
-      onFatal: fatal
-    })
-    this.eventStore = assembleEventStore(
-      {
+      randomId: () => `id-${ids++}`,
+      onFatal: error => options.onFatal?.(error),
+      description: { disk: 1 },
+      journal: {
+        directory: `${options.directory}/log`,
+        clock: systemClock,
+        fileBytes: options.journalFileBytes ?? 1024 * 1024,
+        tailBytesMax: 1024 * 1024,
+        ...(options.newIdentity && { newIdentity: options.newIdentity })
+      },
+      consensus: { runtime: { defer: task => setImmediate(task) } },
+      events: {
         directory: `${options.directory}/events`,
-        suffix: '.events',
-        segmentBytesMax: 1024 * 1024,
-        tailBytesMax: 64 * 1024,
-        readCacheBytesMax: 1024 * 1024,
         unwrittenBytesMax: 4 * 1024 * 1024,
         limits: { eventsMax: 32_767, transactionBytesMax: 16 * 1024 * 1024 },
-        tags: TAG_LIMITS,
-        tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
-        checkSnapshotSequence: true,
-        checkpointIntervalMs: 5000,
-        replayBytesMax: 64 * 1024 * 1024,
         freeBytesMin: 0,
-        otherDirectories: {},
         ...options.event
       },
-      {
-        fs: options.fs,
-        store: options.store,
-        sequencer,
-        clock: this.clock,
-        log: silentLogger,
-        randomId: () => `id-${this.#ids++}`,
-        onFatal: fatal
+      cluster: {
+        randomId: () => `cluster-${clusterIds++}`,
+        markers: new MarkerFiles(new FaultyFileSystem({ seed: 1 }), '/'),
+        exit: (_reason, error) => {
+          throw error
+        }
       }
-    )
-    const { cluster, router, administration } = singleNodeCluster({
-      node: 'node-1',
-      eventStore: this.eventStore,
-      consensus: sequencer,
-      clock: this.clock
     })
-    this.cluster = cluster
-    this.router = router
-    this.contexts = administration
+    this.clock = clock
   }
 
   /** Creates a fixture without starting it, for tests that expect startup to fail. */

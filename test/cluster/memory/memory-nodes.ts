@@ -48,7 +48,8 @@ export class MemoryNodes {
     const node = new MemoryNode(name, this, disk, this.log, continueAlone)
     this.#nodes.set(name, node)
     this.#down.delete(name)
-    await node.open()
+    this.links.serve(name, node.cluster.service.methods)
+    await node.cluster.open()
     this.connectionsChanged()
     return node
   }
@@ -84,7 +85,7 @@ export class MemoryNodes {
   crash(name: string): MemoryDisk {
     const node = this.node(name)
     const { disk, cluster } = node
-    node.isCrashed = true
+    node.process.hasEnded = true
     this.#down.add(name)
     this.network.remove(name)
     this.links.stop(name)
@@ -106,7 +107,7 @@ export class MemoryNodes {
   }
 
   connectionsChanged(): void {
-    for (const [name, node] of this.#nodes) if (!this.#down.has(name)) node.notifyConnectionListeners()
+    for (const [name, node] of this.#nodes) if (!this.#down.has(name)) node.link.notifyConnectionListeners()
   }
 
   fatal(name: string, error: unknown): void {
@@ -158,7 +159,7 @@ export class MemoryNodes {
 
   /** As in PeerNetwork, nodes of different clusters do not connect. A node without a cluster may connect to any node. */
   #mayConnect(one: string, other: string): boolean {
-    const clusters = [one, other].map(name => this.node(name)?.clusterId)
+    const clusters = [one, other].map(name => this.node(name)?.link.clusterId)
     return clusters.includes(undefined) || clusters[0] === clusters[1]
   }
 }

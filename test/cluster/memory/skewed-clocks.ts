@@ -12,13 +12,13 @@ export class SkewedClocks {
     this.#passedMs += ms
   }
 
-  of(node: string): Clock {
+  of(node: string, clock: Clock = virtualTime): Clock {
     return {
-      after: (delayMs, task) => virtualTime.after(delayMs, task),
-      every: (intervalMs, task) => virtualTime.every(intervalMs, task),
-      defer: task => virtualTime.defer(task),
-      now: () => virtualTime.now() + this.#passedMs + (this.aheadMs.get(node) ?? 0),
-      monotonicMs: () => virtualTime.monotonicMs() + this.#passedMs
+      after: (delayMs, task) => clock.after(delayMs, task),
+      every: (intervalMs, task) => clock.every(intervalMs, task),
+      defer: task => clock.defer(task),
+      now: () => clock.now() + this.#passedMs + (this.aheadMs.get(node) ?? 0),
+      monotonicMs: () => clock.monotonicMs() + this.#passedMs
     }
   }
 }

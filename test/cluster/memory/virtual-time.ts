@@ -2,12 +2,14 @@ import type { Clock, Timer } from '../../../src/kernel/index.js'
 import { VirtualClock } from '../../simulation/world/virtual-clock.js'
 
 const EPOCH_MS = 1_800_000_000_000
-/** While the test waits for something else, virtual time advances by this much per the same interval of real time. */
-const STEP_MS = 5
+/** While the test waits for something else, virtual time advances by `STEP_MS` every `REAL_STEP_MS`. */
+const STEP_MS = 25
+const REAL_STEP_MS = 5
 
 /**
  * Runs the simulator's clock in the background of a test. Time advances only after everything that is due has run, so a busy machine cannot
- * cause timeouts or elections. It runs at full speed during `sleep`, and otherwise no faster than real time.
+ * cause timeouts or elections. It runs at full speed during `sleep`, and otherwise slowly enough for real work, such as hashing a
+ * password, to finish before its virtual deadline.
  */
 class VirtualTime implements Clock {
   readonly #clock = new VirtualClock()
@@ -16,7 +18,7 @@ class VirtualTime implements Clock {
   #isRunning = false
 
   constructor() {
-    setInterval(() => this.#isRunning || this.#runUntil(this.#clock.now + STEP_MS), STEP_MS).unref()
+    setInterval(() => this.#isRunning || this.#runUntil(this.#clock.now + STEP_MS), REAL_STEP_MS).unref()
   }
 
   now(): number {
@@ -43,6 +45,21 @@ class VirtualTime implements Clock {
   defer(task: () => void): void {
     this.#clock.after(0, task)
     this.#runUntil(this.#clock.now)
+  }
+
+  /** Returns the clock of a process. As in the simulator, its timers do not fire once it has ended. */
+  clockOf(process: { readonly hasEnded: boolean }): Clock {
+    const whileRunning = (task: () => void) => () => process.hasEnded || task()
+    return {
+      now: () => this.now(),
+      monotonicMs: () => this.monotonicMs(),
+      after: (delayMs, task) => this.after(delayMs, whileRunning(task)),
+      every: (intervalMs, task) => {
+        const timer = this.every(intervalMs, () => (process.hasEnded ? timer.cancel() : task()))
+        return timer
+      },
+      defer: task => this.defer(whileRunning(task))
+    }
   }
 
   sleep(durationMs: number): Promise<void> {

@@ -6,6 +6,7 @@ import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { checkpointed, createNodes, join, type MemoryNodes, until } from '../memory/memory-nodes.js'
+import { virtualTime } from '../memory/virtual-time.js'
 
 export const CONTEXT = 'orders'
 export const AT_ONCE = { [RETENTION_TIME_PROPERTY]: '1ms' }
@@ -130,8 +131,8 @@ export class TieredNodes {
 
   /** Advances the clocks by an hour per second, the interval between retention rounds, until the condition holds. */
   async passHoursUntil(what: string, condition: () => boolean): Promise<void> {
-    const timer = setInterval(() => this.nodes.clocks.pass(HOUR_MS), 1000)
-    await until(what, condition).finally(() => clearInterval(timer))
+    const timer = virtualTime.every(1000, () => this.nodes.clocks.pass(HOUR_MS))
+    await until(what, condition).finally(() => timer.cancel())
   }
 
   /** Waits until retention has started `count` rounds on node `a`. Rounds are counted by their single read of `isSupported`. */

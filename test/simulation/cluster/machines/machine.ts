@@ -85,7 +85,7 @@ export class Machine {
       world.note(`${this.name} shuts down`)
       world.metadata.ending(server)
       server.process.run(() =>
-        server.stop().then(
+        server.close().then(
           () => server.process.later(0, () => this.kill()),
           (error: unknown) => this.exit(server, error)
         )

@@ -23,10 +23,10 @@ import {
   ServedMethods
 } from '../../../../src/peers/index.js'
 import { ServerError } from '../../../../src/wire/index.js'
+import { INTERNAL_PORT } from '../../../support/virtual-node.js'
 import { Connection, StreamEnd } from './connection.js'
 import type { NodeProcess } from './node-process.js'
 
-export const INTERNAL_PORT = 8224
 const CONNECT_TIMEOUT_MS = 2000
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 1000

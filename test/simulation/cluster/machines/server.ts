@@ -1,153 +1,96 @@
 import { BackupService } from '../../../../plugins/backup/backup-service.js'
 import { startFormation } from '../../../../plugins/cluster/formation.js'
 import { PasswordHasher } from '../../../../src/access/index.js'
-import {
-  Cluster,
-  ClusterAccess,
-  ClusterAdministration,
-  ContextRouter,
-  type FormationStatus,
-  MarkerFiles,
-  type NodeDescription
-} from '../../../../src/cluster/index.js'
-import { Consensus } from '../../../../src/consensus/index.js'
-import { assembleEventStore, type EventStore } from '../../../../src/eventstore/index.js'
+import { ClusterAccess, type FormationStatus, MarkerFiles } from '../../../../src/cluster/index.js'
 import { createSettings } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
-import { type FileSystem, Journal } from '../../../../src/storage/index.js'
+import type { FileSystem } from '../../../../src/storage/index.js'
 import { mounted } from '../../../support/mounted-file-system.js'
-import { TAG_LIMITS } from '../../../support/tag-limits.js'
+import { VirtualNode } from '../../../support/virtual-node.js'
 import { BACKUP_LOCATION, NODE_DIRECTORIES } from '../backups/backup-volume.js'
 import { ServerPlugins } from '../plugins/server-plugins.js'
 import { EVENTS_DIRECTORY, JOURNAL_DIRECTORY, STATE_DIRECTORY } from './disks.js'
 import type { Machine } from './machine.js'
 import { NodeProcess } from './node-process.js'
-import { INTERNAL_PORT, PeerEndpoint } from './peer-endpoint.js'
+import { PeerEndpoint } from './peer-endpoint.js'
 import { slowFileSystem, slowStore } from './slow-disk.js'
 
 const KiB = 1024
-const WAIT_FOR_LEADER_MS = 2000
-const TIMING = {
-  minElectionMs: 800,
-  maxElectionMs: 1500,
-  heartbeatMs: 300,
-  waitForLeaderMs: WAIT_FOR_LEADER_MS
-}
+const TIMING = { minElectionMs: 800, maxElectionMs: 1500, heartbeatMs: 300, waitForLeaderMs: 2000 }
 
-/**
- * One server, wired the same way as by the `journal`, `raft`, `eventstore`, `cluster` and `backup` plugins. Its files are tiny, so that
- * they roll over often.
- */
-export class Server {
+/** A node on a simulated machine, with cluster formation and backups. Its files are tiny, so that they roll over often. */
+export class Server extends VirtualNode {
   readonly process: NodeProcess
   readonly endpoint: PeerEndpoint
-  readonly consensus: Consensus
-  readonly eventStore: EventStore
-  readonly cluster: Cluster
-  readonly router: ContextRouter
-  readonly administration: ClusterAdministration
   readonly access: ClusterAccess
   readonly backups: BackupService
   /** Undefined unless the trigger `plugins` is enabled. */
   readonly plugins: ServerPlugins | undefined
   /** Whether the server has started and is not shutting down. */
   isServing = false
-  readonly #journal: Journal
   readonly #control: FileSystem
-  readonly #wait: FormationStatus = {}
+  readonly #wait: FormationStatus
 
   constructor(readonly machine: Machine) {
     const { world, disks, log, name } = machine
-    this.process = new NodeProcess(machine)
-    this.endpoint = new PeerEndpoint(this.process)
-    const { clock } = this.process
-    const latency = () => new Promise<void>(resolve => this.process.later(machine.diskLatencyMs(), resolve))
+    const process = new NodeProcess(machine)
+    const endpoint = new PeerEndpoint(process)
+    const { clock } = process
+    const latency = () => new Promise<void>(resolve => process.later(machine.diskLatencyMs(), resolve))
     const eventsLatency = () => {
       machine.onEventFileOperation?.()
       return latency()
     }
-    const randomId = () => world.randomId()
-    const onFatal = (error: unknown) => machine.exit(this, error)
-    const describe = () => this.#describe()
-    this.#control = slowFileSystem(disks.control.attach(), latency)
+    const control = slowFileSystem(disks.control.attach(), latency)
     const backupVolume = slowFileSystem(machine.backupVolume.fs.attach(), latency)
     const events = slowFileSystem(disks.events.attach(), eventsLatency)
-    const fs = mounted(mounted(this.#control, EVENTS_DIRECTORY, events), BACKUP_LOCATION, backupVolume)
-    this.#journal = new Journal({
-      fs: this.#control,
-      directory: JOURNAL_DIRECTORY,
+    const fs = mounted(mounted(control, EVENTS_DIRECTORY, events), BACKUP_LOCATION, backupVolume)
+    const wait: FormationStatus = {}
+    super({
+      name,
+      fs,
+      store: slowStore(disks.store.attach(), latency),
+      clock,
       log,
-      clock,
-      // The last block of a file, 32 KiB, stays free.
-      fileBytes: 40 * KiB,
-      batchBytesMax: 1024 * KiB,
-      queueBytesMax: 4096 * KiB,
-      reserveBytes: 4 * KiB,
-      tailBytesMax: 8 * KiB,
-      fillBytes: 4 * KiB,
-      newIdentity: () => 1 + world.random.below(2 ** 32 - 1),
-      onFatal
-    })
-    this.consensus = new Consensus({
-      node: name,
-      log: this.#journal,
-      clock,
-      runtime: clock,
-      random: () => world.random.next(),
-      logger: log,
-      transport: this.endpoint,
-      onFatal,
-      timing: TIMING
-    })
-    this.eventStore = assembleEventStore(
-      {
+      randomId: () => world.randomId(),
+      onFatal: error => machine.exit(this, error),
+      description: { host: name },
+      journal: {
+        fs: control,
+        directory: JOURNAL_DIRECTORY,
+        // The last block of a file, 32 KiB, stays free.
+        fileBytes: 40 * KiB,
+        batchBytesMax: 1024 * KiB,
+        queueBytesMax: 4096 * KiB,
+        reserveBytes: 4 * KiB,
+        tailBytesMax: 8 * KiB,
+        fillBytes: 4 * KiB,
+        newIdentity: () => 1 + world.random.below(2 ** 32 - 1)
+      },
+      consensus: { random: () => world.random.next(), transport: endpoint, timing: TIMING },
+      events: {
         directory: EVENTS_DIRECTORY,
-        suffix: '.events',
         segmentBytesMax: machine.segmentBytes,
         extentBytes: KiB,
         tailBytesMax: KiB,
         readCacheBytesMax: 8 * KiB,
-        unwrittenBytesMax: 1024 * KiB,
-        limits: { eventsMax: 1000, transactionBytesMax: 1024 * KiB },
-        tags: TAG_LIMITS,
-        tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
-        checkSnapshotSequence: true,
         checkpointIntervalMs: world.config.checkpointIntervalMs,
         replayBytesMax: 64 * KiB,
-        freeBytesMin: KiB,
-        scrub: { intervalMs: 10_000, bytesPerSecondMax: 1024 * KiB },
-        otherDirectories: {}
+        scrub: { intervalMs: 10_000, bytesPerSecondMax: 1024 * KiB }
       },
-      {
-        fs,
-        store: slowStore(disks.store.attach(), latency),
-        sequencer: this.consensus,
-        clock,
-        log,
-        randomId,
-        onFatal
+      cluster: {
+        formation: wait,
+        calls: endpoint,
+        link: endpoint,
+        secondaryTimeoutMs: 2000,
+        formsByItself: machine.autoclusterFirst !== undefined,
+        markers: new MarkerFiles(control, STATE_DIRECTORY)
       }
-    )
-    this.cluster = new Cluster({
-      formation: this.#wait,
-      describe,
-      eventStore: this.eventStore,
-      sequencer: this.consensus,
-      consensus: this.consensus,
-      calls: this.endpoint,
-      link: this.endpoint,
-      clock,
-      log,
-      randomId,
-      resolve: async () => {},
-      waitForLeaderMs: WAIT_FOR_LEADER_MS,
-      secondaryTimeoutMs: 2000,
-      formsByItself: machine.autoclusterFirst !== undefined,
-      markers: new MarkerFiles(this.#control, STATE_DIRECTORY),
-      exit: (_reason, error) => onFatal(error)
     })
-    this.router = new ContextRouter({ ...this.cluster.view, backupsServeMessages: false })
-    this.administration = new ClusterAdministration(this.cluster)
+    this.process = process
+    this.endpoint = endpoint
+    this.#control = control
+    this.#wait = wait
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
     this.plugins = world.has('plugins') ? new ServerPlugins(this) : undefined
     this.backups = new BackupService({
@@ -166,10 +109,6 @@ export class Server {
     })
   }
 
-  get name(): string {
-    return this.machine.name
-  }
-
   get metadata() {
     return this.cluster.admin.metadata
   }
@@ -186,7 +125,7 @@ export class Server {
       log: machine.log,
       clock: process.clock,
       guard: cluster.bootstrapGuard,
-      own: this.#describe(),
+      own: this.describe(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait
     })
@@ -200,27 +139,11 @@ export class Server {
     this.isServing = true
   }
 
-  async stop(): Promise<void> {
+  override async close(): Promise<void> {
     this.isServing = false
     await this.backups.stop()
     this.plugins?.host.stop()
-    this.cluster.stop()
-    await this.eventStore.close()
-  }
-
-  #describe(): NodeDescription {
-    const { name } = this
-    const disk = this.#journal.identity ?? 0
-    return {
-      name,
-      host: name,
-      grpcPort: 8124,
-      httpPort: 8024,
-      internalHost: name,
-      internalPort: INTERNAL_PORT,
-      tags: {},
-      disk
-    }
+    await super.close()
   }
 }
 

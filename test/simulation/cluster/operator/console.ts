@@ -3,11 +3,11 @@ import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-m
 import { reasonOf } from '../../../../src/kernel/index.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { ServerError } from '../../../../src/wire/index.js'
+import { INTERNAL_PORT } from '../../../support/virtual-node.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import type { Machine } from '../machines/machine.js'
-import { INTERNAL_PORT } from '../machines/peer-endpoint.js'
 import type { Server } from '../machines/server.js'
 
 const OUTCOME_UNKNOWN = 'AXONIQ-10003'
