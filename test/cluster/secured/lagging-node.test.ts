@@ -1,7 +1,7 @@
 import t from 'tap'
-import { hashToken, PasswordHasher } from '../../src/access/index.js'
-import { ClusterAccess } from '../../src/cluster/index.js'
-import { createNodes, join } from './memory/memory-nodes.js'
+import { hashToken, PasswordHasher } from '../../../src/access/index.js'
+import { ClusterAccess } from '../../../src/cluster/index.js'
+import { createNodes, join } from '../memory/memory-nodes.js'
 
 t.test("changing an application's roles through a lagging node keeps its token", async t => {
   const nodes = createNodes(t)

@@ -57,3 +57,16 @@ t.test('retention that keeps failing is reported', async t => {
   await until('the failure is reported', () => failing(a) !== undefined)
   t.match(failing(a), { title: 'a cannot complete retention in orders', meaning: /EIO/ })
 })
+
+t.test("a health report lists the node's failures once, not once per context", async t => {
+  const [node] = await createNodes(t).form('a')
+  const { administration, cluster } = node!
+  const failingOn = cluster.reports.failingOn.bind(cluster.reports)
+  let listings = 0
+  cluster.reports.failingOn = name => {
+    listings++
+    return failingOn(name)
+  }
+  administration.health()
+  t.equal(listings, 1)
+})
