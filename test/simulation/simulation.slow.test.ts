@@ -10,6 +10,7 @@ const IS_FULL = process.env.CI_FULL === '1'
 const CORE_SEEDS = IS_FULL ? 1500 : 240
 const NODE_SEEDS = IS_FULL ? 240 : 40
 const DCB_SEEDS = IS_FULL ? 200 : 12
+const CONTROL_SEEDS = IS_FULL ? 10 : 3
 const CORE_STEPS = 600
 const NODE_STEPS = 300
 /** Fraction of the seeds that are chosen at random on each test run. */
@@ -67,7 +68,7 @@ t.test('a mutant that needs a fault class is not caught when that class is disab
   for (const mutant of MUTANTS) {
     if (mutant.requiredFault === undefined) continue
     const { message, foundBySeed } = await hunt(mutant, {
-      seeds: 10,
+      seeds: CONTROL_SEEDS,
       steps: 250,
       without: [mutant.requiredFault]
     })

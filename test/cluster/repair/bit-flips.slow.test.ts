@@ -10,7 +10,7 @@ import { EventClient, testEvent } from '../../support/event-client.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
 const FLIPS = IS_FULL ? 100 : 30
-const FLIP_EVERY_MS = IS_FULL ? 6000 : 300
+const FLIP_EVERY_MS = IS_FULL ? 6000 : 150
 const NAMES = ['n1', 'n2', 'n3']
 const EVENTS_PER_AGGREGATE = 5
 const PAYLOAD_BYTES = 500

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import { status as GrpcStatus } from '@grpc/grpc-js'
 import t from 'tap'
 import { BytesClient } from '../../support/bytes-client.js'
-import { ClusterProcesses, hasPrimaries, runMyelin, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, hasPrimaries, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
@@ -40,8 +40,7 @@ t.test(
     await securedCluster(nodes)
     const systemToken = (name: string) =>
       readFileSync(join(nodes.server(name).directory, 'security', '.token'), 'utf8').trim()
-    const run = async (name: string, ...args: string[]) =>
-      runMyelin([...args, '-S', nodes.server(name).url, '-t', systemToken(name)])
+    const run = async (name: string, ...args: string[]) => nodes.run(name, ...args, '-t', systemToken(name))
     await until('all nodes are members', async () => {
       return hasPrimaries((await run('node-1', 'contexts')).output, 'orders', 3)
     })

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, hasPrimaries, runMyelin, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, hasPrimaries, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
@@ -26,8 +26,7 @@ t.test(
       })
     await Promise.all(names.map(name => start(name, 'the first common token')))
     const token = readFileSync(join(nodes.server('node-1').directory, 'security', '.token'), 'utf8').trim()
-    const contexts = (name: string) =>
-      runMyelin(['contexts', '-S', nodes.server(name).url, '-t', tokenOf(name)])
+    const contexts = (name: string) => nodes.run(name, 'contexts', '-t', tokenOf(name))
     const tokenOf = (name: string) =>
       readFileSync(join(nodes.server(name).directory, 'security', '.token'), 'utf8').trim()
     const isWhole = async (name: string) => hasPrimaries((await contexts(name)).output, 'default', 3)
@@ -51,7 +50,7 @@ t.test(
         t.equal(await nodes.server(name).stop(), 0)
         await append()
         await start(name, current, previous)
-        await until(`${name} is back`, async () => (await contexts(name)).exitCode === 0 && isWhole(name))
+        await until(`${name} is back`, () => isWhole(name))
         await append()
       }
     }

@@ -5,6 +5,7 @@ import { encodeInt64Fields, wrapMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -44,7 +45,7 @@ t.test("a transformation and a compaction erase a person's data", { timeout: 300
     )
   }
   const backUp = async (name: string) =>
-    t.equal((await runMyelin(['backup', 'create', name, '-S', server.url])).errors, '')
+    t.equal((await runInProcess(['backup', 'create', name, '-S', server.url])).errors, '')
 
   await events.appendEncoded(jane(SECRET))
   await events.unary(`${PACKAGE}.EventStore/AppendSnapshot`, jane(SECRET)[0]!)

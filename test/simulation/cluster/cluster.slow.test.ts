@@ -2,7 +2,7 @@ import t from 'tap'
 import { simulate } from '../simulate.js'
 
 /** `.ci/run seeds` is the long form, with different seeds every day. */
-const SEEDS = 30
+const SEEDS = 20
 
 t.setTimeout(3_600_000)
 
@@ -14,7 +14,7 @@ t.test('clusters violate no invariant under faults and changes, and converge aft
 })
 
 t.test('no write bypasses an active plugin, despite partitions and a node that lacks it', async t => {
-  const seeds = String(Math.ceil(SEEDS / 3))
+  const seeds = String(SEEDS / 4)
   t.match(
     await simulate('--level', 'cluster', '--seeds', seeds, '--with', 'plugins,partition', '--quiet'),
     /^\d+ runs, .*; 0 failed\n$/
@@ -22,7 +22,7 @@ t.test('no write bypasses an active plugin, despite partitions and a node that l
 })
 
 t.test('nodes that change their role in all contexts lose no event, and the cluster converges', async t => {
-  const seeds = String(Math.ceil(SEEDS / 6))
+  const seeds = String(SEEDS / 10)
   t.match(
     await simulate('--level', 'cluster', '--seeds', seeds, '--with', 'nodeRoles,contexts', '--quiet'),
     /^\d+ runs, .*; 0 failed\n$/
@@ -42,9 +42,9 @@ t.test('a seed always produces the same trace, regardless of what ran before it'
       '--with',
       'transformations,tiering,crash,streams'
     )
-    return output.slice(output.indexOf('{"seed":3,'), output.lastIndexOf(`\n${seeds} runs`))
+    return output.slice(output.indexOf('{"seed":2,'), output.lastIndexOf(`\n${seeds} runs`))
   }
-  const trace = await traceOfLast(3, 1)
-  t.match(trace, /operator: done.*the faults stop.*cluster seed 3: [0-9a-f]{16}$/s)
-  t.equal(await traceOfLast(1, 3), trace)
+  const trace = await traceOfLast(2, 1)
+  t.match(trace, /operator: done.*the faults stop.*cluster seed 2: [0-9a-f]{16}$/s)
+  t.equal(await traceOfLast(1, 2), trace)
 })

@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import t from 'tap'
 import { KNOWN_FAILURES, targetOf } from './known-failures.js'
 import { CLUSTER_MUTANTS } from './mutants/mutants.js'
@@ -12,8 +13,18 @@ for (const known of KNOWN_FAILURES.filter(({ seed }) => seed !== undefined)) {
   })
 }
 
-// The mutants test the simulator rather than the server, and each takes about ten seconds, so the short form samples them.
-const mutants = CLUSTER_MUTANTS.filter((_, index) => process.env.CI_FULL === '1' || index % 4 === 0)
+// The mutants test the simulator rather than the server, and each takes about ten seconds. The short form has one from each area, chosen
+// among those that many seeds catch, so that it stays short when a change shifts the traces.
+const SAMPLE = [
+  'backup-without-barrier',
+  'no-clock-quorum',
+  'no-repair-from-members',
+  'no-log-chain-check',
+  'unsynced-segments',
+  'stale-interceptors'
+]
+const mutants = CLUSTER_MUTANTS.filter(({ name }) => process.env.CI_FULL === '1' || SAMPLE.includes(name))
+assert(mutants.length >= SAMPLE.length, 'a mutant of the sample has been renamed or removed')
 
 for (const mutant of mutants) {
   t.test(`the mutant is caught: ${mutant.description}`, async t => {
