@@ -14,7 +14,7 @@ const IS_FULL = process.env.CI_FULL === '1'
 export const EVENTS = IS_FULL ? 2000 : 1000
 const AGGREGATES = 10
 /** Leaves some CPU time for the changes that a test makes. */
-const PAUSE_MS = 20
+const PAUSE_MS = IS_FULL ? 20 : 100
 const CLASSIC = '/io.axoniq.axonserver.grpc.event.EventStore'
 const DCB = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 
