@@ -2,7 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { ContextDirectories } from '../../src/eventstore/replica/directory/context-directories.js'
-import { NodeFileSystem } from '../../src/storage/index.js'
+import { RepairDirectories } from '../../src/eventstore/replica/integrity/repair-directories.js'
+import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 
 const SEGMENT = '00000000000000000000.events'
 
@@ -51,3 +52,23 @@ t.test('a context keeps its directory when another use of its name starts or sto
   writeFileSync(join(own, SEGMENT), '')
   t.equal(await new ContextDirectories({ ...options, usedPaths: [own] }).resolve('orders'), own)
 })
+
+t.test(
+  'a context has at most eight repair directories, and a completed repair frees up capacity',
+  async t => {
+    const store = new MemoryKeyValueStore()
+    await store.open()
+    const repairDirectories = new RepairDirectories(store)
+    const add = (contextId: number, n: number) =>
+      repairDirectories.add(contextId, { path: `/${n}`, directories: [] }, [[n, n + 1]])
+    for (let n = 0; n < 8; n++) await add(1, n)
+    await t.rejects(add(1, 8), /limit of 8 repair directories.*--forget-directories/)
+    await add(2, 0)
+    await repairDirectories.forget(1, [0, 7])
+    await add(1, 8)
+    const restarted = new RepairDirectories(store)
+    await restarted.load()
+    t.same(restarted.findRecoverable(1, [[0, 100]]), { folders: ['/7', '/8'], ranges: [[7, 9]] })
+    t.same(restarted.findRecoverable(2, [[0, 100]]), { folders: ['/0'], ranges: [[0, 1]] })
+  }
+)

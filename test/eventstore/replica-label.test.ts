@@ -1,5 +1,6 @@
 import t from 'tap'
 import { readLabel, removeLabel, writeLabel } from '../../src/eventstore/replica/directory/replica-label.js'
+import { LabelCheckQueue } from '../../src/eventstore/replica/removal/label-check-queue.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 
@@ -21,4 +22,25 @@ t.test('a replica keeps its old label if the new one cannot be written', async t
   await failToWrite(3)
   await removeLabel(location)
   t.notOk(await fs.exists(location.directory), 'no temporary file is left behind')
+})
+
+t.test("runs tasks one at a time, except that a closing replica's task starts immediately", async t => {
+  const queue = new LabelCheckQueue()
+  const begun: number[] = []
+  const ends = new Map<number, () => void>()
+  for (const group of [1, 2, 3, 4])
+    queue.add(group, () => {
+      begun.push(group)
+      return new Promise(resolve => ends.set(group, resolve))
+    })
+  const finished: number[] = []
+  const finishing = [1, 3].map(group => queue.finish(group).then(() => finished.push(group)))
+  await new Promise(resolve => setImmediate(resolve))
+  t.strictSame({ begun, finished }, { begun: [1, 3], finished: [] })
+  for (const group of [1, 3]) ends.get(group)!()
+  await Promise.all(finishing)
+  const stopping = queue.stop()
+  ends.get(2)!()
+  await stopping
+  t.strictSame(begun, [1, 3, 2])
 })

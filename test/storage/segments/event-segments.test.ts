@@ -3,16 +3,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
-import { removeSegments } from '../../../src/storage/index.js'
+import { createReadResources, removeSegments } from '../../../src/storage/index.js'
 import { NodeFileSystem } from '../../../src/storage/node-file-system.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
+import { BLOCK_BYTES } from '../../../src/storage/segments/format/block-index.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
+import { isSameSegment, verifySegment } from '../../../src/storage/segments/segment-summary.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { BYTES_PER_SYNC } from '../../../src/storage/segments/write/segment-writer.js'
 import { StorageFullError } from '../../../src/storage/storage-errors.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
 import { checkpoint, countOperations, FRAME, fileOf, MIB, newDisk, openEmpty, reopen } from './stores.js'
-import { DIRECTORY, firstDifference, Model, optionsOn, readFrom } from './transactions.js'
+import { DIRECTORY, eventOf, firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
 t.test('a record that fits exactly stays in its segment, and one more byte starts a new segment', async t => {
   const recordBytes = RECORD_HEADER_BYTES + FRAME + 100
@@ -299,4 +301,106 @@ t.test('recovery yields to the event loop regularly', async t => {
   opened = true
   await counted
   t.ok(ticks >= 100_000 / 10_000, `${ticks} ticks`)
+})
+
+t.test('the in-memory tail is bounded, but retains all unwritten events', async t => {
+  const segments = await openEmpty(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 200_000 })
+  const model = new Model()
+  for (let i = 0; i < 2000; i++) model.append(segments, [400])
+  const { unwrittenBytes, tailBytes, bytes } = segments.stats
+  t.equal(unwrittenBytes, 2000 * (RECORD_HEADER_BYTES + FRAME + 400))
+  t.equal(tailBytes, unwrittenBytes)
+  t.equal(bytes, unwrittenBytes)
+  await segments.flush()
+  t.equal(segments.stats.unwrittenBytes, 0)
+  t.ok(
+    segments.stats.tailBytes <= 200_000 && segments.stats.tailBytes > 150_000,
+    `${segments.stats.tailBytes}`
+  )
+  const none = await openEmpty(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 0 })
+  const small = new Model()
+  for (let i = 0; i < 2000; i++) small.append(none, [400])
+  await none.flush()
+  t.ok(none.stats.tailBytes < BLOCK_BYTES + 500, 'the newest block always stays in memory')
+  t.equal(firstDifference(await readFrom(none, 0), small.events), -1)
+})
+
+t.test('events that are read from the tail are views of its buffers, not copies', async t => {
+  const segments = await openEmpty(newDisk())
+  const model = new Model()
+  model.append(segments, [10, 20])
+  const { events } = await segments.cursor(0).next(2, MIB)
+  t.equal(events[0]!.buffer, model.records[0]!.events.buffer, 'the event uses the buffer that was appended')
+  t.same(events[1], eventOf(1, 20))
+})
+
+t.test('the tails of all contexts share one limit, which never evicts unwritten events', async t => {
+  const options = {
+    ...createReadResources({ tailsBytesMax: 300_000 }),
+    segmentBytesMax: 250_000,
+    tailBytesMax: 200_000
+  }
+  const [idle, busy] = [await openEmpty(newDisk(), options), await openEmpty(newDisk(), options)]
+  const [model, other] = [new Model(), new Model()]
+  for (let i = 0; i < 500; i++) model.append(idle, [400])
+  await idle.flush()
+  for (let i = 0; i < 100; i++) model.append(idle, [400])
+  for (let i = 0; i < 500; i++) other.append(busy, [400])
+  await busy.flush()
+  t.ok(idle.stats.tailBytes < idle.stats.unwrittenBytes + BLOCK_BYTES + 500)
+  t.ok(busy.stats.tailBytes > 150_000)
+  t.equal(firstDifference(await readFrom(idle, 0), model.events), -1)
+  await Promise.all([idle.close(), busy.close()])
+  t.equal(options.tailBudget.used, 0)
+})
+
+t.test('verifying against a summary detects any change to the file, including its footer', async t => {
+  const disk = newDisk()
+  const segments = await openEmpty(disk)
+  const model = new Model()
+  for (let i = 0; i < 24; i++) model.append(segments, [300, 0, 50])
+  await checkpoint(segments)
+  const full = segments.summaries()[0]!
+  const path = fileOf(full.segment)
+  await verifySegment(disk, path, full)
+  const whole = disk.contentOf(path)
+  t.equal(whole.length, full.fileLength)
+  for (let offset = 0; offset < whole.length; offset += offset < full.dataLength ? 13 : 1) {
+    disk.flipBit(path, offset, offset % 8)
+    const noticed = await verifySegment(disk, path, full).then(
+      () => false,
+      () => true
+    )
+    if (!noticed) t.fail(`byte ${offset}`)
+    disk.flipBit(path, offset, offset % 8)
+  }
+  const file = await disk.open(path, 'write')
+  for (const length of [0, 100, full.dataLength, full.fileLength - 1]) {
+    await file.truncate(length)
+    await t.rejects(verifySegment(disk, path, full), { name: 'StorageCorruptionError' })
+    await file.write([whole], 0)
+  }
+  await verifySegment(disk, path, full)
+  const next = segments.summaries()[1]!
+  await t.rejects(verifySegment(disk, path, { ...next, segment: full.segment, fileLength: full.fileLength }))
+  await segments.close()
+})
+
+t.test('segment summaries are the same after a restart, unless a footer is corrupt', async t => {
+  const disk = newDisk()
+  const segments = await openEmpty(disk)
+  const model = new Model()
+  for (let i = 0; i < 40; i++) model.append(segments, [300, 0, 50])
+  const at = await checkpoint(segments)
+  const before = segments.summaries()
+  t.ok(before.length > 3)
+  await segments.close()
+  const reopened = await reopen(disk, at)
+  t.same(reopened.summaries(), before)
+  t.ok(reopened.summaries().every((summary, i) => isSameSegment(summary, before[i]!)))
+  await reopened.close()
+  disk.flipBit(fileOf(before[1]!.segment), before[1]!.fileLength - 3, 1)
+  const corrupt = await reopen(disk, at)
+  t.equal(corrupt.summaries().length, before.length - 1)
+  await corrupt.close()
 })
