@@ -1,11 +1,25 @@
-import type { PinnedLeader } from '../consensus/index.js'
-import { token } from '../kernel/index.js'
-import type { ReplicaCount } from './health/corruption.js'
+import { LeaderChanges, type PinnedLeader } from '../consensus/index.js'
+import { groupBy, Mutex, token } from '../kernel/index.js'
+import { ServerError } from '../wire/index.js'
+import type { Cluster } from './cluster.js'
+import { countReplicas, type ReplicaCount } from './health/corruption.js'
+import { HealthEvaluator } from './health/evaluator.js'
+import type { ClusterObservation } from './health/observation.js'
+import { observeCluster } from './health/observe-cluster.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
 import type { JoinOptions } from './membership/joiner.js'
+import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
+import { checkProperties } from './metadata/context-properties.js'
+import { ADMIN_CONTEXT, checkName } from './metadata/names.js'
 import type { NodeInfo } from './metadata/node-info.js'
-import type { NodeAndRole } from './metadata/records.js'
+import {
+  BOOTSTRAP_MEMBER_ID,
+  type ContextRecord,
+  type GroupRecord,
+  type NodeAndRole,
+  toNodeInfo
+} from './metadata/records.js'
 
 /** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
 export interface PendingChangeStatus {
@@ -55,70 +69,389 @@ export interface RemovalOptions {
   readonly preserveEventStore: boolean
 }
 
+/** Axon Framework's `AxonServerContainerUtils` names this node when it creates a context, whatever the node is really called. */
+const TEST_HELPER_NODE = 'axonserver'
+/** A join can take many seconds, and each request that waits behind it holds its memory. */
+const PENDING_INITIALISATIONS_MAX = 16
+
 /**
  * The operator API for inspecting and changing the cluster. Every change is an entry in the `_admin` log, and can be submitted to any
  * member of `_admin`. A change resolves once it is committed. If it rejects with a `ServerError`, nothing was changed,
  * with two exceptions: AXONIQ-10003 means that the outcome is unknown, and AXONIQ-7000 that the change is committed but has not yet taken
  * effect on this node. The read methods use local state and never wait for other nodes.
  */
-export interface Administration {
+export class ClusterAdministration {
+  readonly #cluster: Cluster
+  /** Serialises `initialise` and `join`. Otherwise an operator, `standalone` and `autocluster` could bootstrap two clusters. */
+  readonly #initialisation = new Mutex()
+  readonly #health = new HealthEvaluator()
+  readonly #leaderChanges = new LeaderChanges({
+    monotonicMs: () => this.#cluster.options.clock.monotonicMs()
+  })
+  #hasRequestedJoin = false
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
   /** The name of this node. */
-  readonly node: string
+  get node(): string {
+    return this.#cluster.view.node
+  }
+
   /** The random id assigned to the cluster at bootstrap, or undefined if this node is not in a cluster. */
-  readonly cluster: string | undefined
+  get cluster(): string | undefined {
+    const { metadata, membershipState } = this.#cluster.admin
+    return metadata.cluster ?? membershipState?.cluster
+  }
+
   /** Whether this node has bootstrapped or joined a cluster. */
-  readonly isInitialised: boolean
+  get isInitialised(): boolean {
+    const { metadata, membershipState } = this.#cluster.admin
+    return metadata.initialised || membershipState?.kind === 'joining'
+  }
+
   /** Whether this node is a member of `_admin`. */
-  readonly isAdminNode: boolean
+  get isAdminNode(): boolean {
+    const { metadata } = this.#cluster.admin
+    if (!metadata.initialised) return false
+    return metadata.nodes.length === 0 || this.#isMember(metadata.admin)
+  }
+
   /** Whether this node is waiting to join a cluster automatically, or has just joined one and its roles have not all taken effect yet. */
-  readonly isJoining: boolean
+  get isJoining(): boolean {
+    const { admin, options } = this.#cluster
+    if (!this.isInitialised) return options.formation?.reason !== undefined
+    return this.#hasRequestedJoin && admin.ownId !== undefined && !admin.metadata.areRolesSettled(admin.ownId)
+  }
+
   /** Whether this node started without its journal and has not yet regained all its roles. */
-  readonly isRejoining: boolean
+  get isRejoining(): boolean {
+    return this.#cluster.rejoiner.isInProgress
+  }
 
   /** Bootstraps a single-node cluster with `contexts`. The names also listed in `dcbContexts` become DCB contexts. Idempotent. */
-  initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
+  initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
+    return this.#runInitialisation(async () => {
+      for (const name of contexts) checkName(name)
+      const { admin, record, changes, options } = this.#cluster
+      if (this.isInitialised) {
+        // Repeating the command succeeds on the node that bootstrapped the cluster.
+        if (record === undefined || record.member === BOOTSTRAP_MEMBER_ID) return
+        throw new ServerError(
+          'AXONIQ-2306',
+          'This node has already joined a cluster. To create contexts in it, use "myelin register-context"'
+        )
+      }
+      await admin.bootstrap()
+      const cluster = options.randomId()
+      await changes.send({
+        kind: 'initialise',
+        cluster,
+        node: options.describe(),
+        contexts,
+        ...(dcbContexts.length > 0 && { dcbContexts })
+      })
+    })
+  }
+
+  /** Bootstraps a cluster from a template. Does nothing if this node is already in a cluster. */
+  applyTemplate(template: ClusterTemplate): Promise<void> {
+    return this.#runInitialisation(async () => {
+      if (this.isInitialised) return
+      const { randomId, describe } = this.#cluster.options
+      await this.#cluster.admin.bootstrap()
+      await this.#cluster.changes.send({
+        kind: 'applyTemplate',
+        cluster: randomId(),
+        node: describe(),
+        template
+      })
+    })
+  }
+
   /** Joins this node to a cluster. Resolves once it has been admitted. Joins run in turn, and `signal` cancels one that has not started. */
-  join(request: JoinOptions, signal?: AbortSignal): Promise<void>
+  join(request: JoinOptions, signal?: AbortSignal): Promise<void> {
+    return this.#runInitialisation(async () => {
+      signal?.throwIfAborted()
+      this.#hasRequestedJoin = true
+      await this.#cluster.joiner.join(request)
+    })
+  }
+
   /** Removes a node from every group, and then from the cluster. */
-  removeNode(name: string): Promise<void>
+  removeNode(name: string): Promise<void> {
+    return this.#submit({ kind: 'unregisterNode', name, atMs: this.#now() })
+  }
+
   /** Sets the role that a node gets in new replication groups. Unless `futureOnly` is set, it takes that role in the existing ones too. */
-  setNodeRole(node: NodeAndRole, options?: { readonly futureOnly?: boolean | undefined }): Promise<void>
+  setNodeRole(
+    { node, role }: NodeAndRole,
+    { futureOnly }: { readonly futureOnly?: boolean | undefined } = {}
+  ): Promise<void> {
+    return this.#submit({
+      kind: 'setNodeRole',
+      node,
+      role,
+      ...(futureOnly && { futureOnly }),
+      atMs: this.#now()
+    })
+  }
 
   /** Creates a replication group. A node that has a role of its own joins it too, unless `roles` gives the node another one. */
-  createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void>
+  createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void> {
+    return this.#submit({ kind: 'createGroup', name, roles, atMs: this.#now() })
+  }
+
   /** Deletes a replication group and its contexts. */
-  deleteGroup(name: string, removal?: RemovalOptions): Promise<void>
+  deleteGroup(name: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'deleteGroup', name, ...preserveField(removal) })
+  }
+
   /** Adds a node to a group, or changes its role. */
-  setMember(group: string, member: NodeAndRole): Promise<void>
-  removeMember(group: string, node: string, removal?: RemovalOptions): Promise<void>
+  setMember(group: string, { node, role }: NodeAndRole): Promise<void> {
+    return this.#submit({ kind: 'setMember', group, node, role, atMs: this.#now() })
+  }
+
+  removeMember(group: string, node: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserveField(removal) })
+  }
 
   /** Creates a context. If an event store was preserved under the same name, the new context starts with its events. */
-  createContext(request: CreateContextOptions): Promise<void>
+  async createContext(request: CreateContextOptions): Promise<void> {
+    const { context, replicationGroup, roles = [], metaData = {}, dcbContext } = request
+    this.#requireAdminNode()
+    checkName(context)
+    const stores = await this.#cluster.storeSelector.fieldsFor(context, dcbContext === true)
+    return this.#submit({
+      kind: 'createContext',
+      name: context,
+      replicationGroup: replicationGroup ?? context,
+      metaData,
+      ...(dcbContext && { dcb: true }),
+      ...stores,
+      roles: this.#withSoleNode(roles),
+      atMs: this.#now()
+    })
+  }
+
   /** Irreversibly converts a context to a DCB context. Each node then indexes the events in the background. Idempotent. */
-  convertContext(name: string): Promise<void>
+  convertContext(name: string): Promise<void> {
+    return this.#submit({ kind: 'convertContext', name })
+  }
+
   /** Sets the given properties of a context, and leaves the others unchanged. */
-  updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void>
-  deleteContext(name: string, removal?: RemovalOptions): Promise<void>
+  updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void> {
+    return this.#submit({ kind: 'updateContext', name, metaData })
+  }
+
+  deleteContext(name: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'deleteContext', name, ...preserveField(removal) })
+  }
+
   /** Deletes all events and snapshots of a context. Handlers stay connected. */
-  purgeContext(name: string): Promise<void>
+  purgeContext(name: string): Promise<void> {
+    return this.#submit({ kind: 'purgeContext', name })
+  }
 
   /** Returns the nodes of the cluster, or just this node if it is not in a cluster. */
-  nodes(): readonly NodeInfo[]
-  groups(): readonly GroupInfo[]
-  contexts(): readonly ContextDescription[]
+  nodes(): readonly NodeInfo[] {
+    const { nodes } = this.#cluster.admin.metadata
+    if (nodes.length === 0) return [toNodeInfo(this.#cluster.options.describe(), true)]
+    const connected = new Set([this.#cluster.record?.name, ...this.#cluster.connected()])
+    return nodes
+      .filter(({ leaving }) => leaving === undefined)
+      .map(node => toNodeInfo(node, connected.has(node.name) && !this.#cluster.reports.isEmpty(node.name)))
+  }
+
+  groups(): readonly GroupInfo[] {
+    const { metadata } = this.#cluster.admin
+    if (!metadata.initialised) return []
+    const byGroup = groupBy(this.#allContexts(), context => context.replicationGroup)
+    return metadata.groups.map(group => {
+      const contexts = byGroup.get(group.name) ?? []
+      const leading = contexts.find(({ name }) => name === group.name) ?? contexts[0]
+      return {
+        name: group.name,
+        ...(leading === undefined ? { leader: this.#firstPrimary(group) } : this.#leadershipOf(leading)),
+        roles: rolesOf(group),
+        contexts: contexts.map(({ name }) => name),
+        ...this.#pending(group, contexts)
+      }
+    })
+  }
+
+  /** Returns the contexts. If this node is not a member of `_admin`, it returns only the contexts that it belongs to. */
+  contexts(): readonly ContextDescription[] {
+    const { metadata } = this.#cluster.admin
+    return this.#shownContexts().map(context => {
+      const group = metadata.groupOf(context)
+      return {
+        context: context.name,
+        replicationGroup: context.replicationGroup,
+        metaData: context.metaData,
+        ...(context.dcb && { dcbContext: true }),
+        ...this.#leadershipOf(context),
+        roles: rolesOf(group),
+        ...this.#pending(group, [context])
+      }
+    })
+  }
+
   /** Returns the Raft group id of every context in the cluster, including `_admin`, by name. An id is never reused. */
-  groupIds(): ReadonlyMap<string, number>
+  groupIds(): ReadonlyMap<string, number> {
+    return new Map(this.#allContexts().map(({ name, group }) => [name, group]))
+  }
+
   /** Returns the status of every replica on this node. */
-  replicas(): readonly ReplicaStatus[]
+  replicas(): readonly ReplicaStatus[] {
+    return this.#cluster.replicas.list()
+  }
+
   /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
-  health(isVisible?: (context: string) => boolean): HealthReport
+  health(isVisible?: (context: string) => boolean): HealthReport {
+    return this.#health.evaluate(this.#facts(), this.#now(), isVisible)
+  }
+
   /** Returns the number of intact and of desired replicas of each context. */
-  replicaCounts(): ReplicaCount[]
+  replicaCounts(): ReplicaCount[] {
+    return this.#facts().contexts.map(countReplicas)
+  }
+
   /** Calls `listener` whenever nodes, groups or contexts may have changed. It is not called when a context merely changes leader. */
-  onChange(listener: () => void): void
+  onChange(listener: () => void): void {
+    this.#cluster.onChange(listener)
+  }
 
   /** Transfers the leadership of a context to `node`, or to the best primary. Resolves with the name of the new leader's node. */
-  transferLeadership(context: string, node?: string): Promise<string>
+  async transferLeadership(context: string, node?: string): Promise<string> {
+    const { metadata } = this.#cluster.admin
+    const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
+    if (record === undefined) throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
+    if (node !== undefined && !metadata.groupOf(record).members.some(member => member.node === node)) {
+      throw new ServerError('AXONIQ-2307', `${node} is not a member of context ${context}`)
+    }
+    return this.#cluster.transferLeadership(record, node)
+  }
+
+  async #runInitialisation(task: () => Promise<void>): Promise<void> {
+    if (this.#initialisation.pending >= PENDING_INITIALISATIONS_MAX)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `${PENDING_INITIALISATIONS_MAX} requests to initialise or join a cluster are already pending on this node. Try again later`
+      )
+    await this.#initialisation.run(task)
+  }
+
+  /** In a cluster of one node, replaces `TEST_HELPER_NODE` with the name of that node. */
+  #withSoleNode(roles: readonly NodeAndRole[]): readonly NodeAndRole[] {
+    const [sole, ...others] = this.#cluster.admin.metadata.nodes
+    if (sole === undefined || others.length > 0) return roles
+    return roles.map(member => (member.node === TEST_HELPER_NODE ? { ...member, node: sole.name } : member))
+  }
+
+  #facts(): ClusterObservation {
+    const { metadata } = this.#cluster.admin
+    return observeCluster({
+      node: this.#cluster.record?.name ?? this.node,
+      notJoined: this.#cluster.notJoined,
+      http: this.#cluster.options.http,
+      nodes: this.nodes(),
+      contexts: this.#allContexts(),
+      leaderChanges: this.#leaderChanges,
+      metadata,
+      reports: this.#cluster.reports,
+      consensus: this.#cluster.options.consensus
+    })
+  }
+
+  #allContexts(): ContextRecord[] {
+    const { metadata } = this.#cluster.admin
+    return metadata.initialised ? [metadata.admin, ...metadata.contexts] : []
+  }
+
+  #shownContexts(): ContextRecord[] {
+    const all = this.#allContexts()
+    return this.isAdminNode ? all : all.filter(context => this.#isMember(context))
+  }
+
+  /** Submits an operator's change. Only members of `_admin` accept changes, so that a user of any other node cannot alter the cluster. */
+  async #submit(change: MetadataChange): Promise<void> {
+    this.#requireAdminNode()
+    // Validate here rather than in the state machine, because the log may contain arbitrary values written by earlier releases.
+    if ('metaData' in change) {
+      const stored =
+        change.kind === 'updateContext' ? this.#cluster.admin.metadata.find(change.name) : undefined
+      checkProperties(change.metaData, stored?.metaData)
+    }
+    await this.#cluster.changes.send(change)
+    const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
+    const failure = this.#cluster.reports
+      .failingOn(this.node)
+      .find(failing => failing.context === context && failing.work === undefined)
+    if (failure !== undefined)
+      throw new ServerError(
+        'AXONIQ-7000',
+        `The change is committed, so do not repeat it. However, ${this.node} has failed to apply it and keeps retrying: ${failure.reason}`
+      )
+  }
+
+  #requireAdminNode(): void {
+    if (!this.isInitialised)
+      throw new ServerError(
+        'AXONIQ-1400',
+        'This node is not in a cluster yet. Initialise one (myelin init-cluster, or POST /v1/context/init), or join an existing one (myelin register-node)'
+      )
+    if (this.isAdminNode) return
+    const { metadata } = this.#cluster.admin
+    const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
+    throw new ServerError(
+      'AXONIQ-1100',
+      `${this.node} is not a member of ${ADMIN_CONTEXT}, so it cannot change the cluster configuration. Send the request to ${admins.join(' or ') || 'another node'}`
+    )
+  }
+
+  #leadershipOf({ group }: ContextRecord): Pick<GroupInfo, 'leader' | 'pinnedLeader'> {
+    const { reports } = this.#cluster
+    const pinnedLeader = reports.pinnedLeaderOf(group)
+    return { leader: reports.leaderOf(group) ?? null, ...(pinnedLeader && { pinnedLeader }) }
+  }
+
+  /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before creating a context. */
+  #firstPrimary({ members }: GroupRecord): string | null {
+    const connected = [this.#cluster.record?.name, ...this.#cluster.connected()]
+    const primary = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))
+    return primary?.node ?? null
+  }
+
+  #isMember(context: ContextRecord): boolean {
+    const { metadata } = this.#cluster.admin
+    const name = this.#cluster.record?.name
+    return metadata.groupOf(context).members.some(({ node }) => node === name)
+  }
+
+  #pending({ revision, changedAtMs }: GroupRecord, contexts: readonly ContextRecord[]): PendingChangeStatus {
+    const waiting = contexts.find(({ settled }) => settled < revision)
+    if (waiting === undefined) return { changePending: false, pendingSince: 0 }
+    const waitsFor = this.#cluster.reports.waitsFor(waiting.group)
+    return { changePending: true, pendingSince: changedAtMs, waitsFor }
+  }
+
+  #now(): number {
+    return this.#cluster.options.clock.now()
+  }
 }
 
+/** What the gRPC, HTTP and dashboard front ends may use. */
+export type Administration = Omit<ClusterAdministration, 'applyTemplate'>
+
 export const Administration = token<Administration>('cluster/Administration@1')
+
+/** Omits `preserve` unless it is set, so that ordinary removals still work in a cluster with older nodes. */
+function preserveField(removal: RemovalOptions | undefined): { preserve?: true } {
+  return removal?.preserveEventStore ? { preserve: true } : {}
+}
+
+function rolesOf({ members }: GroupRecord): NodeAndRole[] {
+  return members.map(({ node, role }) => ({ node, role }))
+}

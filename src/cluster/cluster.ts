@@ -1,79 +1,259 @@
+import type { GroupFoundInLog, GroupPosition } from '../consensus/index.js'
+import { type EventStore, transformationFeature } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
-import type { NodeService } from '../peers/index.js'
-import type { ClusterOptions } from './components.js'
-import { type ClusterComponents, createComponents } from './components.js'
+import { type NodeCalls, type NodeService, RpcClient } from '../peers/index.js'
+import { ServerError } from '../wire/index.js'
+import { ReplicationMonitor } from './health/replication-monitor.js'
+import { AddressRelocator } from './membership/address-relocator.js'
+import type { FormationStatus } from './membership/autocluster.js'
+import { BootstrapGuard } from './membership/bootstrap-guard.js'
+import { Joiner } from './membership/joiner.js'
+import { LocalNodeRecord } from './membership/local-node-record.js'
+import { PeerTopologyUpdater } from './membership/peer-topology-updater.js'
+import { MembershipReconciler } from './membership/reconciler.js'
+import type { RecoveryFile } from './membership/recovery-file.js'
+import { Rejoiner } from './membership/rejoiner.js'
+import { AdminGroup, checkpointClusterId } from './metadata/admin-group.js'
+import type { ClusterDeps, NodeServices } from './metadata/cluster-deps.js'
+import { storageQuotaBytes } from './metadata/context-properties.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
+import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
+import { clusterService } from './peer-service.js'
+import { QuorumRecovery } from './recovery/quorum-recovery.js'
+import { recoverReplica } from './recovery/recover-replica.js'
+import { RecoveryFence } from './recovery/recovery-fence.js'
+import { localReplicaSummaries } from './recovery/replica-summaries.js'
+import {
+  assignNewClusterId,
+  describeGroupsInLog,
+  forceSingleNodeCluster,
+  type PartialRecoveryDecision
+} from './recovery/survivor.js'
+import { ClusterRepair, type LastBackup } from './repair/cluster-repair.js'
+import { startFirstElection } from './replicas/first-election.js'
+import { LocalReplicas } from './replicas/local-replicas.js'
+import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
+import { InitialStoreSelector } from './replicas/preserved/initial-store-selector.js'
+import { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
+import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
+import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
+import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import { isMemberRemoved } from './replicas/removal-checker.js'
+import type { ClusterView } from './routing/context-router.js'
 import { transferLeadership } from './routing/leadership-transfer.js'
-import { ClusterStartup } from './startup.js'
+import { MetadataWriter } from './routing/metadata-writer.js'
+import { NodeReports } from './routing/node-reports.js'
+import { ClusterRpc, type ContextFailure, type HttpEndpoint, type ProblemReport } from './rpc/protocol.js'
+import { RetentionManager } from './tiering/retention-manager.js'
+import type { RetentionOptions } from './tiering/retention-options.js'
 
 const POLL_MS = 1000
 
-/** Manages the lifecycle of this node's cluster components, and applies metadata changes. A standalone node is a cluster of one. */
+export interface ClusterOptions
+  extends NodeServices,
+    Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
+  readonly calls: NodeCalls
+  /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
+  readonly schema?: FieldVersions | undefined
+  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
+  readonly formsByItself?: boolean
+  readonly formation?: Readonly<FormationStatus>
+  readonly lastBackup?: LastBackup
+  readonly recoveryFile?: RecoveryFile | undefined
+  /** The id of a cluster that has permanently lost its quorum. If set, this node recovers the cluster and becomes its only member. */
+  readonly continueAlone?: string | undefined
+  /** Returns the problems of this node's health components, which it reports to the other nodes. */
+  readonly problems?: () => readonly ProblemReport[]
+  /** For the commands in remedies. Defaults to plain HTTP. */
+  readonly http?: HttpEndpoint
+  /** The release of Myelin that this node runs. */
+  readonly version?: string | undefined
+}
+
+/** The maximum number of failures in a node report. They usually share a single cause. */
+const FAILING_MAX = 20
+
+/**
+ * Wires this node's cluster components, opens its Raft groups in a safe order, and applies metadata changes. A standalone node is a cluster
+ * of one.
+ */
 export class Cluster {
-  readonly admin: ClusterComponents['admin']
-  readonly changes: ClusterComponents['changes']
-  readonly view: ClusterComponents['view']
-  readonly reports: ClusterComponents['reports']
-  readonly retention: ClusterComponents['retention']
-  readonly repair: ClusterComponents['repair']
-  readonly joiner: ClusterComponents['joiner']
-  readonly rejoiner: ClusterComponents['rejoiner']
-  readonly bootstrapGuard: ClusterComponents['bootstrapGuard']
-  readonly quarantine: ClusterComponents['quarantine']
-  readonly quorumRecovery: ClusterComponents['quorumRecovery']
+  readonly admin: AdminGroup
+  readonly changes: MetadataWriter
+  readonly view: ClusterView
+  readonly reports: NodeReports
+  readonly retention: RetentionManager
+  readonly repair: ClusterRepair
+  readonly joiner: Joiner
+  readonly rejoiner: Rejoiner
+  readonly bootstrapGuard: BootstrapGuard
+  readonly quarantine: QuarantineManager
+  readonly quorumRecovery: QuorumRecovery
   /** All RPCs that other nodes can call on this node. */
   readonly service: NodeService
-  readonly storeSelector: ClusterComponents['storeSelector']
-  readonly replicas: ClusterComponents['replication']
-  readonly #components: ClusterComponents
-  readonly #startup: ClusterStartup
+  readonly storeSelector: InitialStoreSelector
+  readonly replicas: ReplicationMonitor
+  readonly #deps: ClusterDeps
+  readonly #relocation: AddressRelocator
+  readonly #topology: PeerTopologyUpdater
+  readonly #ownRecord: LocalNodeRecord
+  readonly #fence: RecoveryFence
+  readonly #local: LocalReplicas
+  /** The components that have timers to stop. */
+  readonly #running: readonly { stop(): void }[]
   readonly #timer: Timer
   readonly #listeners = new Set<() => void>()
   readonly #metadataListeners = new Set<() => void>()
   #isLeaving = false
   #isStopped = false
 
+  /** Creates and wires the components. A component references earlier components directly, and later ones via callbacks. */
   constructor(readonly options: ClusterOptions) {
-    const components = createComponents(options, {
-      connected: () => this.connected(),
-      reconcile: () => this.#reconcile(),
-      leave: how => this.#leave(how),
-      reopenAlone: order => this.#startup.reopenAlone(order),
-      isStopped: () => this.#isStopped,
+    const { eventStore } = options
+    const node = options.describe().name
+    const rpc = new RpcClient(options.calls, options.clock)
+
+    // The cluster metadata and its write path.
+    this.admin = new AdminGroup({
+      ...options,
+      schema: options.schema ?? CHANGE_SCHEMA,
+      onChange: () => this.#reconcile(),
+      onContextsDeleted: contexts => this.#local.noteDeleted(contexts)
+    })
+    const metadata = () => this.admin.metadata
+    eventStore.quotaOf = context => storageQuotaBytes(this.admin.metadata.find(context)?.metaData)
+    const common = { ...options, node, admin: this.admin, metadata, rpc, connected: () => this.connected() }
+    this.#deps = common
+    this.reports = new NodeReports({
+      ...common,
+      waitsFor: group => reconciler.waitsFor(group),
+      followers: status => this.replicas.followers(status),
+      retention: () => this.retention.reports(),
+      integrity: () => this.repair.report(),
+      split: () => this.bootstrapGuard.splitBrain ?? this.#fence.splitBrain,
+      pendingStores: () => storeVerifier.pending,
+      failing: () =>
+        truncateFailures([
+          ...this.#local.failures,
+          ...eventStore.erasure.overdue,
+          ...this.quarantine.unerased,
+          ...reconciler.failures,
+          ...this.retention.failures,
+          ...failingTransformations(eventStore),
+          ...[...eventStore.corruptContexts].map(([context, reason]) => ({
+            context,
+            reason,
+            work: 'open' as const
+          }))
+        ])
+    })
+    this.changes = new MetadataWriter({ ...common, reports: this.reports })
+    const { changes, reports } = this
+
+    // This node's membership in the cluster.
+    this.#relocation = new AddressRelocator({
+      ...common,
+      changes,
+      changed: () => this.#topology.update()
+    })
+    this.#topology = new PeerTopologyUpdater({ ...common, relocation: this.#relocation })
+    this.#ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => this.#relocation.isMoving })
+    // A node that has lost its journal must not act under its old member id, even though the metadata still lists that id.
+    const ownName = () => (this.admin.isJournalLost ? undefined : this.#ownRecord.current?.name)
+    this.joiner = new Joiner({ ...common, admitted: (cluster, nodes) => this.#topology.set(cluster, nodes) })
+    this.rejoiner = new Rejoiner({ ...common, leave: () => this.#leave() })
+    this.bootstrapGuard = new BootstrapGuard({ ...common, discard: () => this.#leave({ asNew: true }) })
+    this.#fence = new RecoveryFence(common)
+
+    // The replicas on this node.
+    const leaderOf = (group: number) => reports.leaderOf(group)
+    const orphans = new OrphanedReplicas({ ...common, leaderOf })
+    const storeVerifier = new PreservedStoreVerifier({
+      ...common,
+      leaderOf,
+      reconcile: () => void this.#local.reconcile()
+    })
+    this.#local = new LocalReplicas({
+      ...common,
+      ownName,
+      orphans,
+      storeVerifier,
+      isFenced: (context, id) => this.#fence.excludes(context, id),
+      recoverReplica: (record, desired) => recoverReplica(record, desired, { ...common, orphans }),
+      created: (record, member) =>
+        startFirstElection(record, member, { ...common, isStopped: () => this.#isStopped }),
+      failuresChanged: () => reports.notify()
+    })
+    const stores = new PreservedStoreHandler({
+      ...common,
+      hasPreserved: id => metadata().dispositionOf(id, undefined) === 'preserve' && this.#local.hasRemoved(id)
+    })
+    this.storeSelector = new InitialStoreSelector({
+      ...common,
+      query: (other, call) => (other === node ? stores.store(call) : rpc.call(other, ClusterRpc.store, call))
+    })
+    const attester = new ReplicaAttester(common)
+    this.quarantine = new QuarantineManager({
+      ...common,
+      attest: (other, call) =>
+        other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
+    })
+    this.view = { ...common, ownName, local: this.#local, reports }
+
+    // Background work on the groups.
+    this.replicas = new ReplicationMonitor(common)
+    this.retention = new RetentionManager(common)
+    this.repair = new ClusterRepair({
+      ...common,
+      runningOn: group => reports.firstElectionFacts(group).running,
+      findSummaries: (...range) => this.retention.reads.findSummaries(...range),
+      changed: () => reports.notify()
+    })
+    const reconciler = new MembershipReconciler({
+      ...common,
+      lastCopyHolders: (context, actual) => this.retention.guard.lastCopyHolders(context, actual),
+      oldEventsHeld: context => this.retention.guard.oldEventsHeld(context),
+      report: revisions => changes.send({ kind: 'settled', revisions })
+    })
+    const replicaSummaries = () => localReplicaSummaries(metadata().contexts, { ...common, orphans })
+    this.quorumRecovery = new QuorumRecovery({
+      ...common,
+      changes,
+      reports,
+      replicaSummaries,
+      reopenAlone: decision => this.#reopenAlone(decision)
+    })
+
+    const service = clusterService({
+      ...common,
+      attester,
+      stores,
+      replicaSummaries,
+      changes,
+      reports,
       notJoined: () => this.notJoined
     })
-    this.#components = components
-    this.admin = components.admin
-    this.changes = components.changes
-    this.view = components.view
-    this.reports = components.reports
-    this.retention = components.retention
-    this.repair = components.repair
-    this.joiner = components.joiner
-    this.rejoiner = components.rejoiner
-    this.bootstrapGuard = components.bootstrapGuard
-    this.quarantine = components.quarantine
-    this.quorumRecovery = components.quorumRecovery
-    this.service = {
-      methods: [components.service, components.retention, components.repair].flatMap(({ methods }) => methods)
-    }
-    this.storeSelector = components.storeSelector
-    this.replicas = components.replication
-    this.#startup = new ClusterStartup({
-      ...options,
-      components,
-      leave: () => this.#leave(),
-      opened: () => this.#publish()
-    })
+    this.service = { methods: [service, this.retention, this.repair].flatMap(({ methods }) => methods) }
+    this.#running = [
+      this.rejoiner,
+      reconciler,
+      this.retention,
+      this.repair,
+      this.#local,
+      storeVerifier,
+      this.quarantine,
+      reports,
+      this.replicas
+    ]
+
     options.link.onConnection(({ node, isConnected }) => {
       if (isConnected) this.reports.notify()
       else this.reports.forget(node)
       this.#notify()
     })
     options.consensus.subscribe({
-      removed: group => void (group === ADMIN_GROUP ? this.#leave() : components.local.reconcile()),
+      removed: group => void (group === ADMIN_GROUP ? this.#leave() : this.#local.reconcile()),
       // Each listener scans all contexts, so notifying the listeners of every context's election would take quadratic time.
       leaderChanged: group => {
         if (group === ADMIN_GROUP) this.#notify()
@@ -84,7 +264,7 @@ export class Cluster {
 
   /** This node's record in the cluster metadata. */
   get record(): NodeRecord | undefined {
-    return this.#components.ownRecord.current
+    return this.#ownRecord.current
   }
 
   /** Why this node is not participating in a cluster, if it is configured to join one or has lost its journal. */
@@ -94,8 +274,15 @@ export class Cluster {
   }
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */
-  open(): Promise<void> {
-    return this.#startup.open()
+  async open(): Promise<void> {
+    const { eventStore, markers, continueAlone: configuredCluster, clock } = this.options
+    const cluster = checkpointClusterId((await eventStore.open()).get(ADMIN_GROUP))
+    const isInterrupted = cluster !== undefined && (await markers.has('continuing', cluster))
+    const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
+    await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : configuredCluster, {
+      by,
+      atMs: clock.now()
+    })
   }
 
   /** Returns the names of the nodes that this node is connected to. */
@@ -108,7 +295,7 @@ export class Cluster {
 
   /** Transfers the leadership of a context, even if another node is the leader. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
-    return transferLeadership(record, to, { ...this.#components.common, reports: this.reports })
+    return transferLeadership(record, to, { ...this.#deps, reports: this.reports })
   }
 
   /** Registers a listener that runs when the metadata has changed, before this node opens or removes any replica because of it. */
@@ -125,13 +312,114 @@ export class Cluster {
   stop(): void {
     this.#isStopped = true
     this.#timer.cancel()
-    for (const component of this.#components.running) component.stop()
+    for (const component of this.#running) component.stop()
+  }
+
+  /**
+   * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. After a crash, a marker file
+   * makes the next startup resume the recovery.
+   */
+  async #reopenAlone(decision: PartialRecoveryDecision): Promise<void> {
+    const { eventStore, consensus, markers, randomId, exit } = this.options
+    const { admin } = this
+    const { checkpointer } = eventStore
+    const lostCluster = admin.metadata.cluster!
+    await checkpointer.advanceTo(ADMIN_GROUP, admin.appliedIndex)
+    if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < admin.appliedIndex)
+      throw new ServerError(
+        'AXONIQ-9100',
+        'Nothing was changed, because this node failed to write a checkpoint. See its log for the cause'
+      )
+    try {
+      await markers.set('continuing', lostCluster)
+      this.#topology.abandon(lostCluster, randomId())
+      this.#fence.forget()
+      this.rejoiner.stop()
+      const logs = describeGroupsInLog(admin.metadata, this.options)
+      await checkpointer.stop()
+      await this.#local.close()
+      await consensus.stop(ADMIN_GROUP)
+      admin.markClosed()
+      await this.#openGroups(logs, lostCluster, decision)
+    } catch (error) {
+      exit('quorum-loss recovery failed; it resumes at the next start', error)
+      throw error
+    }
+  }
+
+  /** Opens all groups. If `lostCluster` is this node's cluster id, first performs the quorum-loss recovery that `decision` describes. */
+  async #openGroups(
+    logs: readonly GroupFoundInLog[],
+    lostCluster: string | undefined,
+    decision: PartialRecoveryDecision
+  ): Promise<void> {
+    const { eventStore, link, log } = this.options
+    const { admin } = this
+    const position = await this.#openMetadata(logs, lostCluster, decision)
+    const { metadata, membershipState } = admin
+    this.#relocation.open()
+    this.#ownRecord.check()
+    if (link.problem !== undefined && metadata.nodes.length > 1)
+      throw new ServerError('AXONIQ-1500', link.problem)
+    await this.bootstrapGuard.open()
+    await this.#local.discover(logs)
+    if (membershipState?.kind === 'leaving') await this.#leave()
+    else await this.#fence.open()
+    await this.#local.open()
+    this.#publish()
+    this.#ownRecord.update()
+    if (metadata.cluster !== undefined)
+      log.info(
+        { cluster: admin.metadata.cluster, nodes: metadata.nodes.length },
+        'this node is a member of a cluster'
+      )
+    if (admin.isJournalLost) this.rejoiner.start(position!)
+    eventStore.checkpointer.startTimer()
+    eventStore.erasure.resume()
+    this.quarantine.start()
+    await eventStore.integrity.start()
+  }
+
+  /** Opens `_admin`. Resolves with the position of the checkpoint at which log replay started. */
+  async #openMetadata(
+    logs: readonly GroupFoundInLog[],
+    lostCluster: string | undefined,
+    decision: PartialRecoveryDecision
+  ): Promise<GroupPosition | undefined> {
+    const { eventStore, consensus, link, markers, randomId } = this.options
+    const { admin } = this
+    const { checkpointer } = eventStore
+    const groups = logs.map(({ group }) => group)
+    const isSurvivor =
+      lostCluster !== undefined && (await forceSingleNodeCluster(lostCluster, groups, this.options))
+    const newId = randomId()
+    const checkpoint = checkpointer.newest(ADMIN_GROUP)
+    const oldId = checkpointClusterId(checkpoint)
+    // Switch to the new cluster id before any group runs. Otherwise the survivor would notify the old cluster's nodes of their removal, and
+    // those nodes would leave the cluster.
+    link.setCluster(isSurvivor ? newId : oldId)
+    const position = checkpoint?.position
+    const isLost = position !== undefined && consensus.recoveredLog.hasLostVotes(ADMIN_GROUP, position)
+    await admin.open(
+      checkpoint,
+      logs.find(({ group }) => group === ADMIN_GROUP),
+      isLost
+    )
+    if (isSurvivor) {
+      // Persist the new cluster id before opening the contexts, which can take minutes. Otherwise a metadata change or a crash during that
+      // time would reconnect this node to the old cluster.
+      await assignNewClusterId(admin, { cluster: newId, decision }, this.options)
+      await checkpointer.run()
+      if (checkpointClusterId(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)
+        await markers.remove('continuing', lostCluster)
+    } else link.setCluster(admin.metadata.cluster ?? oldId)
+    return position
   }
 
   /** Reconciles this node with a committed metadata change, whichever node proposed it. */
   async #reconcile(): Promise<void> {
     this.#publishMetadata()
-    await this.#components.local.reconcile()
+    await this.#local.reconcile()
     this.reports.notify()
     this.#notify()
   }
@@ -147,14 +435,13 @@ export class Cluster {
   }
 
   #publishMetadata(): void {
-    this.#components.topology.update()
+    this.#topology.update()
     for (const listener of this.#metadataListeners) listener()
   }
 
   #poll(): void {
-    const { relocation, fence, common, ownRecord } = this.#components
-    relocation.poll()
-    fence.poll()
+    this.#relocation.poll()
+    this.#fence.poll()
     void this.bootstrapGuard.check()
     const { metadata, ownId, membershipState, isJournalLost } = this.admin
     if (membershipState?.kind === 'leaving' && this.options.eventStore.checkpointer.isStarted)
@@ -173,10 +460,10 @@ export class Cluster {
     if (metadata.wasNodeRemoved(this.view.node, ownId)) void this.#leave()
     // A member misses the notification if it is removed while disconnected, or before it receives the metadata. It therefore polls.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
-      void isMemberRemoved(ADMIN_GROUP, ownId, common).then(isRemoved => {
+      void isMemberRemoved(ADMIN_GROUP, ownId, this.#deps).then(isRemoved => {
         if (isRemoved && this.admin.ownId === ownId) void this.#leave()
       })
-    } else if (hasLeader && !isJoining) ownRecord.update()
+    } else if (hasLeader && !isJoining) this.#ownRecord.update()
   }
 
   /** Leaves the cluster and removes all replicas. Unless `asNew` is set, the node then waits for an operator to register it again. */
@@ -184,7 +471,6 @@ export class Cluster {
     if (this.#isLeaving) return
     this.#isLeaving = true
     const { log } = this.options
-    const { local, fence } = this.#components
     const isRetry = this.admin.membershipState?.kind === 'leaving'
     if (!asNew && !isRetry)
       log.warn(
@@ -192,8 +478,8 @@ export class Cluster {
         'this node was removed from its cluster and no longer has any contexts; to use it again, run "myelin register-node"'
       )
     try {
-      await this.admin.leave(() => local.removeAll(), { asNew })
-      fence.forget()
+      await this.admin.leave(() => this.#local.removeAll(), { asNew })
+      this.#fence.forget()
       this.#publish()
       if (this.admin.membershipState === undefined) this.bootstrapGuard.onDiscarded()
     } catch (error) {
@@ -205,3 +491,20 @@ export class Cluster {
 }
 
 export const ClusterToken = token<Cluster>('cluster/Cluster@1')
+
+/**
+ * Truncates the list of failures, but retains every storage failure. If one were omitted, the health report would consider that replica
+ * lost and recommend quorum-loss recovery.
+ */
+function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] {
+  const changes = failing.filter(({ work }) => work !== 'storage')
+  return [...failing.filter(({ work }) => work === 'storage'), ...changes.slice(0, FAILING_MAX)]
+}
+
+/** Returns the contexts whose event transformation keeps failing on this node or has long been blocked. */
+export function failingTransformations(eventStore: Pick<EventStore, 'stores'>): ContextFailure[] {
+  return eventStore.stores().flatMap(store => {
+    const reason = store.feature(transformationFeature).progress.stallReason
+    return reason === undefined ? [] : [{ context: store.name, work: 'transformation', reason }]
+  })
+}

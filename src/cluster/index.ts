@@ -1,6 +1,7 @@
 export { ClusterAccess } from './access.js'
 export {
   Administration,
+  ClusterAdministration,
   type ContextDescription,
   type CreateContextOptions,
   type GroupInfo,
@@ -9,7 +10,6 @@ export {
 } from './administration.js'
 export { createBalancingPlan } from './balancing-plan.js'
 export { Cluster, ClusterToken } from './cluster.js'
-export { ClusterAdministration } from './cluster-administration.js'
 export { ComponentMonitor } from './health/component-monitor.js'
 export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
 export type { Finding, HealthReport } from './health/report.js'
@@ -41,8 +41,7 @@ export {
 export { type ParsedTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
-export type { ClusterRepair } from './repair/cluster-repair.js'
-export { LastBackup } from './repair/last-backup.js'
+export { type ClusterRepair, LastBackup } from './repair/cluster-repair.js'
 export type { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
 export { ContextRouter } from './routing/context-router.js'
 export { LAG_THRESHOLD_MS } from './routing/node-reports.js'

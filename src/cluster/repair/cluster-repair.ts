@@ -9,16 +9,15 @@ import {
   type RepairSources,
   subtractRanges
 } from '../../eventstore/index.js'
-import { reasonOf } from '../../kernel/index.js'
+import { reasonOf, token } from '../../kernel/index.js'
 import { MISSING_FILE_REASON, type TokenRange } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
-import type { IntegrityReport } from '../rpc/protocol.js'
+import type { BackupLocation, IntegrityReport } from '../rpc/protocol.js'
 import type { RemoteSegmentReader } from '../tiering/remote-segment-reader.js'
 import type { ContextKey } from '../tiering/replica-view.js'
-import type { LastBackup } from './last-backup.js'
 import { PeerRecordSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends ClusterDeps {
@@ -35,6 +34,14 @@ const REPORTED_RANGES_MAX = 64
 
 /** How many detached replicas to try on each peer. */
 const DETACHED_PER_NODE = 3
+
+/** Tells the cluster where this node's last backup is, so that a remedy can name it as a repair source. */
+export interface LastBackup {
+  /** Returns the last backup, or undefined if there is none or if it lacks the context with this Raft group. */
+  of(group: number): BackupLocation | undefined
+}
+
+export const LastBackup = token<LastBackup>('cluster/LastBackup@1')
 
 /** Makes the replicas on other nodes available as repair sources, and handles the operator's scrub and repair commands (ADR 28). */
 export class ClusterRepair {

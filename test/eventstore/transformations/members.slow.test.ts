@@ -1,5 +1,5 @@
 import t from 'tap'
-import { failingTransformations } from '../../../src/cluster/components.js'
+import { failingTransformations } from '../../../src/cluster/cluster.js'
 import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'

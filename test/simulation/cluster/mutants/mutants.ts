@@ -99,8 +99,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       'a SECONDARY is removed although it has the last copy of offloaded events, and its quarantine is never read',
     patches: [
       {
-        file: 'src/cluster/components',
-        find: 'retention.guard.lastCopyHolders(context, actual)',
+        file: 'src/cluster/cluster',
+        find: 'this.retention.guard.lastCopyHolders(context, actual)',
         replace: '[]'
       },
       {
