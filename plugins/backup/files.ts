@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import type { FileSystem } from '../../src/storage/index.js'
+import { type FileSystem, withFile } from '../../src/storage/index.js'
 
 /** A throttling hook that is awaited between chunks of work. It throws to cancel the work. */
 export type ThrottleHook = () => Promise<void>
@@ -24,8 +24,7 @@ export async function sha256OfChunks(chunks: AsyncIterable<Buffer>): Promise<str
 }
 
 export async function sizeOf(fs: FileSystem, path: string): Promise<number> {
-  const file = await fs.open(path, 'read')
-  return file.size().finally(() => file.close())
+  return withFile(fs, path, 'read', file => file.size())
 }
 
 /** Reads up to `bytes` bytes from the start of a file, in chunks of 1 MiB. */
@@ -62,8 +61,7 @@ export async function writeFile(
   chunks: AsyncIterable<Buffer> | readonly Buffer[]
 ): Promise<string> {
   await fs.remove(path)
-  const file = await fs.open(path, 'create')
-  try {
+  return withFile(fs, path, 'create', async file => {
     const hash = createHash('sha256')
     let position = 0
     let syncedBytes = 0
@@ -77,9 +75,7 @@ export async function writeFile(
     }
     await file.sync()
     return hash.digest('hex')
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Creates or replaces a small file, atomically and durably. */

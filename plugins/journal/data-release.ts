@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { type FileSystem, parseSegmentFileName, readFile } from '../../src/storage/index.js'
+import { type FileSystem, parseSegmentFileName, readFile, writeFileAndSync } from '../../src/storage/index.js'
 
 /** Holds the version that last started on the data. It cannot collide with a context, whose name must start with a letter. */
 const RELEASE_FILE = '_release'
@@ -52,13 +52,6 @@ export async function recordRelease({ fs, control }: DataLocation, version: stri
   const content = Buffer.from(`${version}\n`)
   if ((await fs.exists(path)) && content.equals(await readFile(fs, path))) return
   await fs.createDirectory(control)
-  await fs.remove(path)
-  const file = await fs.open(path, 'create')
-  try {
-    await file.write([content], 0)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
+  await writeFileAndSync(fs, path, [content])
   await fs.syncDirectory(control)
 }

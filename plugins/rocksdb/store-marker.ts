@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { FileSystem } from '../../src/storage/index.js'
+import { type FileSystem, writeFileAndSync } from '../../src/storage/index.js'
 import { type BindingName, type EngineFamily, findBindingByName } from './bindings.js'
 import { corruptStoreError } from './engine-errors.js'
 
@@ -49,14 +49,7 @@ export async function readMarker(fs: FileSystem, directory: string): Promise<Sto
 export async function writeMarker(fs: FileSystem, directory: string, marker: StoreMarker): Promise<void> {
   await fs.createDirectory(engineLocation(directory))
   const temporary = join(directory, `${MARKER_FILE}.new`)
-  await fs.remove(temporary)
-  const file = await fs.open(temporary, 'create')
-  try {
-    await file.write([Buffer.from(`${JSON.stringify(marker, undefined, 2)}\n`)], 0)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
+  await writeFileAndSync(fs, temporary, [Buffer.from(`${JSON.stringify(marker, undefined, 2)}\n`)])
   await fs.rename(temporary, join(directory, MARKER_FILE))
   await fs.syncDirectory(directory)
 }

@@ -59,7 +59,6 @@ export { Fatal } from './fatal.js'
 export { Fifo } from './fifo.js'
 export { CLUSTER_FINDING_KINDS, type FindingKind, PROBLEM_KINDS } from './finding-kinds.js'
 export { formatList } from './format-list.js'
-export { groupBy } from './group-by.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './health.js'
 export type { Kernel, KernelOptions } from './kernel.js'
 export { reasonOf } from './kernel-error.js'
@@ -71,6 +70,7 @@ export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.
 export { LoggerControl } from './logging/logger-control.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
+export { getOrCreate, groupBy } from './maps.js'
 export {
   counter,
   gauge,

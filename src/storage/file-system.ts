@@ -71,12 +71,24 @@ export async function openIfExists(fs: FileSystem, path: string): Promise<OpenFi
   }
 }
 
-export async function readFile(fs: FileSystem, path: string): Promise<Buffer> {
-  const file = await fs.open(path, 'read')
+/** Opens a file for the duration of `use`, and closes it even if `use` fails. */
+export async function withFile<T>(
+  fs: FileSystem,
+  path: string,
+  mode: Parameters<FileSystem['open']>[1],
+  use: (file: OpenFile) => Promise<T>
+): Promise<T> {
+  const file = await fs.open(path, mode)
   try {
-    const content = Buffer.allocUnsafe(await file.size())
-    return content.subarray(0, await file.read(content, 0))
+    return await use(file)
   } finally {
     await file.close()
   }
+}
+
+export function readFile(fs: FileSystem, path: string): Promise<Buffer> {
+  return withFile(fs, path, 'read', async file => {
+    const content = Buffer.allocUnsafe(await file.size())
+    return content.subarray(0, await file.read(content, 0))
+  })
 }

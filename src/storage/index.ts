@@ -8,7 +8,7 @@ export {
   truncateEventFile,
   unlinkEventFile
 } from './event-file-guard.js'
-export { FileSystem, type OpenFile, openIfExists, readFile } from './file-system.js'
+export { FileSystem, type OpenFile, openIfExists, readFile, withFile } from './file-system.js'
 export { Journal, type JournalOptions } from './journal/journal.js'
 export { resolveJournalDirectory } from './journal/journal-directory.js'
 export {

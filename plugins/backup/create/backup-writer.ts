@@ -12,7 +12,8 @@ import {
   type SegmentSummary,
   StorageCorruptionError,
   segmentFileName,
-  verifySegment
+  verifySegment,
+  withFile
 } from '../../../src/storage/index.js'
 import {
   hasSymbolicLink,
@@ -213,8 +214,7 @@ export class BackupWriter {
     const target = join(directory, path)
     if (!(await fs.exists(target)) || (await this.#findCorruption(path, summary)) !== undefined)
       return undefined
-    const file = await fs.open(target, 'write')
-    await file.sync().finally(() => file.close())
+    await withFile(fs, target, 'write', file => file.sync())
     return sha256OfChunks(throttleChunks(readChunks(fs, target, summary.fileLength), pause))
   }
 

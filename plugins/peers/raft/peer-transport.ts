@@ -1,4 +1,5 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
+import { getOrCreate } from '../../../src/kernel/index.js'
 import type { OutboundOptions } from '../sockets/reconnecting-connection.js'
 import { RaftPeer } from './raft-peer.js'
 import { TransferOpener } from './transfer-stream.js'
@@ -63,11 +64,7 @@ export class PeerTransport implements Transport {
   }
 
   openStream(node: string, header: Buffer): PeerStream {
-    let opener = this.#openers.get(node)
-    if (opener === undefined) {
-      opener = new TransferOpener(this.#outbound(node))
-      this.#openers.set(node, opener)
-    }
+    const opener = getOrCreate(this.#openers, node, () => new TransferOpener(this.#outbound(node)))
     return opener.open(header)
   }
 

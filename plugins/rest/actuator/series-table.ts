@@ -2,6 +2,7 @@ import {
   BUCKET_BOUNDS_MS,
   defaultNumber,
   gauge,
+  getOrCreate,
   type Measurement,
   type Tags
 } from '../../../src/kernel/index.js'
@@ -202,13 +203,4 @@ class Family {
     exposed.axonserver = this.nodeName
     return exposed
   }
-}
-
-function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
-  let value = map.get(key)
-  if (value === undefined) {
-    value = create()
-    map.set(key, value)
-  }
-  return value
 }

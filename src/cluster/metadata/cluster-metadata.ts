@@ -1,5 +1,6 @@
 import { type AccessState, applyAccessChange, EMPTY_ACCESS_STATE } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
+import { getOrCreate } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange, MetadataChangeOf } from './change.js'
 import {
@@ -302,11 +303,7 @@ function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
 function lookupBy<Key extends string>(key: Key) {
   const indexes = new WeakMap<object, ReadonlyMap<unknown, unknown>>()
   return <T extends Record<Key, unknown>>(records: readonly T[], value: T[Key]) => {
-    let index = indexes.get(records)
-    if (index === undefined) {
-      index = new Map(records.map(record => [record[key], record]))
-      indexes.set(records, index)
-    }
+    const index = getOrCreate(indexes, records, () => new Map(records.map(record => [record[key], record])))
     return index.get(value) as T | undefined
   }
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { FileSystem } from '../../storage/index.js'
+import { type FileSystem, withFile } from '../../storage/index.js'
 
 type Marker =
   /** This node has started quorum-loss recovery of the cluster. */
@@ -41,8 +41,7 @@ export class MarkerFiles {
   /** Creates a marker durably. Does nothing if it already exists. */
   async set(marker: Marker, cluster: string): Promise<void> {
     if (await this.has(marker, cluster)) return
-    const file = await this.fs.open(this.pathOf(marker, cluster), 'create')
-    await file.sync().finally(() => file.close())
+    await withFile(this.fs, this.pathOf(marker, cluster), 'create', file => file.sync())
     await this.fs.syncDirectory(this.directory)
   }
 

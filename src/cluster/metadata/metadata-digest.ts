@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import { getOrCreate } from '../../kernel/index.js'
 import type { MetadataState } from './records.js'
 
 /** Caches the digest of each record. Records are immutable, and a log entry replaces only a few of them. */
@@ -44,11 +45,7 @@ export function metadataDigest({
 function digestOfAll<T extends object>(records: readonly T[], fieldsOf: (record: T) => unknown[]): number {
   let sum = 0
   for (const record of records) {
-    let digest = digests.get(record)
-    if (digest === undefined) {
-      digest = crc32(JSON.stringify(fieldsOf(record)))
-      digests.set(record, digest)
-    }
+    const digest = getOrCreate(digests, record, () => crc32(JSON.stringify(fieldsOf(record))))
     sum = (sum + digest) | 0
   }
   return sum

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../../kernel/index.js'
+import { type Clock, getOrCreate, type Logger } from '../../kernel/index.js'
 import type { ErrorCode } from '../../wire/index.js'
 import { truncate } from '../client-text.js'
 import type { MessageFailure } from './error-response.js'
@@ -89,12 +89,11 @@ export class FailureTable {
   }
 
   #failuresOf(context: string): ContextFailures {
-    let failures = this.#byContext.get(context)
-    if (failures === undefined) {
-      failures = { entries: new Map(), logPeriodStartMs: Number.NEGATIVE_INFINITY, lines: 0 }
-      this.#byContext.set(context, failures)
-    }
-    return failures
+    return getOrCreate(this.#byContext, context, () => ({
+      entries: new Map(),
+      logPeriodStartMs: Number.NEGATIVE_INFINITY,
+      lines: 0
+    }))
   }
 }
 

@@ -1,4 +1,4 @@
-import type { FileSystem, OpenFile } from '../file-system.js'
+import { type FileSystem, type OpenFile, withFile } from '../file-system.js'
 import { decodeFooterIndex, decodeTrailer } from './format/segment-footer.js'
 import { decodeShifts } from './format/shift-table.js'
 import { type RecordVisitor, type ScanResult, scanRecords } from './read/record-scan.js'
@@ -43,8 +43,7 @@ export async function verifySegment(
   expected: SegmentToVerify,
   visit?: RecordVisitor
 ): Promise<void> {
-  const file = await fs.open(path, 'read')
-  try {
+  await withFile(fs, path, 'read', async file => {
     const size = await file.size()
     if (size !== expected.fileLength)
       throw corruptSegmentError(path, size, `the file should have ${expected.fileLength} bytes`)
@@ -53,9 +52,7 @@ export async function verifySegment(
     const hasFooter = size === expected.dataLength || (await hasValidFooter(file, expected))
     if (!isWhole || !hasFooter)
       throw corruptSegmentError(path, expected.dataLength, 'it is not the expected segment')
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise<boolean> {

@@ -4,6 +4,7 @@ import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import {
   type FileSystem,
   type OfflineSegment,
+  readFile,
   StorageCorruptionError,
   writeFileAndSync
 } from '../../../storage/index.js'
@@ -161,14 +162,7 @@ export class PreservedState {
 
   async #readFile(name: string): Promise<Buffer> {
     if (!(await this.#fs.exists(join(this.path, name)))) throw this.#unusable(name, 'is missing')
-    const file = await this.#fs.open(join(this.path, name), 'read')
-    try {
-      const bytes = Buffer.alloc(await file.size())
-      await file.read(bytes, 0)
-      return bytes
-    } finally {
-      await file.close()
-    }
+    return readFile(this.#fs, join(this.path, name))
   }
 
   #unusable(name: string, what: string): StorageCorruptionError {

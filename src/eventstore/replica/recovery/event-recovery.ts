@@ -12,7 +12,8 @@ import {
   StorageCorruptionError,
   segmentFileName,
   type TransactionRecord,
-  type UncheckpointedTransactions
+  type UncheckpointedTransactions,
+  withFile
 } from '../../../storage/index.js'
 import { hasClassicEvents } from '../../core/append/transaction-scan.js'
 import { type Checkpointer, type GroupCheckpoint, LOG_START } from '../../core/checkpointer.js'
@@ -239,14 +240,8 @@ class EventRecovery {
   /** Fsyncs the files, which may have been written without an fsync before the crash. */
   async #sync({ segments }: UncheckpointedTransactions): Promise<void> {
     const { fs, directory, suffix } = this.options
-    for (const segment of segments) {
-      const file = await fs.open(join(directory, segmentFileName(segment, suffix)), 'write')
-      try {
-        await file.sync()
-      } finally {
-        await file.close()
-      }
-    }
+    for (const segment of segments)
+      await withFile(fs, join(directory, segmentFileName(segment, suffix)), 'write', file => file.sync())
     await fs.syncDirectory(directory)
   }
 

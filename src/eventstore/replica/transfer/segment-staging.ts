@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import { join } from 'node:path'
+import { getOrCreate } from '../../../kernel/index.js'
 import {
   findTransactionHeader,
   isSameSegment,
@@ -12,6 +13,7 @@ import {
   truncateEventFile,
   unlinkEventFile,
   verifySegment,
+  withFile,
   writeStub
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
@@ -163,8 +165,7 @@ export class SegmentStaging {
     const length = Math.min(mine.dataLength, offered.dataLength)
     if (length === 0 || mine.version !== offered.version) return
     const { fs, directory, suffix } = this.options
-    const source = await fs.open(join(directory, segmentFileName(offered.segment, suffix)), 'read')
-    try {
+    await withFile(fs, join(directory, segmentFileName(offered.segment, suffix)), 'read', async source => {
       const file = await this.#openFile(offered.segment)
       const staged = this.#stagedFile(offered.segment)
       while (staged.length < length) {
@@ -175,9 +176,7 @@ export class SegmentStaging {
         staged.length += count
         staged.copied = staged.length
       }
-    } finally {
-      await source.close()
-    }
+    })
   }
 
   /**
@@ -229,12 +228,7 @@ export class SegmentStaging {
   }
 
   #stagedFile(segment: number): StagedFile {
-    let staged = this.#staged.get(segment)
-    if (staged === undefined) {
-      staged = { length: 0, verified: undefined, copied: 0 }
-      this.#staged.set(segment, staged)
-    }
-    return staged
+    return getOrCreate(this.#staged, segment, () => ({ length: 0, verified: undefined, copied: 0 }))
   }
 
   async #openFile(segment: number): Promise<OpenFile> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import { type DeletionEvidence, isDeletionJustified, truncateEventFile } from '../../event-file-guard.js'
-import type { FileSystem } from '../../file-system.js'
+import { type FileSystem, withFile } from '../../file-system.js'
 import type { SegmentSummary } from '../types.js'
 import { readU64 } from './record-header.js'
 import { TRAILER_BYTES } from './segment-footer.js'
@@ -32,16 +32,13 @@ export async function shrinkToStub(
     isDeletionJustified(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
     'the evidence must permit truncation before the file is overwritten'
   )
-  const file = await fs.open(path, 'write')
-  try {
+  await withFile(fs, path, 'write', async file => {
     for (const position of [summary.fileLength - STUB_BYTES, 0]) {
       await file.write([encodeStub(summary)], position)
       await file.sync()
     }
     await truncateEventFile(file, STUB_BYTES, evidence)
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 function encodeStub(summary: SegmentSummary): Buffer {
@@ -59,15 +56,12 @@ function encodeStub(summary: SegmentSummary): Buffer {
 
 /** Returns whether a file is a stub, and therefore contains no events. */
 export async function isStubFile(fs: FileSystem, path: string): Promise<boolean> {
-  const file = await fs.open(path, 'read')
-  try {
+  return withFile(fs, path, 'read', async file => {
     const size = await file.size()
     const bytes = Buffer.alloc(Math.min(size, STUB_BYTES))
     await file.read(bytes, size - bytes.length)
     return decodeStub(bytes) !== undefined
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Decodes a stub from the last bytes of a file. Returns undefined if they are not a valid stub. */
@@ -96,15 +90,12 @@ export async function writeFileAndSync(
   chunks: AsyncIterable<Buffer> | readonly Buffer[]
 ): Promise<void> {
   if (await fs.exists(path)) await fs.remove(path)
-  const file = await fs.open(path, 'create')
-  try {
+  await withFile(fs, path, 'create', async file => {
     let position = 0
     for await (const chunk of chunks) {
       await file.write([chunk], position)
       await file.sync()
       position += chunk.length
     }
-  } finally {
-    await file.close()
-  }
+  })
 }

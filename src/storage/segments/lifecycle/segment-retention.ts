@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { Mutex } from '../../../kernel/index.js'
 import { type DeletionEvidence, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
+import { withFile } from '../../file-system.js'
 import { StorageFullError } from '../../storage-errors.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from '../format/record-header.js'
 import { shrinkToStub, writeFileAndSync, writeStub } from '../format/segment-stub.js'
@@ -154,8 +155,7 @@ export class SegmentRetention {
    */
   restoreFrom(summary: SegmentSummary, path: string): Promise<void> {
     return this.runExclusive(async () => {
-      const file = await this.options.fs.open(path, 'write')
-      await file.sync().finally(() => file.close())
+      await withFile(this.options.fs, path, 'write', file => file.sync())
       await this.#replaceStub(summary, path)
     })
   }

@@ -1,4 +1,4 @@
-import type { OpenFile } from '../../file-system.js'
+import { type OpenFile, withFile } from '../../file-system.js'
 import { computeFramesCrc, RunningChecksum } from '../format/checksums.js'
 import { encodeEventFrames, FRAME_HEADER_BYTES, readU32 } from '../format/event-frames.js'
 import {
@@ -58,17 +58,14 @@ export class SegmentRewriter {
   async write(options: RewriteOptions): Promise<void> {
     const { next } = this
     this.#oldShifts = await new ShiftReader(this.blocks, this.old).all()
-    const file = await next.fs.open(options.path, 'create')
-    try {
+    await withFile(next.fs, options.path, 'create', async file => {
       await this.#writeRecords(file, options)
       next.version = options.version
       const footer = Buffer.concat([this.#shifts.encode(), encodeFooter(next)])
       await file.write([footer], next.dataLength)
       await file.sync()
       next.seal(footer.length)
-    } finally {
-      await file.close()
-    }
+    })
   }
 
   async #writeRecords(file: OpenFile, options: RewriteOptions): Promise<void> {

@@ -1,4 +1,4 @@
-import type { OpenFile } from '../../file-system.js'
+import { type OpenFile, withFile } from '../../file-system.js'
 import { StorageCorruptionError } from '../../storage-errors.js'
 import { RunningChecksum } from '../format/checksums.js'
 import {
@@ -158,13 +158,9 @@ class UncheckpointedSearch {
       : undefined
   }
 
-  async #withFile<T>(segment: number, use: (file: OpenFile, size: number) => Promise<T>): Promise<T> {
-    const file = await this.location.fs.open(segmentPath(this.location, segment), 'read')
-    try {
-      return await use(file, await file.size())
-    } finally {
-      await file.close()
-    }
+  #withFile<T>(segment: number, use: (file: OpenFile, size: number) => Promise<T>): Promise<T> {
+    const path = segmentPath(this.location, segment)
+    return withFile(this.location.fs, path, 'read', async file => use(file, await file.size()))
   }
 }
 

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { replaceEventFile } from '../../event-file-guard.js'
-import { type FileSystem, openIfExists } from '../../file-system.js'
+import { type FileSystem, openIfExists, withFile } from '../../file-system.js'
 import { RECORD_HEADER_BYTES, type RecordHeader } from '../format/record-header.js'
 import { readFirstTransactionId } from '../recovery/segment-identity.js'
 import { REPAIR_FILE, Segment } from '../segment.js'
@@ -61,10 +61,8 @@ export async function patchFile(
   fs: FileSystem,
   { from, path }: { from: string; path: string }
 ): Promise<void> {
-  const source = await fs.open(from, 'read')
-  try {
-    const target = await fs.open(path, (await fs.exists(path)) ? 'write' : 'create')
-    try {
+  await withFile(fs, from, 'read', async source => {
+    await withFile(fs, path, (await fs.exists(path)) ? 'write' : 'create', async target => {
       const size = await source.size()
       for (let position = 0; position < size; position += PATCH_BYTES) {
         const bytes = Buffer.allocUnsafe(Math.min(PATCH_BYTES, size - position))
@@ -73,12 +71,8 @@ export async function patchFile(
           await target.write([bytes], position)
       }
       await target.sync()
-    } finally {
-      await target.close()
-    }
-  } finally {
-    await source.close()
-  }
+    })
+  })
   await fs.syncDirectory(dirname(path))
 }
 
@@ -204,14 +198,11 @@ async function overwrite(
   { path, position }: { readonly path: string; readonly position: number },
   record: Buffer
 ): Promise<void> {
-  const file = await fs.open(path, 'write')
-  try {
+  await withFile(fs, path, 'write', async file => {
     // The file may have been replaced by another version of the segment, or by a stub.
     const head = await readUnverified(file, position, RECORD_HEADER_BYTES)
     if (!head.equals(record.subarray(0, RECORD_HEADER_BYTES))) return
     await file.write([record], position)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
 }
