@@ -1,7 +1,6 @@
 import type { KeyRange, KeyValueStoreInfo } from '../../src/storage/index.js'
 import type { Engine, EngineBatch, EngineIterator, Entry } from './engine.js'
 import { corruptStoreError, translateEngineError } from './engine-errors.js'
-import { StoreIterator } from './store-iterator.js'
 import { stripChecksum } from './value-checksum.js'
 
 export interface EngineInfo extends KeyValueStoreInfo {
@@ -19,6 +18,12 @@ export interface EngineSessionOptions extends OpenedEngine {
   /** Maximum number of open iterators. Each one pins a snapshot on disk, so leaked iterators would eventually fill the disk. */
   readonly iteratorsMax: number
 }
+
+/** Many loops need only a few entries, so the first page is small. */
+const FIRST_PAGE_ENTRIES = 16
+const PAGE_ENTRIES_MAX = 512
+
+const END: IteratorResult<Entry> = { done: true, value: undefined }
 
 /**
  * Wraps an engine for as long as it is open. Tracks in-flight calls, because closing an engine during a call can crash the process. Also
@@ -59,6 +64,7 @@ export class EngineSession {
     })
   }
 
+  /** Throws if the session has been closed. */
   assertUsable(): void {
     if (this.#closeReason !== undefined) throw this.#closeReason
   }
@@ -151,5 +157,55 @@ export class EngineSession {
     throw new Error(
       `The state store in ${directory} has reached its limit of ${iteratorsMax} open iterators: read each iterator to the end, or break out of its loop`
     )
+  }
+}
+
+/** Reads an engine iterator page by page. Closes it when it is exhausted, when it fails, and when the loop exits early. */
+class StoreIterator implements AsyncIterableIterator<Entry> {
+  #page: readonly Entry[] = []
+  #position = 0
+  #pageEntries = FIRST_PAGE_ENTRIES
+  #closed: Promise<void> | undefined
+
+  constructor(
+    private readonly session: EngineSession,
+    private readonly iterator: EngineIterator
+  ) {}
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async next(): Promise<IteratorResult<Entry>> {
+    this.session.assertUsable()
+    if (this.#position === this.#page.length && !(await this.#readNextPage())) return this.return()
+    return { done: false, value: this.#page[this.#position++]! }
+  }
+
+  async return(): Promise<IteratorResult<Entry>> {
+    await this.close()
+    return END
+  }
+
+  close(): Promise<void> {
+    if (this.#closed === undefined) {
+      this.#page = []
+      this.#position = 0
+      this.#closed = this.session.closeIterator(this, this.iterator)
+    }
+    return this.#closed
+  }
+
+  async #readNextPage(): Promise<boolean> {
+    if (this.#closed !== undefined) return false
+    try {
+      this.#page = await this.session.readPage(this.iterator, this.#pageEntries)
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+    this.#pageEntries = PAGE_ENTRIES_MAX
+    this.#position = 0
+    return this.#page.length > 0
   }
 }

@@ -1,5 +1,4 @@
-import type { MetricsSource } from '../../src/kernel/index.js'
-import { counter, gauge } from '../../src/kernel/index.js'
+import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { EngineStore } from './engine-store.js'
 
 const COUNTERS = [

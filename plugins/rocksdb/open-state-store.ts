@@ -12,10 +12,9 @@ import {
   type InstalledBinding
 } from './installed-binding.js'
 import { probeBinding } from './probe.js'
-import { ProbeCache } from './probe-cache.js'
 import { currentRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
-import { type CachedProber, verifyBinding } from './verify-binding.js'
+import { type CachedProber, ProbeCache, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {
   readonly directory: string

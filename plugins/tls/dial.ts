@@ -1,5 +1,4 @@
-import type { Socket } from 'node:net'
-import { isIP } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext } from 'node:tls'
 import { canonicalHost, formatAddress, lookupHost } from '../../src/kernel/index.js'
 import type { TlsPortConfig } from './port-config.js'

@@ -1,6 +1,11 @@
 import type { Socket } from 'node:net'
-import type { SecureContext, Server, TLSSocket, TlsOptions } from 'node:tls'
-import { checkServerIdentity } from 'node:tls'
+import {
+  checkServerIdentity,
+  type SecureContext,
+  type Server,
+  type TLSSocket,
+  type TlsOptions
+} from 'node:tls'
 import type { Clock, Logger } from '../../src/kernel/index.js'
 import type { PortTls } from '../../src/wire/index.js'
 import { HandshakeFailureLog } from './handshake-failure-log.js'

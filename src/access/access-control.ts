@@ -19,8 +19,7 @@ import { clientNetworkKey } from './client-network-key.js'
 import { allows, formatGrants, type Grants } from './grants.js'
 import { LogRateLimiter } from './log-rate-limiter.js'
 import { type LoginSource, LoginThrottle, sourceKey } from './login-throttle.js'
-import type { PasswordHasher } from './password-hasher.js'
-import { PasswordCache } from './password-hasher.js'
+import { PasswordCache, type PasswordHasher } from './password-hasher.js'
 
 export interface AccessControlOptions {
   readonly isClosed: boolean

@@ -46,18 +46,13 @@ import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ContextFailure, type HttpEndpoint, type ProblemReport } from './rpc/protocol.js'
 import { RetentionManager } from './tiering/retention-manager.js'
-import type { RetentionOptions } from './tiering/retention-options.js'
 
 const POLL_MS = 1000
 
-export interface ClusterOptions
-  extends NodeServices,
-    Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
+export interface ClusterOptions extends NodeServices {
   readonly calls: NodeCalls
   /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
   readonly schema?: FieldVersions | undefined
-  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
-  readonly formsByItself?: boolean
   readonly formation?: Readonly<FormationStatus>
   readonly lastBackup?: LastBackup
   readonly recoveryFile?: RecoveryFile | undefined
@@ -67,8 +62,6 @@ export interface ClusterOptions
   readonly problems?: () => readonly ProblemReport[]
   /** For the commands in remedies. Defaults to plain HTTP. */
   readonly http?: HttpEndpoint
-  /** The release of Myelin that this node runs. */
-  readonly version?: string | undefined
 }
 
 /** The maximum number of failures in a node report. They usually share a single cause. */

@@ -1,5 +1,4 @@
-export type { ClusterWideRows } from './activity/cluster-activity.js'
-export type { ActivityRows, ClientListEntry } from './activity/node-activity.js'
+export type { ActivityRows, ClientListEntry, ClusterWideRows } from './activity/cluster-activity.js'
 export { checkName, peekName } from './client-text.js'
 export { ClientRegistry } from './clients/client-registry.js'
 export { CommandRouter } from './command/command-router.js'

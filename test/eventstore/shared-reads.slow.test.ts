@@ -1,7 +1,7 @@
 import { setImmediate as tick } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import type { ClusterDeps } from '../../src/cluster/metadata/cluster-deps.js'
 import { RemoteSegmentReader } from '../../src/cluster/tiering/remote-segment-reader.js'
-import type { RetentionOptions } from '../../src/cluster/tiering/retention-options.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { StoredIndex } from '../../src/eventstore/core/index/stored-index.js'
 import { StateOverlay, waitingRangeReads } from '../../src/eventstore/core/state/state-overlay.js'
@@ -97,7 +97,7 @@ t.test('contexts take turns to read offloaded events', async t => {
       membershipOf: () => ({ self: 1, members: [{ id: 2, node: 'secondary', role: 'SECONDARY' }] })
     },
     rpc: { call: () => tick(Buffer.alloc(1)) }
-  } as unknown as RetentionOptions)
+  } as unknown as ClusterDeps)
   const readIn = (name: string) => () =>
     reader.read(
       { name, group: 1 },

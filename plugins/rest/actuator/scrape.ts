@@ -2,8 +2,7 @@ import { gauge, type Logger, type Measurement, type MetricsSource } from '../../
 import { addToSeries, contextOf, pickLabels, type SeriesSum } from './series.js'
 import { type SeriesLimits, SeriesTable } from './series-table.js'
 import { forEachInTurns } from './shared-rounds.js'
-import type { Viewer } from './viewer.js'
-import { publicLabelsOf } from './viewer.js'
+import { publicLabelsOf, type Viewer } from './viewer.js'
 
 export interface ScrapeOptions {
   readonly sources: readonly MetricsSource[]

@@ -2,8 +2,7 @@ import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/inde
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
-import type { FindingText } from './phrases.js'
-import { formatAdminCommand, formatCommand } from './phrases.js'
+import { type FindingText, formatAdminCommand, formatCommand } from './phrases.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {

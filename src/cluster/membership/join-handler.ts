@@ -19,8 +19,6 @@ import {
 
 export interface JoinHandlerOptions extends ClusterDeps {
   readonly changes: MetadataWriter
-  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
-  readonly formsByItself?: boolean
 }
 
 /** Handles requests to join the cluster. Any member can admit a node. */

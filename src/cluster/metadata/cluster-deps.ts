@@ -26,6 +26,14 @@ export interface NodeServices {
   readonly exit: (reason: string, error: unknown) => void
   /** How long a change or a leadership transfer waits for a leader (`replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
+  /** The default retention time of contexts that have a SECONDARY (`axoniq.axonserver.event.retention-time`). Unlimited if absent. */
+  readonly retentionMs?: number
+  /** How long a read of offloaded events waits for a source (`myelin.event.secondary-timeout`). */
+  readonly secondaryTimeoutMs?: number
+  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
+  readonly formsByItself?: boolean
+  /** The release of Myelin that this node runs. */
+  readonly version?: string | undefined
 }
 
 /** What every cluster component is created with: the node's services, the cluster metadata, and a way to call the other nodes. */

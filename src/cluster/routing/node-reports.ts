@@ -40,7 +40,6 @@ export interface NodeReportsOptions extends ClusterDeps {
   readonly split: () => SplitBrainReport | undefined
   readonly problems?: (() => readonly ProblemReport[]) | undefined
   readonly http?: HttpEndpoint | undefined
-  readonly version?: string | undefined
 }
 
 /** Changes within this window are batched into one report. */

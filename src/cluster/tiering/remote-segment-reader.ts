@@ -1,10 +1,10 @@
 import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js'
 import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { storesEvents } from '../metadata/records.js'
 import { describeDetached, READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
 import type { ContextKey } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 
 const RETRY_MS = 250
 const READS_MAX = 32
@@ -17,7 +17,7 @@ export class RemoteSegmentReader {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
   readonly #slots = new Semaphore(READS_MAX)
 
-  constructor(private readonly options: RetentionOptions) {}
+  constructor(private readonly options: ClusterDeps) {}
 
   /** Fills the target buffer. Rejects with AXONIQ-7000 if no source responds within `myelin.event.secondary-timeout`. */
   async read(context: ContextKey, read: OffloadedRead): Promise<void> {

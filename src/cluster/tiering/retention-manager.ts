@@ -1,5 +1,6 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
+import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { enablesDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
@@ -11,7 +12,6 @@ import { LastCopyGuard } from './last-copy-guard.js'
 import { RemoteSegmentReader } from './remote-segment-reader.js'
 import { replicaMethods } from './replica-rpc.js'
 import { ReplicaView } from './replica-view.js'
-import type { RetentionOptions } from './retention-options.js'
 import { RetentionRound } from './retention-round.js'
 
 /** The retention status of one context on this node. */
@@ -58,7 +58,7 @@ export class RetentionManager {
   #waiting: ReplicaView[] = []
   #workers = 0
 
-  constructor(private readonly options: RetentionOptions) {
+  constructor(private readonly options: ClusterDeps) {
     this.reads = new RemoteSegmentReader(options)
     this.guard = new LastCopyGuard(options)
     this.#clusterClock = new ClusterClock(options)

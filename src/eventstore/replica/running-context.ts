@@ -7,8 +7,7 @@ import {
   StorageIoError,
   UnreadableSegmentError
 } from '../../storage/index.js'
-import type { Checkpointer } from '../core/checkpointer.js'
-import { LOG_START } from '../core/checkpointer.js'
+import { type Checkpointer, LOG_START } from '../core/checkpointer.js'
 import { ContextCheckpointer } from '../core/context-checkpointer.js'
 import { ContextState } from '../core/context-state.js'
 import { ContextStore } from '../core/context-store.js'

@@ -21,25 +21,14 @@ export interface RouterOptions {
   readonly scanIntervalMs: number
 }
 
-export interface RouterDeps {
-  readonly clock: Clock
-  readonly log: Logger
-  readonly randomId: () => string
-  /** Returns a number in [0, 1). */
-  readonly random: () => number
-  readonly clients: ClientRegistry
-  readonly handlers: RegistrationListener
-  readonly admission: ShutdownGate
-  readonly memory: SharedResource
-  readonly scheduler: Scheduler
-}
+export type RouterDeps = Omit<RouterState, 'kind' | 'options' | 'stats' | 'inProgress' | 'checkLimits'>
 
 /** Estimated memory of a message in progress, excluding its bytes. */
 export const MESSAGE_BYTES = 1024
 const EXEMPT_FRACTION = 0.1
 
 /** The state shared by all contexts of one router: dependencies, statistics, and the usage that counts against the router's limits. */
-export class RouterState<Options extends RouterOptions = RouterOptions> implements RouterDeps {
+export class RouterState<Options extends RouterOptions = RouterOptions> {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string

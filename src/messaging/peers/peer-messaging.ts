@@ -1,18 +1,48 @@
-import { type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
+import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
+import type { EventProcessorInfo } from '../../wire/generated/control.js'
+import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
+import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import { countClients, NODE_LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
-import type { ProcessorReports } from '../processor/processor-reports.js'
+import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
+import type { RemoteProcessors } from '../processor/event-processors.js'
+import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
 import { HandlerLinks } from './handler-links.js'
 import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'
-import { RemoteClients } from './remote-clients.js'
 
 export interface PeerMessagingDeps extends MessagingComponents {
   readonly calls: NodeCalls
   readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client is given to execute the instruction. */
   readonly instructMs: number
+}
+
+const BROADCAST = { timeoutMs: 500 }
+const ClientsRpc = {
+  processors: defineRpc<object, readonly ReportJson[]>('/myelin.Clients/Processors', BROADCAST),
+  instruct: defineRpc<InstructRequest, InstructionOutcome>('/myelin.Clients/Instruct'),
+  reconnect: defineRpc<ReconnectRequest, boolean>('/myelin.Clients/Reconnect', BROADCAST)
+}
+
+interface ReportJson {
+  readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
+    readonly tags: Readonly<Record<string, string>>
+  }
+  readonly info: EventProcessorInfo
+}
+
+interface InstructRequest {
+  /** Ids of the target platform streams. */
+  readonly streams: readonly string[]
+  readonly request: InstructionRequest
+}
+
+interface ReconnectRequest {
+  readonly clientId: string
+  readonly reason: string
+  readonly context?: string | undefined
 }
 
 /** Assembles the messaging components that talk to other nodes, and provides the rpc methods that those nodes call. */
@@ -51,5 +81,65 @@ export class PeerMessaging implements NodeService {
   stop(): void {
     this.loads.stop()
     this.links.stop()
+  }
+}
+
+/** Collects event processor reports from clients on other nodes, and sends instructions to those clients. */
+class RemoteClients implements RemoteProcessors {
+  constructor(private readonly deps: PeerMessagingDeps & { readonly rpc: RpcClient }) {}
+
+  async reports(): Promise<{ reports: ProcessorReport[]; silent: readonly string[] }> {
+    const { responses, failed } = await this.deps.rpc.broadcast(
+      this.deps.served.otherNodes,
+      ClientsRpc.processors,
+      {}
+    )
+    const reports = [...responses].flatMap(([node, nodeReports]) =>
+      nodeReports.map(({ client, info }) => ({
+        client: { ...client, tags: new Map(Object.entries(client.tags)), node },
+        info
+      }))
+    )
+    return { reports, silent: failed }
+  }
+
+  instruct(
+    node: string,
+    streams: readonly string[],
+    request: InstructionRequest
+  ): Promise<InstructionOutcome> {
+    return this.deps.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.deps.instructMs)
+  }
+
+  /** Asks the other nodes to make a client reconnect. Returns false if none of the responding nodes has the client. */
+  async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
+    const { rpc, served } = this.deps
+    const { responses } = await rpc.broadcast(served.otherNodes, ClientsRpc.reconnect, {
+      clientId,
+      reason,
+      context
+    })
+    return [...responses.values()].includes(true)
+  }
+
+  /** Returns the rpc methods through which other nodes collect reports from this node's clients and send instructions to them. */
+  methods(): readonly UnaryMethod[] {
+    const { platform, processors, scheduler } = this.deps
+    return [
+      rpcHandler(ClientsRpc.processors, () => scheduler.call(() => [...processors.all()].map(toReportJson))),
+      rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
+        platform.requestReconnect(clientId, reason, context)
+      ),
+      rpcHandler(ClientsRpc.instruct, ({ streams, request }) => platform.instruct(streams, request))
+    ]
+  }
+}
+
+/** Omits the client's tags. No node needs them, and they would be repeated for each event processor. */
+function toReportJson({ client, info }: ProcessorReport): ReportJson {
+  const { clientId, componentName, version, context, streamId } = client
+  return {
+    client: { clientId, componentName, version, context, streamId, tags: {} },
+    info
   }
 }

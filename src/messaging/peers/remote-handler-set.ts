@@ -7,11 +7,11 @@ import {
   registrationBytes
 } from '../handlers/handler.js'
 import type { PerContextRouter } from '../handlers/per-context-router.js'
-import type { LinkRecordWriter } from './link-records.js'
 import {
   type HandlerJson,
   type HandlerRemovalJson,
   type LinkRecord,
+  type LinkRecordWriter,
   parseJsonBody,
   RECORD_KINDS
 } from './link-records.js'

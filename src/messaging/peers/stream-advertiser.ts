@@ -1,11 +1,11 @@
 import type { Clock, Scheduler, Timer } from '../../kernel/index.js'
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver, PerContextRouter } from '../handlers/per-context-router.js'
-import type { LinkRecordWriter } from './link-records.js'
 import {
   type ExpectedHandlerJson,
   type HandlerJson,
   type HandlerRemovalJson,
+  type LinkRecordWriter,
   RECORD_KINDS
 } from './link-records.js'
 

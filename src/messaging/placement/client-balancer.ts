@@ -2,8 +2,7 @@ import { groupBy, type Timer } from '../../kernel/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { ClientMover } from './client-mover.js'
-import type { ClientPlacement, NodeWithLoad } from './client-placement.js'
-import { chooseNode, countMatchingTags } from './client-placement.js'
+import { type ClientPlacement, chooseNode, countMatchingTags, type NodeWithLoad } from './client-placement.js'
 
 /** Settings for the automatic rebalancing of clients across nodes. */
 export interface BalancingOptions {

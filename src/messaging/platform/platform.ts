@@ -7,8 +7,7 @@ import { addToIndex, removeFromIndex } from '../set-index.js'
 import { nodeStoppingError, type ShutdownGate } from '../shutdown-gate.js'
 import { ClientSession, type ClientSessionDeps } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
-import type { InstructionOutcome } from './instruction-tracker.js'
-import { encodeInstruction, type InstructionRequest } from './instruction-tracker.js'
+import { encodeInstruction, type InstructionOutcome, type InstructionRequest } from './instruction-tracker.js'
 
 /** Receives the client events that are logged for operators. */
 export interface PlatformListener {

@@ -1,5 +1,4 @@
-import type { RouterOptions } from '../handlers/router-state.js'
-import { RouterState } from '../handlers/router-state.js'
+import { type RouterOptions, RouterState } from '../handlers/router-state.js'
 import { emptySubscriptionCounts } from '../subscription/subscription-stats.js'
 import { type HandlerSelector, LocalRoundRobinSelector } from './handler-selector.js'
 import { LoadBalancer } from './load-balancer.js'

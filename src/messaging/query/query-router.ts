@@ -7,8 +7,7 @@ import type { LocalCallerQuery } from './local-caller-query.js'
 import { QueryContextRouter } from './query-context-router.js'
 import type { QueryHandler, QueryRegistration } from './query-handler.js'
 import type { QueryHandlerStream } from './query-handler-stream.js'
-import type { QueryOptions } from './query-router-state.js'
-import { QueryRouterState } from './query-router-state.js'
+import { type QueryOptions, QueryRouterState } from './query-router-state.js'
 
 /** Forwards each query to one handler per component, and forwards the responses and updates to the caller. Payloads are not decoded. */
 export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContextRouter> {

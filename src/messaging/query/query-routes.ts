@@ -2,8 +2,7 @@ import { type MetaDataText, scanRequestMetaData } from '../../wire/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import { selectBestTagMatches } from '../routing/tag-preference.js'
 import type { HandlerSelector } from './handler-selector.js'
-import type { QueryHandler } from './query-handler.js'
-import { QueryRegistration } from './query-handler.js'
+import { type QueryHandler, QueryRegistration } from './query-handler.js'
 
 /** The instances of one component that handle a query. */
 interface QueryComponent {

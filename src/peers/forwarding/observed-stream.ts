@@ -1,5 +1,12 @@
-import type { FinalResponseTracker, MessageBatch, StreamCall } from '../../wire/grpc/index.js'
-import { CallDecorator, splitBatch, writeBatch, writeEach } from '../../wire/grpc/index.js'
+import {
+  CallDecorator,
+  type FinalResponseTracker,
+  type MessageBatch,
+  type StreamCall,
+  splitBatch,
+  writeBatch,
+  writeEach
+} from '../../wire/grpc/index.js'
 
 /** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
 export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {

@@ -1,5 +1,4 @@
-import type { Logger } from '../../kernel/index.js'
-import { type Clock, systemClock, yieldToEventLoop } from '../../kernel/index.js'
+import { type Clock, type Logger, systemClock, yieldToEventLoop } from '../../kernel/index.js'
 import type { OpenFile } from '../file-system.js'
 import type { LogCheckpoint } from '../log-storage.js'
 import { JournalBlockReader, type ReadResult } from './block-reader.js'

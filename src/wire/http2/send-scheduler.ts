@@ -1,6 +1,5 @@
 import type { FrameWriter } from './frame-writer.js'
-import type { FieldBlock } from './hpack/encoder-table.js'
-import { EncoderTable } from './hpack/encoder-table.js'
+import { EncoderTable, type FieldBlock } from './hpack/encoder-table.js'
 import { FRAME_BYTES_MAX, FrameType, INITIAL_WINDOW_BYTES } from './protocol.js'
 
 /** A stream with frames to send. */

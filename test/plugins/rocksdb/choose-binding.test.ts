@@ -5,10 +5,9 @@ import { BINDINGS, type Binding, findBindingByName } from '../../../plugins/rock
 import { type BindingChoice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
 import { findInstalledBinding, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
 import { type ProbeResult, probeBinding } from '../../../plugins/rocksdb/probe.js'
-import { ProbeCache } from '../../../plugins/rocksdb/probe-cache.js'
 import { currentRuntime, describeRuntime, type Runtime } from '../../../plugins/rocksdb/runtime.js'
 import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
-import { verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
+import { ProbeCache, verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
 import { temporaryDirectory } from './support/state-stores.js'
 
 const NODE_20: Runtime = {

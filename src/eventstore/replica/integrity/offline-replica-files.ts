@@ -16,7 +16,7 @@ import {
 import { ServerError } from '../../../wire/index.js'
 import type { Checkpointer } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
-import type { RepairSources } from '../../core/repair-sources.js'
+import type { RepairSources } from '../../core/ports.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import { quarantineFiles, type StorageLocation } from '../detached/detached-replicas.js'

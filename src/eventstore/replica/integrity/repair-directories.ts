@@ -1,6 +1,6 @@
 import type { KeyValueStore, TokenRange } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { RecoverableEvents } from '../../core/repair-sources.js'
+import type { RecoverableEvents } from '../../core/ports.js'
 import { KeyKind, writeKey } from '../../core/state/keys.js'
 import { intersectRanges, mergeRanges, subtractRanges } from '../../core/token-ranges.js'
 

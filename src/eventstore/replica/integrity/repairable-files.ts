@@ -1,6 +1,6 @@
 import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '../../../storage/index.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
-import type { RepairSources } from '../../core/repair-sources.js'
+import type { RepairSources } from '../../core/ports.js'
 
 /** The event files of one replica, which is either running or closed because of corruption. */
 export interface RepairableFiles {

@@ -9,7 +9,7 @@ import {
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { isPlaceholder } from '../../core/placeholders.js'
-import type { RepairSources } from '../../core/repair-sources.js'
+import type { RepairSources } from '../../core/ports.js'
 import { formatRanges, intersectRanges, mergeRanges, subtractRanges } from '../../core/token-ranges.js'
 import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
 

@@ -1,7 +1,6 @@
 import { dirname } from 'node:path'
 import { REPLACE_NODE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpointer.js'
-import { LOG_START } from '../../core/checkpointer.js'
+import { type Checkpointer, LOG_START } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps, CoreOptions } from '../../core/event-store-options.js'
 import {
   type ContextDirectories,

@@ -1,7 +1,6 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
-import type { Checkpointer } from '../../core/checkpointer.js'
-import { LOG_START } from '../../core/checkpointer.js'
+import { type Checkpointer, LOG_START } from '../../core/checkpointer.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
 import { bucketRange, initialKeySpace } from '../../core/state/keys.js'
