@@ -110,7 +110,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['tiering', 'members'],
-    seed: 16
+    seed: 4
   },
   {
     name: 'secondary-on-bare-mount',
