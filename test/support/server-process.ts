@@ -25,6 +25,10 @@ export interface ServerProcessOptions {
   readonly engine?: string
   /** The path of another checkout to run, which must already be bundled. */
   readonly checkout?: string
+  /** The host at which this process reaches the server, by default `localhost`. */
+  readonly host?: string
+  /** A script and its arguments, to run instead of `myelin start`. Use it with `launch`. */
+  readonly program?: readonly string[]
 }
 
 /** This process's environment without the test settings, which a server would report as unknown properties. */
@@ -48,6 +52,7 @@ export class ServerProcess {
 
   private constructor(
     readonly directory: string,
+    readonly host: string,
     private readonly child: ChildProcess
   ) {
     this.exited = new Promise(resolve => child.once('exit', code => resolve(code)))
@@ -89,9 +94,7 @@ export class ServerProcess {
       ...(options.standalone === false ? {} : { 'axoniq.axonserver.standalone': 'true' }),
       ...options.properties
     }
-    const command = [
-      ...(options.prefix ?? []),
-      options.node ?? process.execPath,
+    const program = options.program ?? [
       options.checkout === undefined ? shippedServer() : join(options.checkout, 'bin', 'myelin.cjs'),
       'start',
       ...(options.options ?? []),
@@ -99,7 +102,7 @@ export class ServerProcess {
         ? []
         : Object.entries(properties).map(([name, value]) => `--${name}=${value}`))
     ]
-    const [file, ...args] = command
+    const [file, ...args] = [...(options.prefix ?? []), options.node ?? process.execPath, ...program]
     const child = spawn(file!, args, {
       cwd: directory,
       env: { ...inheritedEnvironment, ...options.env },
@@ -108,7 +111,7 @@ export class ServerProcess {
       detached: true
     })
     killOnExit(child)
-    return new ServerProcess(directory, child)
+    return new ServerProcess(directory, options.host ?? 'localhost', child)
   }
 
   get pid(): number {
@@ -116,11 +119,11 @@ export class ServerProcess {
   }
 
   get address(): string {
-    return `localhost:${this.grpcPort}`
+    return `${this.host}:${this.grpcPort}`
   }
 
   get url(): string {
-    return `http://localhost:${this.httpPort}`
+    return `http://${this.host}:${this.httpPort}`
   }
 
   async waitFor(pattern: RegExp, deadlineMs: number): Promise<void> {
@@ -135,18 +138,19 @@ export class ServerProcess {
 
   /** Signals the process and resolves with its exit code. Sends SIGKILL if it has not exited after `deadlineMs`. */
   async stop(signal: NodeJS.Signals = 'SIGTERM', deadlineMs = 15_000): Promise<number | null> {
-    this.#signal(signal)
-    const timer = setTimeout(() => this.#signal('SIGKILL'), deadlineMs)
+    this.signal(signal)
+    const timer = setTimeout(() => this.signal('SIGKILL'), deadlineMs)
     const code = await this.exited
     clearTimeout(timer)
     return code
   }
 
   killNow(): void {
-    this.#signal('SIGKILL')
+    this.signal('SIGKILL')
   }
 
-  #signal(signal: NodeJS.Signals): void {
+  /** Sends a signal to the process and its children, unless it has exited. */
+  signal(signal: NodeJS.Signals): void {
     if (this.exitCode === null) process.kill(-this.pid, signal)
   }
 

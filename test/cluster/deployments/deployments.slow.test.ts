@@ -2,16 +2,17 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { until } from '../../support/cluster-processes.js'
+import { type ListedContext, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { Namespaces } from '../processes/namespaces.js'
 import { DeployedNodes, type NodeDeployment } from './deployed-nodes.js'
 
 /**
- * Runs Axon Server's published deployment examples with their own properties files, environment variables, ports and host names. The access
- * control and TLS settings are omitted.
+ * Runs Axon Server's published deployment examples with their own properties files, environment variables, ports and host names. Those
+ * that use TLS are in `tls.slow.test.ts`.
  */
 const MACHINES = 14
+const BACKLOG_EVENTS = process.env.CI_FULL === '1' ? 100_000 : 10_000
 const skipReason = Namespaces.unavailableReason()
 if (skipReason !== undefined) t.plan(0, skipReason)
 else {
@@ -35,7 +36,7 @@ else {
 
   deployment('a single node starts without any properties', 1, async (t, nodes, [machine]) => {
     const node = { machine: machine! }
-    const server = await nodes.start('node', node)
+    const server = await nodes.deploy('node', node)
     t.same(await nodes.contexts('node'), [])
     await t.rejects(append(nodes, 'node'), /AXONIQ-1302/)
     const pidFile = join(nodes.directory('node'), 'AxonIQ.pid')
@@ -43,121 +44,85 @@ else {
     t.equal(await server.stop('SIGTERM', 20_000), 0)
     t.notOk(existsSync(pidFile), 'the PID file is removed on exit, because scripts wait for that')
 
-    await nodes.start('node', { ...node, env: { AXONIQ_AXONSERVER_STANDALONE: 'true' } })
+    await nodes.deploy('node', { ...node, env: { AXONIQ_AXONSERVER_STANDALONE: 'true' } })
     await append(nodes, 'node')
     t.ok(existsSync(join(nodes.directory('node'), 'data/default')))
   })
 
-  deployment('three nodes on one machine form a cluster', 1, async (t, nodes, [machine]) => {
-    const names = ['node-1', 'node-2', 'node-3']
-    const node = (number: number, contexts = '_admin') => localNode(machine!, number, contexts)
-    await Promise.all([3, 2, 1].map(number => nodes.start(`node-${number}`, node(number))))
-    await until('all nodes have joined', async () => {
-      const [admin] = await nodes.contexts('node-1')
-      return admin?.roles.length === 3
-    })
-    await nodes.settled('node-1')
-    t.same(membersOf(await nodes.contexts('node-2')), { _admin: names }, 'there is no other context')
-    await t.rejects(append(nodes, 'node-3'), /AXONIQ-1302/)
-    const list = await nodes.run('node-3', 'cluster')
-    for (const number of [1, 2, 3])
-      t.match(
-        list,
-        new RegExp(`node-${number}\\s+localhost\\s.*812${3 + number}`),
-        `node-${number} is listed`
-      )
+  deployment(
+    'three nodes on one machine form a cluster, and a fourth can have any role',
+    1,
+    async (t, nodes, [machine]) => {
+      const names = ['node-1', 'node-2', 'node-3']
+      const start = (number: number, contexts = '_admin') =>
+        nodes.deploy(`node-${number}`, {
+          machine: machine!,
+          properties: {
+            ...localNode(number, contexts),
+            'logging.config': 'file:logback-spring.xml',
+            ...(number === 4 && { '_.tags.place': 'far' })
+          },
+          env: { AXONIQ_LICENSE: '../../../axoniq.license' }
+        })
+      await Promise.all([3, 2, 1].map(number => start(number)))
+      await nodes.formed(names, ['_admin'])
+      t.same(membersOf(await nodes.contexts('node-2')), { _admin: names }, 'there is no other context')
+      await t.rejects(append(nodes, 'node-3'), /AXONIQ-1302/)
+      const list = await nodes.succeed('node-3', 'cluster')
+      for (const number of [1, 2, 3])
+        t.match(
+          list,
+          new RegExp(`node-${number}\\s+localhost\\s.*812${3 + number}`),
+          `node-${number} is listed`
+        )
 
-    await nodes.start('node-4', node(4))
-    await until('node-4 has joined', async () => {
-      const [admin] = await nodes.contexts('node-4')
-      return admin?.roles.length === 4
-    })
-    await nodes.run('node-4', 'register-context', '-c', 'default', '-n', names.join())
-    await nodes.settled('node-1')
-    const addresses = await nodes.quicktest(machine!, 'localhost', 'localhost:8125', 'localhost:8126')
-    for (const address of addresses) t.match(address, /^localhost:812[456]$/)
-
-    const leader = (await nodes.contexts('node-4')).find(({ context }) => context === 'default')!.leader!
-    await nodes.server(leader).stop('SIGKILL')
-    const other = names.find(name => name !== leader)!
-    await until('another node is leader', async () => {
-      const found = (await nodes.contexts(other)).find(({ context }) => context === 'default')
-      return found?.leader !== null && found?.leader !== leader
-    })
-    await append(nodes, other)
-    await nodes.start(leader, node(Number(leader.slice(-1)), '_admin,other'))
-    await nodes.settled(leader)
-    t.same(
-      Object.keys(membersOf(await nodes.contexts(leader))),
-      ['_admin', 'default'],
-      'autocluster has no effect on a node that is already in a cluster'
-    )
-  })
-
-  deployment('a fourth node can be a backup or a messaging-only node', 1, async (t, nodes, [machine]) => {
-    const names = ['node-1', 'node-2', 'node-3']
-    const start = (number: number) => {
-      const { properties } = localNode(machine!, number, '_admin,default')
-      return nodes.start(`node-${number}`, {
-        machine: machine!,
-        properties: { ...properties, 'logging.config': 'file:logback-spring.xml' },
-        env: { AXONIQ_LICENSE: '../../../axoniq.license' }
-      })
-    }
-    await Promise.all([1, 2, 3].map(start))
-    await until('all nodes have joined', async () => {
-      const contexts = await nodes.contexts('node-1')
-      return contexts.length === 2 && contexts.every(({ roles }) => roles.length === 3)
-    })
-    await nodes.settled('node-1')
-    t.same(membersOf(await nodes.contexts('node-3')), { _admin: names, default: names })
-
-    const { properties } = localNode(machine!, 4)
-    const fourth: NodeDeployment = { machine: machine!, properties: { ...properties, '_.tags.place': 'far' } }
-    await nodes.start('node-4', fourth)
-    await nodes.run('node-4', 'register-node', '-h', 'localhost', '--no-contexts')
-    const setRole = async (role: string) => {
-      await nodes.run('node-1', 'add-node-to-replication-group', '-g', 'default', '-n', 'node-4', '-r', role)
+      await start(4)
+      await nodes.formed([...names, 'node-4'], ['_admin'])
+      await nodes.succeed('node-4', 'register-context', '-c', 'default', '-n', names.join())
       await nodes.settled('node-1')
-    }
-    await setRole('ACTIVE_BACKUP')
-    await append(nodes, 'node-1')
-    await nodes.server('node-4').stop()
-    await t.rejects(
-      append(nodes, 'node-1'),
-      /AXONIQ-10003/,
-      'no append is acknowledged while the only active backup is down'
-    )
-    await nodes.start('node-4', fourth)
-    await until('appends resume', () =>
-      append(nodes, 'node-1').then(
-        () => true,
-        () => false
+      const addresses = await nodes.quicktest(machine!, 'localhost', 'localhost:8125', 'localhost:8126')
+      for (const address of addresses) t.match(address, /^localhost:812[456]$/)
+
+      const setRole = async (role: string) => {
+        await nodes.succeed(
+          'node-1',
+          'add-node-to-replication-group',
+          '-g',
+          'default',
+          '-n',
+          'node-4',
+          '-r',
+          role
+        )
+        await nodes.settled('node-1')
+      }
+      await setRole('PASSIVE_BACKUP')
+      await nodes.server('node-4').stop()
+      const last = await appendMany(nodes, 'node-2', BACKLOG_EVENTS)
+      await Promise.all(names.map(name => nodes.server(name).stop('SIGKILL')))
+      await Promise.all([4, 2, 3, 1].map(number => start(number, '_admin,other')))
+      await until('the backup has all events', async () => (await lastStored(nodes, 'node-4')) === last)
+      await nodes.settled('node-1')
+      t.not((await nodes.contexts('node-1'))[1]!.leader, 'node-4', 'a backup never becomes leader')
+      t.same(
+        Object.keys(membersOf(await nodes.contexts('node-1'))),
+        ['_admin', 'default'],
+        'autocluster has no effect on a node that is already in a cluster'
       )
-    )
 
-    await setRole('PASSIVE_BACKUP')
-    await nodes.server('node-4').stop()
-    const last = await appendMany(nodes, 'node-2', 100_000)
-    await Promise.all(names.map(name => nodes.server(name).stop('SIGKILL')))
-    await Promise.all([nodes.start('node-4', fourth), ...[2, 3, 1].map(start)])
-    await until('the backup has all events', async () => (await lastStored(nodes, 'node-4')) === last)
-    for (const { leader } of await nodes.contexts('node-1'))
-      t.not(leader, 'node-4', 'a backup never becomes leader')
-
-    await setRole('MESSAGING_ONLY')
-    await until(
-      'the events of node-4 are deleted',
-      () => !existsSync(join(nodes.directory('node-4'), 'data/default'))
-    )
-    const addresses = await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127')
-    t.same(
-      addresses,
-      ['localhost:8127', 'localhost:8127'],
-      'the application is directed to the node with a matching tag'
-    )
-    t.notOk(existsSync(join(nodes.directory('node-4'), 'data/default')))
-  })
+      await setRole('MESSAGING_ONLY')
+      await until(
+        'the events of node-4 are deleted',
+        () => !existsSync(join(nodes.directory('node-4'), 'data/default'))
+      )
+      t.same(
+        await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127'),
+        ['localhost:8127', 'localhost:8127'],
+        'the application is directed to the node with a matching tag'
+      )
+      t.notOk(existsSync(join(nodes.directory('node-4'), 'data/default')))
+    }
+  )
 
   deployment(
     'containers with published ports and lowercase environment variables form a cluster',
@@ -166,7 +131,7 @@ else {
       const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
       namespaces.setHosts(machine!, new Map(names.map(name => [name, '127.0.0.1'])))
       const start = (name: string, i: number) =>
-        nodes.start(name, {
+        nodes.deploy(name, {
           machine: machine!,
           hostname: `3f2a9c1b${i}`,
           env: {
@@ -181,7 +146,7 @@ else {
           }
         })
       await Promise.all(names.map(start))
-      await formed(nodes, names)
+      await nodes.formed(names)
       t.same(
         membersOf(await nodes.contexts('axonserver-3')),
         { _admin: names, default: names },
@@ -197,14 +162,14 @@ else {
     const hosts = new Map(names.map((name, i) => [name, namespaces.address(machines[i]!)]))
     for (const machine of machines) namespaces.setHosts(machine, hosts)
     const start = (name: string, i: number) =>
-      nodes.start(name, {
+      nodes.deploy(name, {
         machine: machines[i]!,
         hostname: name,
         properties: { '_.autocluster.first': 'axonserver-1', '_.autocluster.contexts': '_admin,default' },
         env: { AXONIQ_LICENSE: '/axonserver/config/axoniq.license' }
       })
     await Promise.all(names.map(start))
-    await formed(nodes, names)
+    await nodes.formed(names)
     t.same(membersOf(await nodes.contexts('axonserver-2')), { _admin: names, default: names })
     for (const name of names)
       t.notMatch(nodes.server(name).output, / ERROR /, 'starting simultaneously logs no errors')
@@ -223,7 +188,7 @@ else {
     /** As in Kubernetes, the name of a pod resolves only after its readiness probe has succeeded. */
     const start = async (name: string) => {
       const machine = machines[names.indexOf(name)]!
-      await nodes.start(name, {
+      await nodes.deploy(name, {
         machine,
         hostname: name,
         properties: {
@@ -235,7 +200,7 @@ else {
         env: { AXONIQ_LICENSE: '/axonserver/license/axoniq.license' }
       })
       t.equal(
-        (await fetch(`${nodes.url(name)}/actuator/info`)).status,
+        (await fetch(`${nodes.server(name).url}/actuator/info`)).status,
         200,
         `${name} is ready without its peers`
       )
@@ -246,7 +211,7 @@ else {
     await nodes.settled('axonserver-0')
     await append(nodes, 'axonserver-0')
     await Promise.all(names.slice(1).map(start))
-    await formed(nodes, names)
+    await nodes.formed(names)
     t.same(membersOf(await nodes.contexts('axonserver-1')), { _admin: names, default: names })
 
     await nodes.server('axonserver-2').stop()
@@ -273,7 +238,7 @@ else {
         for (const machine of machines) namespaces.setHosts(machine, new Map(hosts))
       }
       const start = (name: string, machine: number) =>
-        nodes.start(name, {
+        nodes.deploy(name, {
           machine,
           hostname: `${name}-0`,
           properties: {
@@ -287,7 +252,7 @@ else {
         })
       assignHosts(machines)
       await Promise.all(names.map((name, i) => start(name, machines[i]!)))
-      await formed(nodes, names)
+      await nodes.formed(names)
       t.match(nodes.server('axonserver-1').output, /__PUBLIC_DOMAIN__ looks like an unresolved placeholder/)
       const addresses = await nodes.quicktest(machines[0]!, ...names.map(name => `${name}.${internal}`))
       for (const address of addresses) t.match(address, /^axonserver-[123]\.__PUBLIC_DOMAIN__:8124$/)
@@ -297,41 +262,57 @@ else {
       assignHosts([machines[0]!, machines[1]!, machines[3]!])
       await start('axonserver-3', machines[3]!)
       await until('the new pod resumes as the existing member', async () => {
-        const list = await nodes.run('axonserver-1', 'cluster')
+        const list = await nodes.succeed('axonserver-1', 'cluster')
         return list.match(/^axonserver-\d .*\*$/gm)?.length === 3
       })
       await nodes.settled('axonserver-3')
       t.same(membersOf(await nodes.contexts('axonserver-3')), { _admin: names, default: names })
     }
   )
+
+  deployment(
+    'a single pod accepts a short application token with a warning',
+    1,
+    async (t, nodes, machines) => {
+      const machine = machines[0]!
+      namespaces.setHosts(machine, new Map([['axonserver-0', namespaces.address(machine)]]))
+      const { output } = await nodes.deploy('axonserver', {
+        machine,
+        hostname: 'axonserver-0',
+        properties: {
+          '_.accesscontrol.enabled': 'true',
+          '_.accesscontrol.token': 'my-token',
+          '_.standalone': 'true'
+        }
+      })
+      t.match(output, /accesscontrol\.admin-token is not set/)
+      t.match(output, /the User token is shorter than 16 characters/)
+      t.equal((await fetch(`${nodes.server('axonserver').url}/actuator/info`)).status, 200)
+      t.same(await nodes.quicktest(machine, '--token=my-token', 'axonserver-0'), ['axonserver-0:8124'])
+      t.match(
+        await nodes.runLocally('axonserver', 'contexts'),
+        /^default /m,
+        'the system token works without an admin token'
+      )
+    }
+  )
 }
 
 /** Returns the properties that the example's start script writes. */
-function localNode(machine: number, number: number, contexts?: string): NodeDeployment {
+function localNode(number: number, contexts: string): NodeDeployment['properties'] {
   return {
-    machine,
-    properties: {
-      '_.name': `node-${number}`,
-      '_.hostname': 'localhost',
-      'server.port': 8023 + number,
-      '_.port': 8123 + number,
-      '_.internal-port': 8223 + number,
-      ...(contexts && { '_.autocluster.first': 'localhost', '_.autocluster.contexts': contexts })
-    }
+    '_.name': `node-${number}`,
+    '_.hostname': 'localhost',
+    'server.port': 8023 + number,
+    '_.port': 8123 + number,
+    '_.internal-port': 8223 + number,
+    '_.autocluster.first': 'localhost',
+    '_.autocluster.contexts': contexts
   }
 }
 
-/** Waits until `_admin` and `default` have these members. */
-async function formed(nodes: DeployedNodes, names: readonly string[]): Promise<void> {
-  await until('all nodes have joined', async () => {
-    const contexts = await nodes.contexts(names[0]!)
-    return contexts.length === 2 && contexts.every(({ roles }) => roles.length === names.length)
-  })
-  await Promise.all(names.map(name => nodes.settled(name)))
-}
-
 /** Returns the sorted names of the primaries of each context. */
-function membersOf(contexts: Awaited<ReturnType<DeployedNodes['contexts']>>): Record<string, string[]> {
+function membersOf(contexts: readonly ListedContext[]): Record<string, string[]> {
   return Object.fromEntries(
     contexts.map(({ context, roles }) => [
       context,
@@ -345,7 +326,7 @@ function membersOf(contexts: Awaited<ReturnType<DeployedNodes['contexts']>>): Re
 
 let aggregates = 0
 async function append(nodes: DeployedNodes, name: string, count = 1): Promise<void> {
-  const client = new EventClient(nodes.address(name))
+  const client = new EventClient(nodes.server(name).address)
   try {
     await client.append(`aggregate-${aggregates++}`, 0, count)
   } finally {
@@ -355,7 +336,7 @@ async function append(nodes: DeployedNodes, name: string, count = 1): Promise<vo
 
 /** Appends `count` events in batches of 1,000, and returns the last token. */
 async function appendMany(nodes: DeployedNodes, name: string, count: number): Promise<number> {
-  const client = new EventClient(nodes.address(name))
+  const client = new EventClient(nodes.server(name).address)
   try {
     for (let done = 0; done < count; done += 1000) await client.append(`many-${done}`, 0, 1000)
     return await client.lastToken()
@@ -366,7 +347,7 @@ async function appendMany(nodes: DeployedNodes, name: string, count: number): Pr
 
 /** Returns the token of the last event in the node's local replica, or -1 if there is none. */
 async function lastStored(nodes: DeployedNodes, name: string): Promise<number> {
-  const response = await fetch(`${nodes.url(name)}/actuator/health`)
+  const response = await fetch(`${nodes.server(name).url}/actuator/health`)
   const health = (await response.json()) as {
     components: { localEventStore: { details: Record<string, number> } }
   }

@@ -32,7 +32,7 @@ else {
     for (const machine of [0, 1, 2]) setHosts(machine, { 'box.example.com': 0, 'inside.private': 1, shop: 2 })
     setHosts(client, { 'box.example.com': 0, 'outside.public': 1, shop: 2 })
 
-    await nodes.start('unnamed', { machine: 0, hostname: 'box.example.com' })
+    await nodes.deploy('unnamed', { machine: 0, hostname: 'box.example.com' })
     t.match(await myself(nodes, 'unnamed'), {
       name: 'box',
       hostName: 'box.example.com',
@@ -52,17 +52,17 @@ else {
       'server.port': 9024
     }
     const archive = { machine: 1, hostname: 'box2.example.com', properties: named }
-    await nodes.start('archive', archive)
-    await nodes.start('shop', {
+    await nodes.deploy('archive', archive)
+    await nodes.deploy('shop', {
       machine: 2,
       hostname: 'box3.example.com',
       properties: { '_.hostname': 'shop' }
     })
     t.match(await myself(nodes, 'shop'), { name: 'box3', hostName: 'shop', internalHostName: 'shop' })
 
-    await nodes.run('archive', 'init-cluster')
+    await nodes.succeed('archive', 'init-cluster')
     for (const name of ['unnamed', 'shop'])
-      await nodes.run(name, 'register-node', '-h', 'inside.private', '-p', '9224')
+      await nodes.succeed(name, 'register-node', '-h', 'inside.private', '-p', '9224')
     await nodes.settled('archive')
     const members = (await nodes.contexts('shop'))[0]!.roles.map(({ node }) => node)
     t.same(members.sort(), ['archive', 'box', 'box3'])
@@ -82,15 +82,15 @@ else {
         /was started as archive at cellar\.private:9224.* restore the previous values of /
       ]
     ] as const) {
-      const start = nodes.start('archive', { ...archive, properties: { ...named, ...change } })
+      const start = nodes.deploy('archive', { ...archive, properties: { ...named, ...change } })
       await t.rejects(start, expected, `refuses to start with a changed ${Object.keys(change)}`)
     }
-    await nodes.start('archive', {
+    await nodes.deploy('archive', {
       ...archive,
       properties: { ...named, '_.hostname': 'shop', '_.port': 9125 }
     })
     await until('the other nodes know the new client address', async () => {
-      const list = await nodes.run('unnamed', 'cluster')
+      const list = await nodes.succeed('unnamed', 'cluster')
       return /archive\s.*shop\.public.*9125/.test(list)
     })
   })
@@ -102,8 +102,8 @@ else {
     const env = { AXONIQ_AXONSERVER_STANDALONE: 'true' }
     for (const [i, hostname] of ['3f2a9c1b77d0', '90be11c2aa4f', 'c0ffee123456'].entries()) {
       setHosts(machine, { [hostname]: machine })
-      const server = await nodes.start('node', { machine, hostname, env })
-      const client = new EventClient(nodes.address('node'))
+      const server = await nodes.deploy('node', { machine, hostname, env })
+      const client = new EventClient(nodes.server('node').address)
       await client.append('a', i, 1)
       // The application below appends one event as well.
       t.equal(
@@ -123,5 +123,5 @@ else {
 }
 
 async function myself(nodes: DeployedNodes, name: string): Promise<Myself> {
-  return (await (await fetch(`${nodes.url(name)}/v1/public/me`)).json()) as Myself
+  return (await (await fetch(`${nodes.server(name).url}/v1/public/me`)).json()) as Myself
 }

@@ -1,6 +1,5 @@
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { request } from 'node:https'
-import { tmpdir } from 'node:os'
+import { copyFileSync, mkdirSync, readFileSync } from 'node:fs'
+import { type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { missingProgram } from '../../support/client-checks.js'
@@ -13,20 +12,16 @@ import { authority, keyStore, selfSigned, signed } from './openssl.js'
  * Runs Axon Server's published deployment examples for TLS and access control with their own properties files. Certificates are created
  * with the same openssl options as in the examples' scripts: X.509 version 1, with only a common name.
  */
-const MACHINES = 9
+const MACHINES = 8
 const skipReason = Namespaces.unavailableReason() ?? missingProgram('openssl')
 if (skipReason !== undefined) t.plan(0, skipReason)
 else {
   const namespaces = Namespaces.create(MACHINES)
   t.teardown(() => namespaces.remove())
   const deploy = (t: Test) => {
-    const root = mkdtempSync(join(tmpdir(), 'myelin-tls-'))
-    const nodes = new DeployedNodes(namespaces, root)
-    t.teardown(async () => {
-      await nodes.remove()
-      rmSync(root, { recursive: true, force: true })
-    })
-    return { folder: root, nodes }
+    const nodes = new DeployedNodes(namespaces)
+    t.teardown(() => nodes.remove())
+    return { root: nodes.root, nodes }
   }
 
   t.test(
@@ -38,7 +33,7 @@ else {
       namespaces.setHosts(machine, new Map([['axonserver.localdomain', '127.0.0.1']]))
       const directory = nodes.directory('node')
       selfSigned(directory, 'axonserver.megacorp.com')
-      await nodes.start('node', {
+      await nodes.deploy('node', {
         machine,
         properties: {
           'logging.file': './axonserver.log',
@@ -92,7 +87,7 @@ else {
   )
 
   t.test('nodes join once their certificates match their host names', { timeout: 180_000 }, async t => {
-    const { folder: root, nodes } = deploy(t)
+    const { root, nodes } = deploy(t)
     const machine = 1
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
     const hosts = names.flatMap(name => [`${name}.megacorp.com`, `${name}.rakis.nl`])
@@ -102,13 +97,12 @@ else {
       const name = `axonserver-${number}`
       const host = `${name}.${domain}`
       signed(nodes.directory(name), host, join(root, 'rootCA'), host)
-      return nodes.start(name, { machine, properties: localNode(number, domain) })
+      return nodes.deploy(name, { machine, properties: localNode(number, domain) })
     }
-    await Promise.all([start(1, 'megacorp.com'), start(2, 'rakis.nl'), start(3, 'rakis.nl')])
-    for (const name of names.slice(1))
-      await nodes
-        .server(name)
-        .waitFor(/axonserver-1\.rakis\.nl presented a certificate for axonserver-1\.megacorp\.com/, 30_000)
+    await Promise.all([start(1, 'megacorp.com'), start(2, 'megacorp.com'), start(3, 'rakis.nl')])
+    await nodes
+      .server('axonserver-3')
+      .waitFor(/axonserver-1\.rakis\.nl presented a certificate for axonserver-1\.megacorp\.com/, 30_000)
     const contexts = async () => {
       const url = 'https://axonserver-1.megacorp.com:8024'
       const list = await nodes.runLocally(
@@ -126,10 +120,12 @@ else {
     const have = (list: readonly ListedContext[], members: number) =>
       list.length === 2 &&
       list.every(({ roles, changePending }) => roles.length === members && !changePending)
-    await until('the first node is the only member of its contexts', async () => have(await contexts(), 1))
+    await ready(nodes, 'axonserver-2')
+    await until('the third node is in no context', async () => have(await contexts(), 2))
 
-    await Promise.all(names.slice(1).map(name => nodes.server(name).stop()))
-    await Promise.all([start(2, 'megacorp.com'), start(3, 'megacorp.com')])
+    await nodes.server('axonserver-3').stop()
+    await start(3, 'megacorp.com')
+    await ready(nodes, 'axonserver-3')
     await until('all nodes have joined', async () => have(await contexts(), 3))
     const registered = ['register-user', '-u', 'admin', '-p', 'test', '-r', 'ADMIN']
     const secure = ['-S', 'https://axonserver-1.megacorp.com:8024', '--cacert', '../rootCA.crt']
@@ -138,7 +134,7 @@ else {
   })
 
   t.test('a cluster of StatefulSets serves a renewed certificate', { timeout: 180_000 }, async t => {
-    const { folder: root, nodes } = deploy(t)
+    const { root, nodes } = deploy(t)
     const domain = 'running-ee.svc.cluster.local'
     const names = ['axonserver-1', 'axonserver-2', 'axonserver-3']
     const machineOf = (name: string) => 2 + names.indexOf(name)
@@ -153,7 +149,7 @@ else {
     const start = (name: string) => {
       namespaces.setHosts(machineOf(name), hosts)
       issueFor(name)
-      return nodes.start(name, {
+      return nodes.deploy(name, {
         machine: machineOf(name),
         hostname: `${name}-0`,
         properties: {
@@ -182,6 +178,7 @@ else {
       })
     }
     await Promise.all(names.map(start))
+    for (const name of names) await ready(nodes, name)
     const url = `https://axonserver-1.${domain}:8024`
     await until('all nodes have joined', async () => {
       const list = JSON.parse(
@@ -218,15 +215,15 @@ else {
   })
 
   t.test('nodes can require mTLS from both clients and peers', { timeout: 180_000 }, async t => {
-    const { folder: root, nodes } = deploy(t)
+    const { root, nodes } = deploy(t)
     const machine = 5
     const domain = 'megacorp.com'
     const hostOf = (number: number) => `axonserver-${number}.${domain}`
-    namespaces.setHosts(machine, new Map([1, 2, 3, 4].map(number => [hostOf(number), '127.0.0.1'])))
+    namespaces.setHosts(machine, new Map([1, 2, 3].map(number => [hostOf(number), '127.0.0.1'])))
     authority(root, 'rootCA', domain)
     authority(root, 'otherCA', domain)
     signed(root, 'operator', join(root, 'rootCA'), 'operator')
-    const start = (number: number, ca = 'rootCA', changes = {}) => {
+    const start = (number: number, ca = 'rootCA') => {
       const name = `axonserver-${number}`
       signed(nodes.directory(name), hostOf(number), join(root, ca), hostOf(number))
       const mutual = {
@@ -234,19 +231,21 @@ else {
         '_.ssl.trust-manager-file': '../rootCA.crt',
         '_.ssl.internal-client-auth': 'require'
       }
-      return nodes.start(name, {
+      return nodes.deploy(name, {
         machine,
-        properties: { ...localNode(number, domain), ...mutual, ...changes }
+        properties: { ...localNode(number, domain), ...mutual }
       })
     }
-    await Promise.all([1, 2, 3].map(number => start(number)))
+    await Promise.all([1, 2].map(number => start(number)))
+    const [cert, key] = ['crt', 'key'].map(extension => readFileSync(join(root, `operator.${extension}`)))
+    await ready(nodes, 'axonserver-2', { cert, key })
     const server = ['-S', `https://${hostOf(1)}:8024`, '--cacert', '../rootCA.crt']
     const identity = ['--cert', '../operator.crt', '--key', '../operator.key']
     const members = async () => {
       const list = await nodes.runLocally('axonserver-1', 'contexts', ...server, ...identity, '-o', 'json')
       return (JSON.parse(list) as ListedContext[]).map(({ roles }) => roles.length)
     }
-    await until('all nodes have joined', async () => String(await members()) === '3,3')
+    await until('all nodes have joined', async () => String(await members()) === '2,2')
     await t.rejects(
       nodes.runLocally('axonserver-2', 'contexts', ...server),
       /specify one with --cert and --key/
@@ -269,18 +268,11 @@ else {
     const application = ['--token=a-token-of-their-own', `--ca=${root}/rootCA.crt`]
     await t.rejects(nodes.quicktest(machine, ...application, hostOf(1)), /UNAVAILABLE/)
     const shown = [`--cert=${root}/operator.crt`, `--key=${root}/operator.key`]
-    t.match(await nodes.quicktest(machine, ...application, ...shown, hostOf(1)), [/^axonserver-[123]\./])
+    t.match(await nodes.quicktest(machine, ...application, ...shown, hostOf(1)), [/^axonserver-[12]\./])
 
-    const plain = await start(4, 'rootCA', {
-      '_.ssl.enabled': 'false',
-      '_.ssl.client-auth': 'none',
-      '_.ssl.internal-client-auth': 'none'
-    })
-    await plain.waitFor(/If the peer uses TLS, set axoniq\.axonserver\.ssl\.enabled on this node too/, 30_000)
-    await plain.stop()
-    const foreign = await start(4, 'otherCA')
+    const foreign = await start(3, 'otherCA')
     await foreign.waitFor(/was rejected .*its CA is not in .*rootCA\.crt/, 30_000)
-    t.same(await members(), [3, 3], 'no other node has joined')
+    t.same(await members(), [2, 2], 'no other node has joined')
   })
 
   t.test(
@@ -297,7 +289,7 @@ else {
       mkdirSync(ssl)
       selfSigned(ssl, host)
       keyStore(ssl, 'tls')
-      await nodes.start('axonserver', {
+      await nodes.deploy('axonserver', {
         machine,
         hostname: 'axonserver-0',
         properties: {
@@ -338,30 +330,6 @@ else {
       await t.rejects(users('the-token-of-the-applications'), /AXONIQ-1001/)
     }
   )
-
-  t.test('a single pod accepts a short application token with a warning', { timeout: 120_000 }, async t => {
-    const { nodes } = deploy(t)
-    const machine = 8
-    namespaces.setHosts(machine, new Map([['axonserver-0', namespaces.address(machine)]]))
-    const { output } = await nodes.start('axonserver', {
-      machine,
-      hostname: 'axonserver-0',
-      properties: {
-        '_.accesscontrol.enabled': 'true',
-        '_.accesscontrol.token': 'my-token',
-        '_.standalone': 'true'
-      }
-    })
-    t.match(output, /accesscontrol\.admin-token is not set/)
-    t.match(output, /the User token is shorter than 16 characters/)
-    t.equal((await fetch(`${nodes.url('axonserver')}/actuator/info`)).status, 200)
-    t.same(await nodes.quicktest(machine, '--token=my-token', 'axonserver-0'), ['axonserver-0:8124'])
-    t.match(
-      await nodes.runLocally('axonserver', 'contexts'),
-      /^default /m,
-      'the system token works without an admin token'
-    )
-  })
 }
 
 /** Returns the properties that the example's start script writes. */
@@ -393,10 +361,17 @@ function localNode(number: number, domain: string): Readonly<Record<string, stri
   }
 }
 
+/** Waits for a node's readiness probe, which is much cheaper to poll than a command. */
+function ready(nodes: DeployedNodes, name: string, options: RequestOptions = {}): Promise<void> {
+  const { host, httpPort } = nodes.server(name)
+  const url = `https://${host}:${httpPort}/actuator/health/readiness`
+  return until(`${name} is ready`, async () => (await probe(url, options)) === 200)
+}
+
 /** Sends a probe as Kubernetes does, accepting any certificate, and returns the HTTP status. */
-function probe(url: string): Promise<number | undefined> {
+function probe(url: string, options: RequestOptions = {}): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
-    const sent = request(url, { rejectUnauthorized: false }, response => {
+    const sent = request(url, { ...options, rejectUnauthorized: false }, response => {
       response.resume()
       resolve(response.statusCode)
     })

@@ -214,10 +214,11 @@ t.test('garbage, idle connections and floods on the internal port do not affect 
     ...Array.from({ length: 10 }, () => flood(() => Buffer.alloc(0)))
   ]
   const client = new EventClient(nodes.server('a').address)
-  const endMs = performance.now() + 5000
+  const endMs = performance.now() + 3000
   let appended = 0
   let longestMs = 0
-  while (performance.now() < endMs) {
+  // Lasts longer than an election timeout.
+  while (performance.now() < endMs || sockets.size <= 300 || appended <= 20) {
     const startedMs = performance.now()
     await client.append('under-fire', appended++, 1)
     longestMs = Math.max(longestMs, performance.now() - startedMs)
@@ -227,7 +228,6 @@ t.test('garbage, idle connections and floods on the internal port do not affect 
   for (const socket of sockets) socket.destroy()
   client.close()
   t.comment(`${sockets.size} connections, ${appended} appends, the longest took ${longestMs.toFixed()} ms`)
-  t.ok(sockets.size > 300 && appended > 20)
   t.ok(longestMs < 2500, 'no append has to wait for a new leader')
   t.ok(linesOf() - before < 20, `${linesOf() - before} log lines`)
   await until('both nodes are connected', async () => {

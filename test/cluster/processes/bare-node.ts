@@ -9,7 +9,6 @@ import { ProbePort } from './probe-port.js'
 /** The command-line argument of this program, passed as JSON. */
 export interface BareNodeOptions {
   readonly name: string
-  readonly directory: string
   /** Internal ports by node name, in order of member id. */
   readonly peers: Readonly<Record<string, number>>
   readonly groups: number
@@ -33,7 +32,7 @@ const network = new PeerNetwork({
 })
 const journal = new Journal({
   fs: new NodeFileSystem(),
-  directory: join(options.directory, options.name),
+  directory: join(process.cwd(), 'journal'),
   log: silentLogger,
   fileBytes: 64 * MiB,
   batchBytesMax: 4 * MiB,
@@ -66,11 +65,8 @@ for (let group = 1; group <= options.groups; group++) {
 const port = new ProbePort({
   append: () => Promise.reject(new Error('this node has no event store')),
   propose: (group, data) => consensus.propose(group, data),
-  command: async (op, args) => {
-    if (op === 'status') return consensus.status(Number(args.group))
+  command: async op => {
     if (op === 'leads') return consensus.groups().filter(group => consensus.status(group)?.role === 'leader')
-    if (op === 'metrics') return { ...consensus.metrics }
-    if (op === 'journal') return journal.stats
     throw new Error(`no such command: ${op}`)
   }
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import t from 'tap'
 import { TestAuthority } from '../../support/certificates.js'
-import { ClusterProcesses, type ListedContext, runMyelin, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 
 const ssl = 'axoniq.axonserver.ssl'
@@ -46,12 +46,11 @@ t.test(
     }
     trust(old)
     give(old)
-    const { internal } = await nodes.ports('node-1')
+    const autocluster = await nodes.autocluster('node-1')
     const start = (name: string) =>
       nodes.start(name, {
         properties: {
-          'axoniq.axonserver.autocluster.first': `localhost:${internal}`,
-          'axoniq.axonserver.autocluster.contexts': '_admin,default',
+          ...autocluster,
           [`${ssl}.enabled`]: 'true',
           [`${ssl}.cert-chain-file`]: inside(`${name}.pem`),
           [`${ssl}.private-key-file`]: inside(`${name}.key`),
@@ -64,16 +63,7 @@ t.test(
         }
       })
     await Promise.all(names.map(start))
-    const formed = async () => {
-      const { http } = await nodes.ports('node-2')
-      const { output } = await runMyelin(['contexts', '-o', 'json', '-S', `http://localhost:${http}`])
-      const contexts = JSON.parse(output || '[]') as ListedContext[]
-      return (
-        contexts.length === 2 &&
-        contexts.every(({ roles, changePending }) => roles.length === 3 && !changePending)
-      )
-    }
-    await until('the cluster is formed', formed)
+    await nodes.formed(names)
 
     const client = (authority: TestAuthority, node: string) => {
       const { certificate, key } = issued.get(authority)!.client
@@ -131,7 +121,7 @@ t.test(
 
     await nodes.server('node-3').stop()
     await start('node-3')
-    await until('a restarted node is accepted', formed)
+    await nodes.formed(names)
     await client(young, 'node-3').append('after', 0, 1)
   }
 )

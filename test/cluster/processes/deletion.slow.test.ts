@@ -20,15 +20,8 @@ t.test(
       isOver = true
       return nodes.remove()
     })
-    const first = `localhost:${(await nodes.ports('node-1')).internal}`
     // Only node-1 votes in _admin, so that no command is interrupted by an election.
-    const properties = {
-      'axoniq.axonserver.autocluster.first': first,
-      'axoniq.axonserver.autocluster.contexts': 'orders'
-    }
-    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
-    await until('all nodes have joined', async () => (await nodes.contexts('node-1'))[1]?.roles.length === 3)
-    await nodes.settled('node-1')
+    await nodes.form(NODES, ['orders'])
     const { url } = nodes.server('node-1')
     const manual = new Manual(['delete-or-preserve-a-context.md'], {
       urlOf: () => url,
@@ -74,7 +67,7 @@ t.test(
       ['node-1', 'node-3'].every(isPreserved)
     )
     await manual.runNext({ eventually: true })
-    await nodes.start('node-2', { properties })
+    await nodes.start('node-2')
     await nodes.settled('node-1')
     await moreEvents()
     isOver = true

@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
@@ -22,13 +22,16 @@ const DCB_APPEND = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Append'
  * Three nodes with access control, of which only node-1 will survive. Clients record a history in `default`, and `seats` is a DCB context.
  */
 export class DoomedCluster {
-  readonly nodes = new ClusterProcesses({
-    [`${ACCESS}.enabled`]: 'true',
-    [`${ACCESS}.internal-token`]: 'the-common-token-of-all-nodes',
-    [`${ACCESS}.token`]: CLIENT_TOKEN,
-    [`${ACCESS}.admin-token`]: ADMIN_TOKEN,
-    'axoniq.axonserver.event.segment-size': '16KB'
-  })
+  readonly nodes = new ClusterProcesses(
+    {
+      [`${ACCESS}.enabled`]: 'true',
+      [`${ACCESS}.internal-token`]: 'the-common-token-of-all-nodes',
+      [`${ACCESS}.token`]: CLIENT_TOKEN,
+      [`${ACCESS}.admin-token`]: ADMIN_TOKEN,
+      'axoniq.axonserver.event.segment-size': '16KB'
+    },
+    ADMIN_TOKEN
+  )
   readonly manual: Manual
   readonly #history = new History()
   readonly #called = NAMES.map(name => ({
@@ -44,7 +47,7 @@ export class DoomedCluster {
     random: new SeededRandom(1),
     appenders: 6,
     readers: 2,
-    pauseMs: 50
+    pauseMs: 150
   })
   #seats = 0
 
@@ -62,14 +65,8 @@ export class DoomedCluster {
   }
 
   /** Forms the cluster, with the doomed nodes as members of these contexts, and starts the load. */
-  async form(contexts: string): Promise<void> {
-    const properties = {
-      'axoniq.axonserver.autocluster.first': `localhost:${(await this.nodes.ports('node-1')).internal}`,
-      'axoniq.axonserver.autocluster.contexts': contexts,
-      'axoniq.axonserver.autocluster.dcb': 'seats'
-    }
-    await Promise.all(NAMES.map(name => this.nodes.start(name, { properties })))
-    await this.#complete('seats')
+  async form(...contexts: string[]): Promise<void> {
+    await this.nodes.form(NAMES, contexts, { 'axoniq.axonserver.autocluster.dcb': 'seats' })
     for (const node of this.#called) node.grpcAddress = this.nodes.server(node.name).address
     this.#clients.start()
     await this.storesEvents()
@@ -84,7 +81,7 @@ export class DoomedCluster {
     await this.nodes.kill('node-2')
     for (const node of this.#called) node.isOpen = node.name === 'node-1'
     await until('no context has a leader', async () =>
-      (await this.#contexts()).slice(1).every(({ leader }) => leader === null)
+      (await this.nodes.contexts('node-1')).slice(1).every(({ leader }) => leader === null)
     )
   }
 
@@ -108,7 +105,7 @@ export class DoomedCluster {
 
   /** Waits until `default` has three primaries again, and checks the history against each node's events. */
   async check(): Promise<void> {
-    await this.#complete('default')
+    await this.nodes.formed(NAMES, ['default'])
     for (const node of this.#called) node.isOpen = true
     await this.storesEvents()
     await this.#clients.stop()
@@ -177,19 +174,5 @@ export class DoomedCluster {
       return outcome !== undefined
     }).finally(() => client.close())
     return outcome
-  }
-
-  async #contexts(): Promise<ListedContext[]> {
-    return JSON.parse(await this.get('/v1/public/context'))
-  }
-
-  #complete(name: string): Promise<void> {
-    return until(`${name} has three primaries`, async () => {
-      const all = await this.#contexts()
-      return (
-        all.some(({ context, roles }) => context === name && roles.length === 3) &&
-        all.every(({ changePending }) => !changePending)
-      )
-    })
   }
 }

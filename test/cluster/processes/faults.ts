@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import type { RaftProcess } from './raft-process.js'
 import type { RaftProcesses } from './raft-processes.js'
@@ -89,12 +90,12 @@ export const faults: Readonly<Record<string, Fault>> = {
 }
 
 /** Restores all links and starts all stopped nodes. */
-export async function heal({ processes }: FaultContext): Promise<void> {
+export async function heal({ processes }: Pick<FaultContext, 'processes'>): Promise<void> {
   for (const link of processes.links) {
     link.refuse(false)
     link.apply(CLEAR)
   }
-  await Promise.all(processes.nodes.filter(node => !node.isRunning).map(node => node.start()))
+  await Promise.all(processes.nodes.filter(node => !node.isOpen).map(node => node.start()))
 }
 
 async function pauseNode({ random }: FaultContext, node: RaftProcess): Promise<string> {
@@ -141,8 +142,4 @@ function both({ processes }: FaultContext, one: RaftProcess, other: RaftProcess)
 
 function between(random: SeededRandom, low: number, high: number): number {
   return low + random.below(high - low + 1)
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

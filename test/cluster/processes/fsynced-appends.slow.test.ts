@@ -1,10 +1,15 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { missingProgram } from '../../support/client-checks.js'
-import { type BareNode, BareNodes } from './bare-nodes.js'
+import { until } from '../../support/cluster-processes.js'
+import { freePorts } from '../../support/free-ports.js'
+import { ServerProcess } from '../../support/server-process.js'
+import type { BareNodeOptions } from './bare-node.js'
+import { ProbeClient } from './probe-client.js'
 import { ProbeCall } from './probe-protocol.js'
 
+const NAMES = ['a', 'b', 'c']
 const GROUPS = 20
 const ONE_BY_ONE = 40
 const AT_ONCE = 400
@@ -14,13 +19,17 @@ t.test(
   'an append is acknowledged only after an fsync on a majority, and groups share fsyncs',
   { skip: missingProgram('strace') ?? false },
   async t => {
-    const cluster = await BareNodes.start(GROUPS, (name, directory) => [
-      ...['strace', '-f', '-qq', '-e', 'trace=fdatasync,fsync'],
-      ...['-o', join(directory, `${name}.syncs`)]
-    ])
-    t.teardown(() => cluster.remove())
-    const leaders = await cluster.leaders()
-    const syncs = () => cluster.nodes.map(({ name }) => countSyncs(join(cluster.directory, `${name}.syncs`)))
+    const ports = await freePorts(NAMES.length)
+    const peers = Object.fromEntries(NAMES.map((name, i) => [name, ports[i]!]))
+    const nodes = await Promise.all(NAMES.map(name => startTraced(t, { name, peers, groups: GROUPS })))
+    const leaders = new Map<number, ProbeClient>()
+    await until('every group has a leader', async () => {
+      leaders.clear()
+      for (const { probe } of nodes)
+        for (const group of await probe.command<number[]>('leads')) leaders.set(group, probe)
+      return leaders.size === GROUPS
+    })
+    const syncs = () => nodes.map(({ trace }) => countSyncs(trace))
     await append(leaders.get(1)!, 1)
 
     for (let i = 0; i < ONE_BY_ONE; i++) {
@@ -40,11 +49,23 @@ t.test(
       const shared = count - before[node]!
       t.ok(
         shared < AT_ONCE / 4,
-        `${shared} fsyncs on ${cluster.nodes[node]!.name} for ${AT_ONCE} appends to ${GROUPS} groups`
+        `${shared} fsyncs on ${NAMES[node]} for ${AT_ONCE} appends to ${GROUPS} groups`
       )
     })
   }
 )
+
+/** Starts `bare-node.js` under strace. */
+async function startTraced(t: Test, options: BareNodeOptions) {
+  const server = ServerProcess.launch({
+    prefix: ['strace', '-f', '--seccomp-bpf', '-qq', '-e', 'trace=fdatasync,fsync', '-o', 'syncs'],
+    program: [join(import.meta.dirname, 'bare-node.js'), JSON.stringify(options)],
+    env: { UV_THREADPOOL_SIZE: '16' },
+    host: '127.0.0.1'
+  })
+  t.teardown(() => server.remove())
+  return { probe: await ProbeClient.toServer(server), trace: join(server.directory, 'syncs') }
+}
 
 /** Counts completed fsync calls. strace splits a call over two lines when another thread interrupts it. */
 function countSyncs(file: string): number {
@@ -62,10 +83,10 @@ async function settled(syncs: () => number[]): Promise<number[]> {
   }
 }
 
-function append(leader: BareNode, group: number): Promise<void> {
+function append(leader: ProbeClient, group: number): Promise<void> {
   const body = Buffer.alloc(104)
   body.writeUInt32BE(group, 0)
   return new Promise((resolve, reject) =>
-    leader.probe.call(ProbeCall.propose, body, error => (error === undefined ? resolve() : reject(error)))
+    leader.call(ProbeCall.propose, body, error => (error === undefined ? resolve() : reject(error)))
   )
 }

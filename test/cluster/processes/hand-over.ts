@@ -1,13 +1,14 @@
 import { randomUUID } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
 import { Event } from '../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../src/wire/index.js'
+import { heal } from './faults.js'
 import { ProbeError } from './probe-client.js'
 import { encodeEvents, ProbeCall } from './probe-protocol.js'
 import type { RaftProcess } from './raft-process.js'
 import { RaftProcesses } from './raft-processes.js'
 
 const CLIENTS = 16
-const LOAD_MS = 1500
 const ROUND_DEADLINE_MS = 20_000
 /** Error codes for "not the leader" and "no leader". The append was definitely not stored, so it is retried on another node. */
 const ELSEWHERE = new Set(['AXONIQ-1100', 'AXONIQ-2100'])
@@ -21,15 +22,20 @@ export interface HandOverResult {
   readonly redirected: number
 }
 
-/** Measures a graceful leader shutdown under load: sends SIGTERM to the leader while the clients fail over to its successor. */
-export async function handOver(rounds: number, payloadBytes: number): Promise<HandOverResult> {
+/**
+ * Measures a graceful leader shutdown under load: sends SIGTERM to the leader while the clients fail over to its successor. The load lasts
+ * for `loadMs` before and after.
+ */
+export async function handOver(rounds: number, payloadBytes: number, loadMs = 1500): Promise<HandOverResult> {
   const processes = await RaftProcesses.start()
   const results: Round[] = []
   try {
     for (let i = 0; i < rounds; i++) {
+      await heal({ processes })
+      await processes.serving()
       const round = new Round(processes, payloadBytes)
       results.push(round)
-      await round.run()
+      await round.run(loadMs)
     }
   } finally {
     await processes.remove()
@@ -58,23 +64,19 @@ class Round {
     return this.#firstOfNewMs - this.#lastOfOldMs
   }
 
-  async run(): Promise<void> {
+  async run(loadMs: number): Promise<void> {
     const leader = await this.processes.leader()
     const clients = Array.from({ length: CLIENTS }, () => this.#client(leader))
-    await pause(LOAD_MS)
-    leader.signal('SIGTERM')
-    await leader.exited
+    await pause(loadMs)
+    await leader.server.stop()
     const endMs = performance.now() + ROUND_DEADLINE_MS
     while (this.#firstOfNewMs === 0) {
       if (performance.now() > endMs) throw new Error(`no new leader was elected\n${this.processes.outputs()}`)
       await pause(5)
     }
-    await pause(LOAD_MS)
+    await pause(loadMs)
     this.#isOver = true
     await Promise.all(clients)
-    await leader.kill()
-    await leader.start()
-    await this.processes.serving()
   }
 
   async #client(old: RaftProcess): Promise<void> {
@@ -125,8 +127,4 @@ function newTransaction(payloadBytes: number): Buffer {
     snapshot: false
   })
   return encodeEvents([event])
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

@@ -1,5 +1,4 @@
-import { mkdtempSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
@@ -50,13 +49,8 @@ export class ManyContexts {
     const text = JSON.stringify({ axoniq: { axonserver: { 'cluster-template': template } } })
     await Promise.all(
       nodes.map(node => {
-        const directory = mkdtempSync(join(tmpdir(), 'myelin-server-'))
-        writeFileSync(join(directory, 'cluster-template.yml'), text)
-        return this.nodes.start(node, {
-          ...this.#optionsOf(node),
-          directory,
-          startDeadlineMs: this.deadlineMs
-        })
+        writeFileSync(join(this.nodes.directory(node), 'cluster-template.yml'), text)
+        return this.nodes.start(node, { ...this.#optionsOf(node), startDeadlineMs: this.deadlineMs })
       })
     )
     await this.#haveMembers(nodes.length)

@@ -28,11 +28,7 @@ t.test('nodes can get new names and ports, either one while the others run or al
     await t.resolves(becomes('all events are present', () => client.lastToken(), events - 1))
     client.close()
   }
-  const properties = {
-    'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('a')).internal}`,
-    'axoniq.axonserver.autocluster.contexts': '_admin,default'
-  }
-  await Promise.all(['a', 'b', 'c'].map(name => nodes.start(name, { properties })))
+  await nodes.form(['a', 'b', 'c'])
   await worksAs('a', 'b', 'c')
 
   await plan({ a: 'a2', b: 'b2', c: 'c2' })

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
 import type { Fault, FaultContext } from './faults.js'
 import { Namespaces } from './namespaces.js'
@@ -5,10 +6,14 @@ import { RaftProcesses } from './raft-processes.js'
 import { runNemesis } from './run-nemesis.js'
 
 const NODES = 3
-const minutes = process.env.CI_FULL === '1' ? 10 : 1
+const IS_FULL = process.env.CI_FULL === '1'
+/** The short form injects each fault once, for a little longer than the longest election timeout. */
+const { load, faultMsMin, faultMsMax, operationsMin } = IS_FULL
+  ? { load: { minutes: 10 }, faultMsMin: 500, faultMsMax: 7500, operationsMin: 3000 }
+  : { load: { pauseMs: 100 }, faultMsMin: 2600, faultMsMax: 3500, operationsMin: 150 }
 const seed = Number(process.env.NEMESIS_SEED ?? Date.now() % 1_000_000)
 
-t.setTimeout((minutes + 5) * 60_000)
+t.setTimeout(15 * 60_000)
 t.test(
   'networks that exist concurrently have different addresses',
   { skip: Namespaces.unavailableReason() ?? false },
@@ -29,7 +34,7 @@ t.test(
     const processes = await RaftProcesses.start({ machines })
     t.teardown(() => processes.remove())
     const faults = cutsOf(network)
-    const options = { minutes, seed, faults, log: (line: string) => t.comment(line) }
+    const options = { ...load, seed, faults, log: (line: string) => t.comment(line) }
     const report = await runNemesis(processes, options).catch(error => {
       t.comment(processes.outputs())
       throw error
@@ -44,7 +49,7 @@ t.test(
       /AXONIQ-(0001|9000)/,
       'no client got an internal error or a corruption error'
     )
-    t.ok(report.operations.ok > minutes * 300, `${report.operations.ok} operations were acknowledged`)
+    t.ok(report.operations.ok > operationsMin, `${report.operations.ok} operations were acknowledged`)
     t.strictSame(
       Object.keys(report.faults).sort(),
       Object.keys(faults).sort(),
@@ -54,9 +59,9 @@ t.test(
 )
 
 function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
-  const during = async ({ random }: FaultContext, cuts: readonly (readonly [number, number])[]) => {
+  const during = async (context: FaultContext, cuts: readonly (readonly [number, number])[]) => {
     for (const [one, other] of cuts) network.cut(one, other)
-    await pause(500 + random.below(7000))
+    await pause(faultMs(context))
     for (const [one, other] of cuts) network.heal(one, other)
   }
   return {
@@ -93,18 +98,18 @@ function cutsOf(network: Namespaces): Readonly<Record<string, Fault>> {
     "take the leader's network link down": async context => {
       const leader = await leaderOf(context)
       network.setLink(leader, 'down')
-      await pause(500 + context.random.below(5000))
+      await pause(faultMs(context))
       network.setLink(leader, 'up')
       return String(leader)
     }
   }
 }
 
+function faultMs({ random }: FaultContext): number {
+  return faultMsMin + random.below(faultMsMax - faultMsMin)
+}
+
 async function leaderOf({ processes, random }: FaultContext): Promise<number> {
   const leader = await processes.findLeader()
   return leader === undefined ? random.below(NODES) : processes.nodes.indexOf(leader)
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

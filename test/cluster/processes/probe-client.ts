@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import type { ServerProcess } from '../../support/server-process.js'
 import {
   encodeFrame,
   FrameReader,
@@ -8,6 +9,8 @@ import {
   type ProbeErrorDetails,
   ProbeResponse
 } from './probe-protocol.js'
+
+const PROBE_STARTED = /Probe started on port: (\d+)/
 
 type Done = (error: Error | undefined, response?: Buffer) => void
 
@@ -40,8 +43,10 @@ export class ProbeClient {
     socket.once('close', () => this.#loseAll())
   }
 
-  static async connect(port: number, host = '127.0.0.1'): Promise<ProbeClient> {
-    const socket = connect({ host, port })
+  /** Waits until the process has printed the port of its probe, and connects to it. */
+  static async toServer(server: ServerProcess): Promise<ProbeClient> {
+    await server.waitFor(PROBE_STARTED, 60_000)
+    const socket = connect({ host: server.host, port: Number(PROBE_STARTED.exec(server.output)![1]) })
     await once(socket, 'connect')
     return new ProbeClient(socket)
   }

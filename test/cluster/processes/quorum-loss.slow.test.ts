@@ -11,7 +11,7 @@ t.test(
     const rescue = t.testdir({ 'node-2': {}, 'node-3': {} })
     const cluster = new DoomedCluster(t, 'Recover the whole cluster', 'Recover at startup')
     const { nodes, manual } = cluster
-    await cluster.form('_admin,default,seats')
+    await cluster.form('_admin', 'default', 'seats')
     await cluster.loseQuorum()
     await until('the health report names the recovery command', async () =>
       (await cluster.get('/actuator/health')).includes('myelin continue-alone -S http://localhost')
@@ -59,7 +59,7 @@ t.test(
   async t => {
     const cluster = new DoomedCluster(t, 'Recover a single context')
     const { nodes, manual } = cluster
-    await cluster.form('default,seats')
+    await cluster.form('default', 'seats')
     await cluster.loseQuorum()
     await until('the health report names the recovery command', async () =>
       (await cluster.get('/actuator/health')).includes('myelin continue-alone -c default -S')

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
 import { MYELIN_PROPERTIES } from '../../../src/kernel/config/properties/myelin.js'
-import { freePorts } from '../../support/free-ports.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { repository } from '../../support/repository.js'
 import { RaftProcess } from './raft-process.js'
 import { Security } from './security.js'
@@ -14,7 +14,6 @@ const LEADER_DEADLINE_MS = 30_000
 const PLUGINS = join(repository, 'dist', 'test', 'cluster', 'processes')
 
 export interface RaftProcessesOptions {
-  readonly properties?: Readonly<Record<string, string>>
   /** Whether to route peer traffic through a TCP proxy for each ordered pair of nodes. */
   readonly proxies?: boolean
   /** Whether to add two more nodes, whose roles change as faults are injected. */
@@ -27,23 +26,19 @@ export interface RaftProcessesOptions {
 
 /** Three or five complete servers that are members of every replication group. They use the loopback address unless `machines` is set. */
 export class RaftProcesses {
-  readonly nodes: readonly RaftProcess[]
-  readonly #links = new Map<string, TcpProxy>()
-
   private constructor(
-    nodes: readonly RaftProcess[],
-    links: ReadonlyMap<string, TcpProxy>,
+    private readonly cluster: ClusterProcesses,
+    readonly nodes: readonly RaftProcess[],
+    private readonly proxies: ReadonlyMap<string, TcpProxy>,
     private readonly security: Security | undefined
-  ) {
-    this.nodes = nodes
-    this.#links = new Map(links)
-  }
+  ) {}
 
   static async start(options: RaftProcessesOptions = {}): Promise<RaftProcesses> {
     const names = options.others === true ? [...CORE, ...OTHERS] : CORE
-    const ports = await freePorts(names.length)
-    const links = options.proxies === true ? await linkAll(names, ports) : new Map<string, TcpProxy>()
     const security = options.secured === true ? new Security() : undefined
+    const cluster = new ClusterProcesses(security?.properties)
+    const ports = await Promise.all(names.map(async name => (await cluster.ports(name)).internal))
+    const links = options.proxies === true ? await linkAll(names, ports) : new Map<string, TcpProxy>()
     const nodes = names.map((name, i) => {
       const { host = '127.0.0.1', prefix = [] } = options.machines?.[i] ?? {}
       const proxies = names
@@ -51,10 +46,7 @@ export class RaftProcesses {
         .map(peer => `${peer}=127.0.0.1:${links.get(`${name}-${peer}`)!.port}`)
       const first = options.machines?.[0]?.host ?? '127.0.0.1'
       const properties = {
-        'axoniq.axonserver.name': name,
         'axoniq.axonserver.hostname': host,
-        'axoniq.axonserver.internal-port': String(ports[i]),
-        'axoniq.axonserver.standalone': 'false',
         'axoniq.axonserver.autocluster.first': `${first}:${ports[0]}`,
         'axoniq.axonserver.autocluster.contexts': '_admin,default',
         'myelin.plugins': [
@@ -63,13 +55,11 @@ export class RaftProcesses {
           join(PLUGINS, 'probe-plugin.js')
         ].join(','),
         'links.addresses': proxies.join(','),
-        'probe.host': host,
-        ...security?.properties,
-        ...options.properties
+        'probe.host': host
       }
-      return new RaftProcess({ name, host, prefix, properties, security })
+      return new RaftProcess(cluster, name, ports[i]!, { host, prefix, properties }, security)
     })
-    const processes = new RaftProcesses(nodes, links, security)
+    const processes = new RaftProcesses(cluster, nodes, links, security)
     try {
       await Promise.all(nodes.map(node => node.start()))
       await processes.serving()
@@ -78,10 +68,6 @@ export class RaftProcesses {
       throw error
     }
     return processes
-  }
-
-  node(name: string): RaftProcess {
-    return this.nodes.find(node => node.name === name)!
   }
 
   /** The nodes that are always PRIMARY. */
@@ -93,17 +79,13 @@ export class RaftProcesses {
     return this.nodes.slice(CORE.length)
   }
 
-  get pids(): number[] {
-    return this.nodes.filter(node => node.isRunning).map(node => node.pid)
-  }
-
   /** Returns the proxy through which `from` connects to `to`. */
   link(from: RaftProcess, to: RaftProcess): TcpProxy {
-    return this.#links.get(`${from.name}-${to.name}`)!
+    return this.proxies.get(`${from.name}-${to.name}`)!
   }
 
   get links(): readonly TcpProxy[] {
-    return [...this.#links.values()]
+    return [...this.proxies.values()]
   }
 
   /** Returns the node that claims to be leader in the highest term, or undefined if none does. */
@@ -117,41 +99,41 @@ export class RaftProcesses {
     return found?.node
   }
 
-  async leader(deadlineMs = LEADER_DEADLINE_MS): Promise<RaftProcess> {
-    const endMs = performance.now() + deadlineMs
-    for (;;) {
-      const found = await this.findLeader()
-      if (found !== undefined) return found
-      if (performance.now() > endMs) throw new Error(`no leader within ${deadlineMs} ms\n${this.outputs()}`)
-      await new Promise(resolve => setTimeout(resolve, 20))
+  async leader(): Promise<RaftProcess> {
+    let found: RaftProcess | undefined
+    const isFound = async () => {
+      found = await this.findLeader()
+      return found !== undefined
     }
+    await until('there is a leader', isFound, LEADER_DEADLINE_MS)
+    return found!
   }
 
   /** Waits until all three core nodes are primaries of both the context and `_admin`, and serve up-to-date reads. */
   async serving(deadlineMs = LEADER_DEADLINE_MS): Promise<void> {
-    const endMs = performance.now() + deadlineMs
     for (const node of this.core) {
-      for (;;) {
-        const failure = await serves(node).then(
-          () => undefined,
-          (error: unknown) => error
+      let failure: unknown
+      const isServing = () =>
+        serves(node).then(
+          () => true,
+          error => {
+            failure = error
+            return false
+          }
         )
-        if (failure === undefined) break
-        if (performance.now() > endMs)
-          throw new Error(`${node.name} is not serving: ${failure}\n${this.outputs()}`)
-        await new Promise(resolve => setTimeout(resolve, 50))
-      }
+      await until(`${node.name} is serving`, isServing, deadlineMs).catch(() => {
+        throw new Error(`${node.name} is not serving: ${failure}\n${this.outputs()}`)
+      })
     }
   }
 
   outputs(): string {
-    return this.nodes.map(({ name, output }) => `--- ${name}\n${output.slice(-4000)}`).join('\n')
+    return this.nodes.map(({ name, server }) => `--- ${name}\n${server.output.slice(-4000)}`).join('\n')
   }
 
   async remove(): Promise<void> {
-    await Promise.all(this.nodes.map(node => node.kill()))
-    await Promise.all([...this.#links.values()].map(proxy => proxy.close()))
-    for (const node of this.nodes) await node.remove()
+    await this.cluster.remove()
+    await Promise.all(this.links.map(proxy => proxy.close()))
     this.security?.remove()
   }
 }

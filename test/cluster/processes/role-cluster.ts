@@ -20,7 +20,9 @@ export class RoleCluster extends ClusterProcesses {
   readonly #sequences = new Map<string, number>()
 
   /** Forms a cluster of four `_admin` nodes and two nodes that are in no context. */
-  async form(properties: Readonly<Record<string, Readonly<Record<string, string>>>> = {}): Promise<void> {
+  async bootstrap(
+    properties: Readonly<Record<string, Readonly<Record<string, string>>>> = {}
+  ): Promise<void> {
     await Promise.all(
       [...PRIMARIES, ...OTHERS].map(name => this.start(name, { properties: properties[name] ?? {} }))
     )
@@ -47,12 +49,6 @@ export class RoleCluster extends ClusterProcesses {
       if (status !== 202) throw new Error(`${context}: ${text}`)
     }
     await this.settled('p1')
-  }
-
-  async succeed(node: string, ...args: string[]): Promise<string> {
-    const { exitCode, output, errors } = await this.run(node, ...args)
-    if (exitCode !== 0) throw new Error(`${args.join(' ')} exited with ${exitCode}: ${errors}`)
-    return output
   }
 
   client(node: string, context: string): EventClient {

@@ -56,7 +56,7 @@ async function changeRole({ core }: RaftProcesses, { name }: RaftProcess, role: 
 
 /** Registers a node, retrying until it has joined. Has no effect if the node is already a member. */
 async function join({ core }: RaftProcesses, node: RaftProcess): Promise<string> {
-  const first = { internalHostName: core[0]!.host, internalGrpcPort: core[0]!.internalPort }
+  const first = { internalHostName: core[0]!.server.host, internalGrpcPort: core[0]!.internalPort }
   return request([node], 'POST', '/v1/cluster', first)
 }
 

@@ -20,7 +20,7 @@ const nodes = new RoleCluster()
 t.teardown(() => nodes.remove())
 
 t.test('a node without contexts reports its health and lists the nodes', async t => {
-  await nodes.form({
+  await nodes.bootstrap({
     p4: { 'axoniq.axonserver.replication.min-active-backups': '2' },
     b1: { 'axoniq.axonserver.tags.place': 'far' }
   })

@@ -14,7 +14,10 @@ const AGREE_DEADLINE_MS = 60_000
 const READ_DEADLINE_MS = 120_000
 
 export interface NemesisOptions {
-  readonly minutes: number
+  /** How long to inject faults. By default, each is injected once. */
+  readonly minutes?: number | undefined
+  /** The pause between the operations of each client. Defaults to 10. */
+  readonly pauseMs?: number
   readonly seed: number
   readonly log: (line: string) => void
   readonly faults: Readonly<Record<string, Fault>>
@@ -46,7 +49,7 @@ export async function runNemesis(processes: RaftProcesses, options: NemesisOptio
     random: new SeededRandom(options.seed + 1),
     appenders: 8,
     readers: 4,
-    pauseMs: 10
+    pauseMs: options.pauseMs ?? 10
   })
   clients.start()
   let counts: Record<string, number>
@@ -82,9 +85,12 @@ async function runFaults(
 ): Promise<Record<string, number>> {
   const counts: Record<string, number> = {}
   const startedMs = performance.now()
-  const endMs = startedMs + minutes * 60_000
+  const isOver = () =>
+    minutes === undefined
+      ? Object.keys(faults).every(name => name in counts)
+      : performance.now() >= startedMs + minutes * 60_000
   let round: string[] = []
-  while (performance.now() < endMs) {
+  while (!isOver()) {
     await new Promise(resolve => setTimeout(resolve, FAULT_INTERVAL_MS))
     // Each round injects every fault once, in random order.
     if (round.length === 0) round = shuffled(Object.keys(faults), context.random)

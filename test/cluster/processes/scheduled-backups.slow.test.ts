@@ -13,11 +13,9 @@ t.test(
     const location = testDirectory(t)
     const nodes = new ClusterProcesses()
     t.teardown(() => nodes.remove())
-    const first = { 'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('a')).internal}` }
     const properties = {
-      ...first,
+      ...(await nodes.autocluster('a')),
       ...ROLE,
-      'axoniq.axonserver.autocluster.contexts': '_admin,default',
       'axoniq.axonserver.controldb-backup-location': location,
       'myelin.backup.schedule': '* * * * * *',
       'myelin.backup.keep': '2'

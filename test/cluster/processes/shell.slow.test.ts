@@ -29,7 +29,7 @@ t.test(
     const shows = (line: string, codeAndOutput: RegExp) =>
       becomes(
         `myelin ${line} shows ${codeAndOutput}`,
-        () => myelin(line).then(({ code, output }) => `${code} ${output}`),
+        () => cluster.run('a', ...line.split(' ')).then(({ exitCode, output }) => `${exitCode} ${output}`),
         codeAndOutput
       )
     await shows('status', /^2 CRITICAL - a has no contexts/)
@@ -94,7 +94,7 @@ t.test(
       'idle pauseEventProcessor'
     ])
     for (const action of ['start', 'split', 'merge'])
-      t.match(await myelin(`processors ${action} p`), { code: 0 }, action)
+      t.match(await cluster.run('a', 'processors', action, 'p'), { exitCode: 0 }, action)
     t.same(
       instructions
         .splice(0)

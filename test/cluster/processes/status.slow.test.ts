@@ -4,10 +4,13 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import type { HealthReport } from '../../../src/cluster/index.js'
+import { ContextUpdate, ContextUpdateType } from '../../../src/wire/generated/admin.js'
+import { decodeMessage } from '../../../src/wire/index.js'
 import { command } from '../../messaging/fixtures.js'
 import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { allSettled, ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
+import { allSettled, ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
 import { testDirectory } from '../../support/test-directory.js'
@@ -30,6 +33,11 @@ export default definePlugin({
 /** The components that cannot be WARN or DOWN, and those that only summarize the findings. */
 const WITHOUT_FINDINGS = ['ping', 'livenessState', 'readinessState', 'cluster', 'raft']
 
+interface Component {
+  readonly status: string
+  readonly details: Readonly<Record<string, string>>
+}
+
 t.setTimeout(300_000)
 t.test('every node of a real cluster reports the true status', async t => {
   const cluster = new ClusterProcesses({ 'myelin.node-local-plugins': 'saboteur' })
@@ -47,7 +55,8 @@ t.test('every node of a real cluster reports the true status', async t => {
   const findingsOf = async (url: string) =>
     (await get<HealthReport>(`${url}/v1/public/health-report`)).findings
   const componentsOf = async (url: string) =>
-    (await get<{ components: Record<string, { status: string }> }>(`${url}/actuator/health`)).components
+    (await get<{ components: Record<string, Component> }>(`${url}/actuator/health`)).components
+  const componentOf = (url: string, name: string) => get<Component>(`${url}/actuator/health/${name}`)
   const untilKinds = (url: string, kinds: string) =>
     until(
       `${url} reports "${kinds}"`,
@@ -58,7 +67,7 @@ t.test('every node of a real cluster reports the true status', async t => {
           .join() === kinds
     )
   const runPrinted = async (url: string, kind: string) => {
-    const { output } = await runMyelin(['status', '-S', url])
+    const { output } = await runInProcess(['status', '-S', url])
     const { title } = (await findingsOf(url)).find(finding => finding.kind === kind)!
     const line = output.split('\n').findLast(text => text.startsWith(title))!
     const args = line.slice(line.lastIndexOf(': myelin ') + ': myelin '.length)
@@ -70,7 +79,7 @@ t.test('every node of a real cluster reports the true status', async t => {
   t.match(await get(`${a.url}/actuator/health`), { status: 'UP' })
   const { internal } = await cluster.ports('a')
   for (const url of urls.slice(1))
-    await runMyelin(['register-node', '-S', url, '-h', `localhost:${internal}`])
+    await runInProcess(['register-node', '-S', url, '-h', `localhost:${internal}`])
   for (const url of urls) await allSettled(url)
   for (const url of urls) await untilKinds(url, '')
 
@@ -90,6 +99,45 @@ t.test('every node of a real cluster reports the true status', async t => {
     await Promise.all(polls)
     t.same([...alarms], [])
   })
+
+  await t.test(
+    'a new context is announced to clients, and health names its leader on every node',
+    async t => {
+      const client = new BytesClient(b.address)
+      t.teardown(() => client.close())
+      const updates: string[] = []
+      client
+        .serverStream(
+          '/io.axoniq.axonserver.grpc.admin.ContextAdminService/SubscribeContextUpdates',
+          Buffer.alloc(0)
+        )
+        .on('error', () => {})
+        .on('data', (message: Buffer) => {
+          const { context, type } = decodeMessage(ContextUpdate, message)
+          updates.push(`${context} ${ContextUpdateType[type]}`)
+        })
+      // Calls on one connection start in order, so the subscription exists once a later call has returned.
+      await client.unary('/io.axoniq.axonserver.grpc.event.EventStore/GetLastToken', Buffer.alloc(0))
+      await cluster.succeed('c', 'register-context', '-c', 'orders', '-n', 'a,b,c')
+      await until('a client of another node is notified', () => updates.includes('orders CREATED'))
+
+      await cluster.settled('a')
+      t.equal(
+        await cluster.succeed('a', 'transfer-leadership', '-g', 'orders', '-n', 'c'),
+        'c leads orders\n'
+      )
+      for (const url of urls)
+        await until(
+          `${url} names the leader`,
+          async () => (await componentOf(url, 'raft')).details['orders.leader'] === 'c'
+        )
+      await until(
+        'the leader names its follower',
+        async () => 'orders.follower.a.status' in (await componentOf(c.url, 'raft')).details
+      )
+      for (const url of urls) await untilKinds(url, '')
+    }
+  )
 
   await t.test('each component that is not UP is a finding on the other nodes', async t => {
     const names = Object.keys(await componentsOf(urls[1])).filter(name => !WITHOUT_FINDINGS.includes(name))
@@ -179,7 +227,7 @@ t.test('every node of a real cluster reports the true status', async t => {
         })
         await untilKinds(c.url, 'handlerStuck')
         t.match(
-          (await runMyelin(['status', '-S', c.url])).output,
+          (await runInProcess(['status', '-S', c.url])).output,
           /command handler 7@orders of orders in context default is stuck on b/
         )
       } finally {
@@ -193,7 +241,19 @@ t.test('every node of a real cluster reports the true status', async t => {
   await t.test('the printed remedy for a lost node clears its only finding', async t => {
     await cluster.kill('c')
     await untilKinds(urls[1], 'nodeSilent')
+    await untilKinds(a.url, 'nodeSilent')
+    t.match(await componentOf(a.url, 'cluster'), {
+      status: 'WARN',
+      details: { 'c.connection': 'not connected' }
+    })
+    await until('the dashboard reports it', async () =>
+      (await (await fetch(`${a.url}/internal/dashboard/state`)).text()).includes('c is unreachable')
+    )
     await t.resolves(runPrinted(urls[1], 'nodeSilent'))
     await untilKinds(urls[1], '')
+    await cluster.settled('a')
+    await until('a is healthy again', async () => (await componentOf(a.url, 'cluster')).status === 'UP')
+    t.notMatch(await cluster.succeed('a', 'contexts'), 'c[')
+    t.notMatch(await cluster.succeed('a', 'cluster'), /^c /m)
   })
 })

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import t from 'tap'
 import { ClusterProcesses, type ListedContext, runMyelin, until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 
 const ssl = 'axoniq.axonserver.ssl'
@@ -53,7 +54,7 @@ t.test(
     const tryRun = async (node: string, ...args: string[]) => {
       const { http } = await nodes.ports(node)
       const token = readFileSync(join(nodes.server(node).directory, 'security', '.token'), 'utf8').trim()
-      return runMyelin([...args, '-S', `https://localhost:${http}`, '-t', token])
+      return runInProcess([...args, '-S', `https://localhost:${http}`, '-t', token])
     }
     const run = async (node: string, ...args: string[]) => {
       const { exitCode, errors, output } = await tryRun(node, ...args, ...identity)
