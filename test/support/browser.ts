@@ -1,6 +1,3 @@
-import { once } from 'node:events'
-import { createServer, type RequestListener } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import axe from 'axe-core'
 import { chromium, type Locator, type Page } from 'playwright-core'
 import type { Test } from 'tap'
@@ -9,10 +6,14 @@ import { until } from './cluster-processes.js'
 
 const DEADLINE_MS = 60_000
 const TAB_PRESSES_MAX = 300
+/** The headless shell is preferred, because the full browser spends seconds of CPU time on a user interface that nobody sees. */
+const BROWSER = findProgram('chromium-headless-shell') ? 'chromium-headless-shell' : 'chromium'
+/** An expression for the visible text, with each run of whitespace collapsed to one space. */
+const TEXT = String.raw`document.body.innerText.replace(/\s+/g, ' ')`
 
 /** Returns the options for a test that needs the system's Chromium and the given programs. The test is skipped if one is missing. */
 export function withBrowser(...programs: string[]) {
-  return { skip: missingProgram('chromium', ...programs) ?? false, timeout: 500_000 }
+  return { skip: missingProgram(BROWSER, ...programs) ?? false, timeout: 500_000 }
 }
 
 /** A browser with a single tab, driven through what a user sees. */
@@ -29,7 +30,7 @@ export class Tab {
   }
 
   static async open(t: Pick<Test, 'teardown'>, switches: readonly string[] = []): Promise<Tab> {
-    const executablePath = findProgram('chromium')!
+    const executablePath = findProgram(BROWSER)!
     const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', ...switches] })
     t.teardown(() => browser.close())
     return new Tab(
@@ -37,22 +38,28 @@ export class Tab {
     )
   }
 
-  /** Returns the visible text, with each run of whitespace collapsed to one space. */
-  async text(): Promise<string> {
-    return String(await this.page.evaluate('document.body.innerText').catch(() => '')).replace(/\s+/g, ' ')
+  /** Returns the visible text. */
+  text(): Promise<string> {
+    return this.page.evaluate<string>(TEXT).catch(() => '')
   }
 
   /** Waits for a text to appear. On timeout, rejects with what the page shows instead. */
   async shows(expected: string | RegExp): Promise<void> {
-    const matches = (text: string) =>
-      typeof expected === 'string' ? text.includes(expected) : expected.test(text)
-    await until('the page shows the text', async () => matches(await this.text()), DEADLINE_MS).catch(
-      async () => {
-        throw new Error(
-          `The page does not show ${expected}. It shows: ${(await this.text()).slice(0, 3000)} ${this.errors}`
-        )
+    const isShown =
+      typeof expected === 'string' ? `${TEXT}.includes(${JSON.stringify(expected)})` : `${expected}.test(${TEXT})`
+    // The page polls for a second at a time, because a call into the browser costs far more than the check. A navigation rejects the call.
+    const watch = `(async () => {
+      for (let polls = 0; polls < 20; polls++) {
+        if (${isShown}) return true
+        await new Promise(resolve => setTimeout(resolve, 50))
       }
-    )
+    })()`
+    const poll = () => this.page.evaluate<boolean>(watch).catch(() => false)
+    await until('the page shows the text', poll, DEADLINE_MS).catch(async () => {
+      throw new Error(
+        `The page does not show ${expected}. It shows: ${(await this.text()).slice(0, 3000)} ${this.errors}`
+      )
+    })
   }
 
   async go(hash: string): Promise<void> {
@@ -80,7 +87,8 @@ export class Tab {
   /** Presses Tab until the control has focus, and then types into it. A newline presses Enter. */
   async typeAt(control: Locator, keys: string): Promise<void> {
     await control.waitFor()
-    for (let presses = 0; !(await control.evaluate(element => element.matches(':focus'))); presses++) {
+    const focused = control.and(this.page.locator(':focus'))
+    for (let presses = 0; (await focused.count()) === 0; presses++) {
       if (presses === TAB_PRESSES_MAX) throw new Error(`The Tab key does not reach ${control}`)
       await this.page.keyboard.press('Tab')
     }
@@ -120,12 +128,4 @@ export class Tab {
     }
     return found
   }
-}
-
-/** Starts an HTTP server for the duration of the test, and resolves with its URL. */
-export async function listen(t: Test, listener: RequestListener): Promise<string> {
-  const server = createServer(listener).listen(0, '127.0.0.1')
-  t.teardown(() => server.close().closeAllConnections())
-  await once(server, 'listening')
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }

@@ -1,11 +1,10 @@
 import { readFileSync } from 'node:fs'
-import { request } from 'node:http'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream'
 import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { listen, Tab, withBrowser } from '../../support/browser.js'
+import { Tab, withBrowser } from '../../support/browser.js'
+import { listen, prefixingProxy } from '../../support/http-servers.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -32,16 +31,7 @@ t.test(
       }
     })
     t.teardown(() => server.remove())
-    const { origin } = new URL(server.url)
-    const proxy = await listen(t, (incoming, outgoing) => {
-      const { method, headers, url = '' } = incoming
-      const path = url.startsWith('/outer/') ? url.slice('/outer'.length) : '/nowhere'
-      const passed = request(origin + path, { method, headers }, answer =>
-        pipeline(answer, outgoing.writeHead(answer.statusCode!, answer.headers), () => {})
-      )
-      incoming.pipe(passed).on('error', () => outgoing.destroy())
-    })
-    const base = `${proxy}/outer/axon`
+    const base = `${await prefixingProxy(t, '/outer', () => server.url)}/axon`
     const headers = {
       'AxonIQ-Access-Token': readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim(),
       'Content-Type': 'application/json'

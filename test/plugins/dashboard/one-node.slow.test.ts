@@ -1,5 +1,6 @@
 import t from 'tap'
-import { listen, Tab, withBrowser } from '../../support/browser.js'
+import { Tab, withBrowser } from '../../support/browser.js'
+import { listen } from '../../support/http-servers.js'
 import { until } from '../../support/cluster-processes.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'

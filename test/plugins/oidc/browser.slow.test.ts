@@ -1,7 +1,6 @@
-import { request } from 'node:http'
-import { pipeline } from 'node:stream'
 import t from 'tap'
-import { listen, Tab, withBrowser } from '../../support/browser.js'
+import { Tab, withBrowser } from '../../support/browser.js'
+import { prefixingProxy } from '../../support/http-servers.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { CLIENT_SECRET, IdentityProvider, REGISTRATION } from './identity-provider.js'
 
@@ -10,16 +9,8 @@ t.test(
   withBrowser(),
   async t => {
     const provider = await IdentityProvider.start(t)
-    const proxy = await listen(t, (incoming, outgoing) => {
-      const { method, headers } = incoming
-      const forwarded = request(
-        server.url + incoming.url!.replace(/^\/tools/, ''),
-        { method, headers },
-        response => pipeline(response, outgoing.writeHead(response.statusCode!, response.headers), () => {})
-      )
-      pipeline(incoming, forwarded, () => {})
-    })
-    const dashboard = `${proxy.replace('127.0.0.1', 'localhost')}/tools/axon`
+    const proxy = await prefixingProxy(t, '/tools', () => server.url)
+    const dashboard = `${proxy.replace('127.0.0.1', 'localhost')}/axon`
     provider.registerDashboard(dashboard)
     const server: ServerProcess = await ServerProcess.start({
       properties: {

@@ -3,7 +3,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { type JWTPayload, SignJWT } from 'jose'
 import Provider from 'oidc-provider'
 import type { Test } from 'tap'
-import { listen } from '../../support/browser.js'
+import { listen } from '../../support/http-servers.js'
 
 export const AUDIENCE = 'urn:myelin'
 export const CLIENT_SECRET = 'the-client-secret-of-the-dashboard'
