@@ -3,7 +3,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
-import { issueCertificate, makeCertificates } from '../../../plugins/tls/certificates/make-certificates.js'
+import {
+  type CertificateRequest,
+  type IssuedCertificate,
+  issueCertificate,
+  makeCertificates
+} from '../../../plugins/tls/certificates/make-certificates.js'
 import { checkTlsFiles } from '../../../plugins/tls/index.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
@@ -13,8 +18,19 @@ import { missingProgram } from '../../support/client-checks.js'
 import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.js'
 
 const ssl = 'axoniq.axonserver.ssl'
+const authority = new TestAuthority(t.testdir())
+const node = authority.issue()
 
+/** Creates a directory with `ca.pem`, `node.pem` and `node.key`, and returns a function that starts TLS there. */
 function readerIn(t: Test, directory = t.testdir()) {
+  const write = (name: string, { certificate, key }: IssuedCertificate) => {
+    writeFileSync(join(directory, `${name}.pem`), certificate)
+    writeFileSync(join(directory, `${name}.key`), key)
+  }
+  const issue = (name: string, changes?: Partial<CertificateRequest>) =>
+    write(name, authority.issue({ name, ...changes }))
+  write('ca', authority.issued)
+  write('node', node)
   const warnings: string[] = []
   const log = { ...silentLogger, warn: (...args: unknown[]) => void warnings.push(String(args.at(-1))) }
   const start = async (properties: Readonly<Record<string, string | boolean>>) => {
@@ -23,7 +39,7 @@ function readerIn(t: Test, directory = t.testdir()) {
     await ports.start(portConfigs(settings))
     return ports
   }
-  return { directory, warnings, start, authority: new TestAuthority(directory) }
+  return { directory, warnings, start, issue }
 }
 
 /** Returns the properties that enable TLS for clients and nodes with these two files. */
@@ -36,29 +52,27 @@ const grpc = (chain: string, key: string) => ({
 t.test(
   'refuses to start with an unusable file, and reports the file, property, reason and remedy',
   async t => {
-    const { directory, authority, start } = readerIn(t)
-    authority.write('good')
-    authority.write('other')
-    authority.write('old', past)
-    authority.write('young', future)
-    authority.write('client', { use: 'client' })
+    const { directory, issue, start } = readerIn(t)
+    issue('other')
+    issue('old', past)
+    issue('young', future)
+    issue('client', { use: 'client' })
     const file = (name: string, content: string) => writeFileSync(join(directory, name), content)
     file('empty.pem', '')
     file('text.pem', 'hello')
     file('corrupt.pem', authority.issued.certificate.replace(/\n[^-]{10}/, '\nAAAAAAAAAA'))
     file('corrupt.key', '-----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY-----\n')
-    const good = authority.issue()
-    file('reversed.pem', authority.issued.certificate + good.certificate)
-    file('reversed.key', good.key)
-    const rsa = forge.pki.privateKeyFromPem(good.key)
+    file('reversed.pem', authority.issued.certificate + node.certificate)
+    file('reversed.key', node.key)
+    const rsa = forge.pki.privateKeyFromPem(node.key)
     file('encrypted.key', forge.pki.encryptRsaPrivateKey(rsa, 'secret', { algorithm: 'aes256' }))
 
     const cases: readonly [what: string, chain: string, key: string, message: RegExp][] = [
       [
         'the key of another certificate',
-        'good.pem',
+        'node.pem',
         'other.key',
-        /other\.key \(.*private-key-file\) does not match the certificate in .*good\.pem .* Specify the key/
+        /other\.key \(.*private-key-file\) does not match the certificate in .*node\.pem .* Specify the key/
       ],
       [
         'an expired certificate',
@@ -78,19 +92,19 @@ t.test(
         'client.key',
         /client\.pem .*does not allow server authentication.*serverAuth/
       ],
-      ['a missing file', 'none.pem', 'good.key', /none\.pem .*does not exist\. Check .*cert-chain-file/],
-      ['a directory', '.', 'good.key', /is a directory/],
-      ['an empty file', 'empty.pem', 'good.key', /empty\.pem .*is empty/],
-      ['a file that is not PEM', 'text.pem', 'good.key', /text\.pem .*no PEM certificate/],
-      ['a corrupt certificate', 'corrupt.pem', 'good.key', /corrupt\.pem .*cannot be parsed/],
+      ['a missing file', 'none.pem', 'node.key', /none\.pem .*does not exist\. Check .*cert-chain-file/],
+      ['a directory', '.', 'node.key', /is a directory/],
+      ['an empty file', 'empty.pem', 'node.key', /empty\.pem .*is empty/],
+      ['a file that is not PEM', 'text.pem', 'node.key', /text\.pem .*no PEM certificate/],
+      ['a corrupt certificate', 'corrupt.pem', 'node.key', /corrupt\.pem .*cannot be parsed/],
       [
         'a certificate instead of the key',
-        'good.pem',
-        'good.pem',
-        /good\.pem \(.*private-key-file\) contains no PEM private key/
+        'node.pem',
+        'node.pem',
+        /node\.pem \(.*private-key-file\) contains no PEM private key/
       ],
-      ['a corrupt key', 'good.pem', 'corrupt.key', /corrupt\.key .*cannot be parsed/],
-      ['an encrypted key', 'good.pem', 'encrypted.key', /encrypted\.key .*is encrypted.*openssl pkey/],
+      ['a corrupt key', 'node.pem', 'corrupt.key', /corrupt\.key .*cannot be parsed/],
+      ['an encrypted key', 'node.pem', 'encrypted.key', /encrypted\.key .*is encrypted.*openssl pkey/],
       [
         'a chain in the wrong order',
         'reversed.pem',
@@ -101,16 +115,15 @@ t.test(
     for (const [what, chain, key, message] of cases)
       await t.rejects(start(grpc(chain, key)), { message }, what)
 
-    await start(grpc('good.pem', 'good.key'))
+    await start(grpc('node.pem', 'node.key'))
   }
 )
 
 t.test('names an unreadable file in the error', async t => {
-  const { directory, authority, start } = readerIn(t, unprivilegedDirectory(t))
-  authority.write('good')
+  const { directory, start } = readerIn(t, unprivilegedDirectory(t))
   writeFileSync(join(directory, 'secret.key'), 'x', { mode: 0o000 })
   await t.rejects(
-    unprivileged(directory, () => start(grpc('good.pem', 'secret.key'))),
+    unprivileged(directory, () => start(grpc('node.pem', 'secret.key'))),
     {
       message: /secret\.key .*is not readable by this user/
     }
@@ -118,8 +131,7 @@ t.test('names an unreadable file in the error', async t => {
 })
 
 t.test('rejects incomplete settings and names the missing property', async t => {
-  const { authority, start } = readerIn(t)
-  authority.write('node')
+  const { issue, start } = readerIn(t)
   const pair = grpc('node.pem', 'node.key')
   await t.rejects(start({ [`${ssl}.enabled`]: true }), { message: /ssl\.enabled requires .*cert-chain-file/ })
   await t.rejects(start({ ...pair, [`${ssl}.client-auth`]: 'require' }), {
@@ -135,7 +147,7 @@ t.test('rejects incomplete settings and names the missing property', async t => 
   await t.rejects(start({ 'server.ssl.key-store': 'a.jks', 'server.ssl.key-store-type': 'JKS' }), {
     message: /only PKCS12 .*keytool/
   })
-  authority.write('internal')
+  issue('internal')
   await t.rejects(start({ ...pair, [`${ssl}.internal-cert-chain-file`]: 'internal.pem' }), {
     message: /node\.key .*does not match the certificate in .*internal\.pem .*internal-private-key-file/
   })
@@ -154,10 +166,8 @@ t.test('rejects incomplete settings and names the missing property', async t => 
 })
 
 t.test('rejects a server-only certificate, as issued by public CAs, for mTLS between nodes', async t => {
-  const { directory, authority, start } = readerIn(t)
-  const { certificate, key } = authority.issue({ use: 'server' })
-  writeFileSync(join(directory, 'public.pem'), certificate)
-  writeFileSync(join(directory, 'public.key'), key)
+  const { issue, start } = readerIn(t)
+  issue('public', { use: 'server' })
   const pair = grpc('public.pem', 'public.key')
   await start(pair)
   const mutual = {
@@ -170,15 +180,15 @@ t.test('rejects a server-only certificate, as issued by public CAs, for mTLS bet
 })
 
 t.test("warns if the certificate does not include the node's host name, and gives both names", async t => {
-  const { authority, warnings, start } = readerIn(t)
-  authority.write('node', { hosts: ['node.example.com'] })
+  const { issue, warnings, start } = readerIn(t)
+  issue('node', { hosts: ['node.example.com'] })
   await start(grpc('node.pem', 'node.key'))
   t.match(warnings[0], /for node\.example\.com, but this node advertises localhost/)
 })
 
 t.test('HTTP accepts PKCS#12 files with old and new ciphers, and finds the key by its alias', async t => {
-  const { directory, authority, start } = readerIn(t)
-  const { certificate, key } = authority.issue({ name: 'http' })
+  const { directory, start } = readerIn(t)
+  const { certificate, key } = node
   const { pki, pkcs12, asn1 } = forge
   const chain = [certificate, authority.issued.certificate].map(pem => pki.certificateFromPem(pem))
   for (const algorithm of ['3des', 'aes256'] as const) {
@@ -222,9 +232,8 @@ t.test(
 )
 
 t.test('config check reports certificate expiry dates and problems', async t => {
-  const { directory, authority } = readerIn(t)
-  authority.write('node')
-  authority.write('brief', { days: 10, nowMs: Date.now() - 9 * 24 * 60 * 60_000 })
+  const { directory, issue } = readerIn(t)
+  issue('brief', { days: 10, nowMs: Date.now() - 9 * 24 * 60 * 60_000 })
   const check = (name: string) =>
     checkTlsFiles(
       createSettings(
@@ -244,12 +253,10 @@ t.test('config check reports certificate expiry dates and problems', async t => 
 t.test(
   'reports expired CAs, a chain that is out of order, and keys that are weak or do not match',
   async t => {
-    const { directory, authority, warnings, start } = readerIn(t)
+    const { directory, warnings, start } = readerIn(t)
     const file = (name: string, content: string) => writeFileSync(join(directory, name), content, 'binary')
-    const node = authority.issue()
     const expired = issueCertificate({ name: 'Old CA', hosts: [], use: 'authority', ...past })
     file('node.pem', node.certificate + expired.certificate)
-    file('node.key', node.key)
     file('expired.pem', expired.certificate)
     await start(grpc('node.pem', 'node.key'))
     t.match(warnings, [/for Old CA that expired on/, /issued by Authority ca, but the next .* is for Old CA/])

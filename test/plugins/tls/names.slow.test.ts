@@ -36,7 +36,9 @@ function certificate(t: Test, subject: string, alternativeNames = ''): X509Certi
   const options = [
     '-x509',
     '-newkey',
-    'rsa:2048',
+    'ec',
+    '-pkeyopt',
+    'ec_paramgen_curve:prime256v1',
     '-nodes',
     '-keyout',
     '/dev/null',

@@ -12,29 +12,30 @@ const ssl = 'axoniq.axonserver.ssl'
 const host = '127.0.0.1'
 const path = '/test.Service/Echo'
 let incarnations = 0
+const directory = t.testdir()
+const authority = new TestAuthority(directory)
+const valid = authority.write('valid', { hosts: [host] })
 
 interface Changes {
-  readonly name?: string
-  readonly authority?: TestAuthority
+  readonly files?: typeof valid
   readonly trusts?: TestAuthority
-  readonly hosts?: readonly string[]
   readonly clientAuth?: 'none' | 'require'
   readonly isPlain?: boolean
 }
 
-/** Starts a node with its own certificate, listening on an address that the certificate is expected to include. */
-async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
-  const { name = `node-${++incarnations}`, hosts = [host], clientAuth = 'require', isPlain = false } = changes
+/** Starts a node that listens on an address that its certificate is expected to include. */
+async function start(t: Test, changes: Changes = {}) {
+  const { files = valid, trusts = authority, clientAuth = 'require', isPlain = false } = changes
+  const name = `node-${++incarnations}`
   const warnings: string[] = []
   const warn = (...args: unknown[]) => void warnings.push(JSON.stringify(args))
   const log = { ...silentLogger, warn }
-  const files = (changes.authority ?? authority).write(name, { hosts })
   const settings = createSettings({
     'axoniq.axonserver.hostname': 'localhost',
     [`${ssl}.enabled`]: !isPlain,
     [`${ssl}.cert-chain-file`]: files.certificate,
     [`${ssl}.private-key-file`]: files.key,
-    [`${ssl}.internal-trust-manager-file`]: (changes.trusts ?? authority).file,
+    [`${ssl}.internal-trust-manager-file`]: trusts.file,
     [`${ssl}.internal-client-auth`]: clientAuth
   })
   const tls = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
@@ -62,24 +63,18 @@ async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
 }
 
 t.test('nodes with certificates from the same CA can communicate', async t => {
-  const authority = new TestAuthority(t.testdir())
   for (const clientAuth of ['none', 'require'] as const) {
-    const [a, b] = await Promise.all([
-      start(t, authority, { clientAuth }),
-      start(t, authority, { clientAuth })
-    ])
+    const [a, b] = await Promise.all([start(t, { clientAuth }), start(t, { clientAuth })])
     t.equal(await a.call(b), 'hello')
     t.equal(await b.call(a), 'hello')
   }
 })
 
 t.test('a rejected node is told why, and its peer logs the reason', async t => {
-  const directory = t.testdir()
-  const authority = new TestAuthority(directory)
   const foreign = new TestAuthority(directory, 'foreign')
-  const node = await start(t, authority)
+  const node = await start(t)
 
-  const misnamed = await start(t, authority, { hosts: ['other.example.com'] })
+  const misnamed = await start(t, { files: authority.write('misnamed', { hosts: ['other.example.com'] }) })
   t.match(
     await node.call(misnamed),
     /127\.0\.0\.1 presented a certificate for other\.example\.com.*internal-hostname/
@@ -89,14 +84,14 @@ t.test('a rejected node is told why, and its peer logs the reason', async t => {
     node.warnings.some(line => /is not valid for 127\.0\.0\.1/.test(line))
   )
 
-  const untrusted = await start(t, authority, { authority: foreign })
+  const untrusted = await start(t, { files: foreign.write('untrusted', { hosts: [host] }) })
   t.match(await node.call(untrusted), /CA is not in .*ca\.pem/)
   t.match(await untrusted.call(node), /was rejected .*its CA is not in .*ca\.pem/)
 
-  const easy = await start(t, authority, { clientAuth: 'none' })
+  const easy = await start(t, { clientAuth: 'none' })
   t.equal(await easy.call(node), 'hello', 'nodes present their certificate even if they do not require one')
 
-  const distrustful = await start(t, authority, { trusts: foreign })
+  const distrustful = await start(t, { trusts: foreign })
   t.match(await distrustful.call(node), /CA is not in .*foreign\.pem/)
   await until('the node logs a warning', () =>
     node.warnings.some(line => /possibly because it rejected this server's certificate/.test(line))
@@ -104,8 +99,7 @@ t.test('a rejected node is told why, and its peer logs the reason', async t => {
 })
 
 t.test('a connection with TLS on only one side fails with an explanation', async t => {
-  const authority = new TestAuthority(t.testdir())
-  const [node, plain] = await Promise.all([start(t, authority), start(t, authority, { isPlain: true })])
+  const [node, plain] = await Promise.all([start(t), start(t, { isPlain: true })])
   t.match(await node.call(plain), /does not use TLS.* on all nodes/)
   t.match(await plain.call(node), /If the peer uses TLS, set .*ssl\.enabled on this node too/)
   await until('the node with TLS logs the failure', () =>

@@ -5,7 +5,7 @@ import { type Agent, get as getHttps, type RequestOptions } from 'node:https'
 import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { issueCertificate } from '../../../plugins/tls/certificates/make-certificates.js'
 import tls from '../../../plugins/tls/index.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
@@ -18,14 +18,11 @@ import { eventually } from '../grpc/fixture.js'
 import { listener, textRoute } from '../rest/fixtures.js'
 
 const ssl = 'axoniq.axonserver.ssl'
+const authority = new TestAuthority(t.testdir())
+const { certificate, key } = authority.write('node')
+const application = authority.issue({ name: 'app', use: 'client' })
 
-async function portsOf(
-  t: Test,
-  changes: Readonly<Record<string, string | number | boolean>> = {},
-  directory = t.testdir()
-) {
-  const authority = new TestAuthority(directory)
-  const { certificate, key } = authority.write('node')
+async function portsOf(changes: Readonly<Record<string, string | number | boolean>> = {}) {
   const properties = {
     'axoniq.axonserver.hostname': 'localhost',
     [`${ssl}.enabled`]: true,
@@ -42,7 +39,7 @@ async function portsOf(
   const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) }
   const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
   await ports.start(portConfigs(createSettings(properties)))
-  return { authority, ports, warnings }
+  return { ports, warnings }
 }
 
 function read(options: RequestOptions): Promise<string> {
@@ -54,7 +51,7 @@ function read(options: RequestOptions): Promise<string> {
 }
 
 t.test('HTTP requires a client certificate if configured, but the actuator port never does', async t => {
-  const { authority, ports } = await portsOf(t, {
+  const { ports } = await portsOf({
     'server.ssl.client-auth': 'need',
     'management.server.port': 9
   })
@@ -65,7 +62,7 @@ t.test('HTTP requires a client certificate if configured, but the actuator port 
   }
   const [http, actuator] = [await serve('http'), await serve('actuator')]
   const ca = authority.issued.certificate
-  const { certificate: cert, key } = authority.issue({ name: 'app', use: 'client' })
+  const { certificate: cert, key } = application
   t.equal(await read({ port: http, ca, cert, key }), 'here')
   t.equal(await read({ port: http, ca }), 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED')
   t.equal(await read({ port: actuator, ca }), 'here')
@@ -75,7 +72,7 @@ t.test('HTTP requires a client certificate if configured, but the actuator port 
 })
 
 t.test('logs the correct port when an HTTP/2-only client connects to the HTTP port', async t => {
-  const { ports, warnings } = await portsOf(t)
+  const { ports, warnings } = await portsOf()
   const http = listener(t, { tls: ports.port('http') })
   await http.listen([])
   await once(connect({ host: '127.0.0.1', port: http.port, ALPNProtocols: ['h2'] }), 'error')
@@ -84,7 +81,7 @@ t.test('logs the correct port when an HTTP/2-only client connects to the HTTP po
 })
 
 t.test('an optional client certificate must be valid if it is presented', async t => {
-  const { authority, ports } = await portsOf(t, { [`${ssl}.client-auth`]: 'optional' })
+  const { ports } = await portsOf({ [`${ssl}.client-auth`]: 'optional' })
   const accepted: Socket[] = []
   const connections = new TcpListener({
     port: 0,
@@ -105,18 +102,16 @@ t.test('an optional client certificate must be valid if it is presented', async 
     await once(socket, 'close')
     return text
   }
-  const own = authority.issue({ use: 'client' })
   const foreign = new TestAuthority(t.testdir(), 'foreign').issue({ use: 'client' })
   t.equal(await hello({}), 'hello')
-  t.equal(await hello({ cert: own.certificate, key: own.key }), 'hello')
+  t.equal(await hello({ cert: application.certificate, key: application.key }), 'hello')
   t.equal(await hello({ cert: foreign.certificate, key: foreign.key }), '')
   t.equal(accepted.length, 2)
 })
 
 t.test('trusting only the issuing CA is sufficient, even after a renewal', async t => {
   const directory = t.testdir()
-  const root = new TestAuthority(directory, 'root')
-  const issuing = root.issue({ name: 'Issuing', use: 'authority' })
+  const issuing = authority.issue({ name: 'Issuing', use: 'authority' })
   const write = (file: string, text: string) => {
     writeFileSync(join(directory, file), text)
     return join(directory, file)
@@ -135,7 +130,7 @@ t.test('trusting only the issuing CA is sufficient, even after a renewal', async
     [`${ssl}.internal-client-auth`]: 'require',
     [`${ssl}.client-auth`]: 'require'
   }
-  const { ports } = await portsOf(t, files, directory)
+  const { ports } = await portsOf(files)
   const client = issueCertificate({ ...request, name: 'app', hosts: [], use: 'client' }, issuing)
   const shown = { cert: client.certificate, key: client.key }
   const trusting = { ca: issuing.certificate, allowPartialTrustChain: true }
@@ -173,7 +168,7 @@ t.test('trusting only the issuing CA is sufficient, even after a renewal', async
 })
 
 t.test('rejects a node without a certificate, even if it resumes a session', async t => {
-  const { authority, ports } = await portsOf(t, { [`${ssl}.internal-client-auth`]: 'require' })
+  const { ports } = await portsOf({ [`${ssl}.internal-client-auth`]: 'require' })
   const refusals: (string | undefined)[] = []
   const connections = new TcpListener({
     port: 0,
@@ -209,7 +204,7 @@ t.test('rejects a node without a certificate, even if it resumes a session', asy
 })
 
 t.test('closes connections that start no handshake, to free capacity for others', async t => {
-  const { authority, ports } = await portsOf(t)
+  const { ports } = await portsOf()
   let accepted = 0
   const connections = new TcpListener({
     port: 0,
@@ -237,7 +232,6 @@ t.test('closes connections that start no handshake, to free capacity for others'
   const node = ports.connect({ host: '127.0.0.1', port: connections.port })
   await once(node, 'secureConnect')
   await eventually(() => accepted === 1, 'a node is accepted')
-  t.ok(authority)
 })
 
 t.test('TLS is off by default, and a port that requires TLS refuses to start without it', async t => {

@@ -14,11 +14,14 @@ import { eventually, frame, recorder, request, serve } from '../grpc/fixture.js'
 import { listener } from '../rest/fixtures.js'
 
 const ssl = 'axoniq.axonserver.ssl'
+const directory = t.testdir()
+const authority = new TestAuthority(directory)
+const first = authority.issue({ name: 'first' })
 
+/** Resets the files, and serves them on a gRPC port. */
 async function served(t: Test, properties: Readonly<Record<string, string>> = {}) {
-  const directory = t.testdir()
-  const authority = new TestAuthority(directory)
-  authority.write('node', { name: 'first' })
+  writeFileSync(join(directory, 'node.pem'), first.certificate)
+  writeFileSync(join(directory, 'node.key'), first.key)
   copyFileSync(authority.file, join(directory, 'clients.pem'))
   const logLines: string[] = []
   const note = (...args: unknown[]) => void logLines.push(args.map(arg => JSON.stringify(arg)).join(' '))
@@ -60,11 +63,11 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
       socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
       socket.once('close', () => resolve('closed'))
     })
-  return { directory, authority, ports, said: logLines, server, options, shown }
+  return { ports, logLines, server, options, shown }
 }
 
 t.test('serves renewed certificates without a restart, and open streams continue', async t => {
-  const { directory, authority, ports, said: logLines, server, options, shown } = await served(t)
+  const { ports, logLines, server, options, shown } = await served(t)
   const session = connectHttp2(`https://127.0.0.1:${server.port}`, { ca: options.ca })
   t.teardown(() => session.destroy())
   const stream = request(session, '/test.Service/Echo')
@@ -114,12 +117,7 @@ t.test('renewed certificates are served on every address of localhost', async t 
   t.teardown(() => {
     dns.lookup = lookup
   })
-  const {
-    authority,
-    ports,
-    said: logLines,
-    options
-  } = await served(t, {
+  const { ports, logLines, options } = await served(t, {
     'server.ssl.certificate': 'node.pem',
     'server.ssl.certificate-private-key': 'node.key'
   })
@@ -144,11 +142,7 @@ t.test('renewed certificates are served on every address of localhost', async t 
 
 t.test('also reports a CA that expires soon', async t => {
   const day = 24 * 60 * 60_000
-  const {
-    directory,
-    ports,
-    said: logLines
-  } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
+  const { ports, logLines } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
   const health = tlsHealth(ports, systemClock)
   t.match(await health.check(), { status: 'UP' })
   const old = issueCertificate({
@@ -170,7 +164,7 @@ t.test(
   'an expired CA in the chain is critical, although the certificate and another CA are valid',
   async t => {
     const day = 24 * 60 * 60_000
-    const { directory, authority, ports } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
+    const { ports } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
     const other = issueCertificate({
       name: 'Other',
       hosts: [],
@@ -193,7 +187,7 @@ t.test(
 
 t.test('reports an intermediate certificate that expires before the certificate and its root', async t => {
   const day = 24 * 60 * 60_000
-  const { directory, authority, ports } = await served(t)
+  const { ports } = await served(t)
   const intermediate = authority.issue({
     name: 'Intermediate',
     use: 'authority',
@@ -220,13 +214,7 @@ t.test('reports an intermediate certificate that expires before the certificate 
 })
 
 t.test('the CA for client certificates can be replaced without a restart', async t => {
-  const {
-    directory,
-    authority,
-    ports,
-    said: logLines,
-    shown
-  } = await served(t, {
+  const { ports, logLines, shown } = await served(t, {
     [`${ssl}.client-auth`]: 'require',
     [`${ssl}.trust-manager-file`]: 'clients.pem'
   })
