@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { runMyelin, until } from '../../support/cluster-processes.js'
+import { until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { call } from '../rest/http-client.js'
@@ -32,11 +33,9 @@ t.test(
       t.teardown(() => client.close())
       return client
     }
-    const status = async () => (await runMyelin(['status', '-S', server.url], server.directory)).output
-
-    const headers = {
-      'AxonIQ-Access-Token': readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
-    }
+    const systemToken = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
+    const status = async () => (await runInProcess(['status', '-S', server.url, '-t', systemToken])).output
+    const headers = { 'AxonIQ-Access-Token': systemToken }
     const asSystem = (path: string) => call(server.url + path, 'GET', { headers })
     const ann = { userName: 'ann', password: 'secret', roles: ['MONITOR@default'] }
     await call(`${server.url}/v1/users`, 'POST', {
