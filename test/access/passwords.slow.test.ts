@@ -1,5 +1,6 @@
 import t from 'tap'
 import { PasswordHasher } from '../../src/access/index.js'
+import { cheapPasswordHash } from '../support/access-control.js'
 
 t.test('hashes each password with its own salt', async t => {
   const passwords = new PasswordHasher()
@@ -13,10 +14,11 @@ t.test('hashes each password with its own salt', async t => {
 
 t.test('limits queued password checks, because they share the thread pool with the journal', async t => {
   const passwords = new PasswordHasher()
-  const checks = Array.from({ length: 16 }, () => passwords.verify('x', undefined))
+  const stored = cheapPasswordHash('x')
+  const checks = Array.from({ length: 16 }, () => passwords.verify('x', stored))
   await t.rejects(passwords.verify('x', undefined), { code: 'AXONIQ-1900' })
   await Promise.all(checks)
   t.equal(passwords.waiting, 0)
-  t.equal(await passwords.verify('x', undefined), false)
+  t.equal(await passwords.verify('x', stored), true)
   await t.rejects(async () => passwords.verify('x'.repeat(1025), undefined), { code: 'AXONIQ-2311' })
 })

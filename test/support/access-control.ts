@@ -1,3 +1,4 @@
+import { scryptSync } from 'node:crypto'
 import {
   AccessControl,
   type AccessControlOptions,
@@ -8,6 +9,12 @@ import {
   parseGrants
 } from '../../src/access/index.js'
 import { silentLogger, systemClock } from '../../src/kernel/index.js'
+
+/** Returns a stored password with scrypt's lowest cost. `PasswordHasher` takes the cost from the hash, so it verifies this one at once. */
+export function cheapPasswordHash(password: string): string {
+  const key = scryptSync(password, 'salt', 32, { N: 2, r: 1, p: 1 })
+  return `scrypt$2$1$1$${btoa('salt')}$${key.toString('base64')}`
+}
 
 /** Creates the real access control, enabled. `applications` maps each application's name to its roles; the name is also its token. */
 export function accessControl(

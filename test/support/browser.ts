@@ -46,7 +46,9 @@ export class Tab {
   /** Waits for a text to appear. On timeout, rejects with what the page shows instead. */
   async shows(expected: string | RegExp): Promise<void> {
     const isShown =
-      typeof expected === 'string' ? `${TEXT}.includes(${JSON.stringify(expected)})` : `${expected}.test(${TEXT})`
+      typeof expected === 'string'
+        ? `${TEXT}.includes(${JSON.stringify(expected)})`
+        : `${expected}.test(${TEXT})`
     // The page polls for a second at a time, because a call into the browser costs far more than the check. A navigation rejects the call.
     const watch = `(async () => {
       for (let polls = 0; polls < 20; polls++) {

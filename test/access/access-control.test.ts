@@ -11,6 +11,7 @@ import {
 } from '../../src/access/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { Identity, ServerError } from '../../src/wire/index.js'
+import { cheapPasswordHash } from '../support/access-control.js'
 
 const TOKEN = 'a-token-that-is-long-enough'
 const contexts = new Set(['_admin', 'orders', 'bills'])
@@ -106,19 +107,19 @@ t.test('terminates calls whose caller loses the required role, and leaves other 
 
 t.test('users log in with their password, and wrong passwords delay further attempts', async t => {
   const { control, change, passwords } = controlWith(EMPTY_ACCESS_STATE)
-  const password = await passwords.hash('secret')
+  const password = cheapPasswordHash('secret')
   change({ kind: 'saveUser', user: { name: 'ann', password, grants: parseGrants(['ADMIN']) } })
   const identity = await control.login('ann', 'secret', 'here')
   control.check(identity, 'CREATE_CONTEXT', undefined)
-  const before = performance.now()
+  const verifications = t.capture(passwords, 'verify', passwords.verify)
   for (let i = 0; i < 1000; i++) await control.login('ann', 'secret', 'here')
-  t.equal(passwords.waiting, 0, `1000 further logins took ${Math.round(performance.now() - before)} ms`)
+  t.equal(verifications().length, 0, 'further logins use the cache')
   change({ kind: 'saveUser', user: { name: 'ann', grants: [] } })
   t.throws(() => control.check(identity, 'CREATE_CONTEXT', undefined), { code: 'AXONIQ-1001' })
   t.equal((await control.login('ann', 'secret', 'here')).name, 'ann', 'the password is unchanged')
   const loggedIn = await control.login('ann', 'secret', 'here')
   t.ok(control.may(loggedIn, 'AUTHENTICATED', undefined))
-  const user = { name: 'ann', password: await passwords.hash('other'), grants: [] }
+  const user = { name: 'ann', password: cheapPasswordHash('other'), grants: [] }
   change({ kind: 'saveUser', user })
   t.notOk(
     control.may(loggedIn, 'AUTHENTICATED', undefined),
@@ -151,8 +152,8 @@ t.test('users log in with their password, and wrong passwords delay further atte
 })
 
 t.test('concurrent logins cannot bypass the backoff', async t => {
-  const { control, change, passwords, clock } = controlWith(EMPTY_ACCESS_STATE)
-  change({ kind: 'saveUser', user: { name: 'ann', password: await passwords.hash('secret'), grants: [] } })
+  const { control, change, clock } = controlWith(EMPTY_ACCESS_STATE)
+  change({ kind: 'saveUser', user: { name: 'ann', password: cheapPasswordHash('secret'), grants: [] } })
   for (let i = 0; i < 6; i++)
     await t.rejects(control.login('ann', 'wrong', 'there'), { message: /Invalid user name or password/ })
   clock.advance(1_000)
