@@ -9,6 +9,7 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
   const tab = await Tab.open(t)
   const { page } = tab
   const server = await testServer(t, {
+    plugins: ['webhook'],
     properties: {
       'axoniq.axonserver.name': 'axonserver-0.axonserver.production',
       'axoniq.axonserver.accesscontrol.enabled': true,
@@ -24,10 +25,10 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     Authorization: `Basic ${btoa(`${name}:${password}`)}`
   })
   const bearer = (token: string) => ({ 'AxonIQ-Access-Token': token })
-  const logIn = async (name: string, password: string) => {
+  const logIn = async (name: string, password: string, view = 'users') => {
     await page.goto('about:blank')
     await page.context().clearCookies()
-    await page.goto(`${server.url}/#users`)
+    await page.goto(`${server.url}/#${view}`)
     await field('User name').fill(name)
     await field('Password').fill(password)
     await page.keyboard.press('Enter')
@@ -156,8 +157,30 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     t.equal(await statusFor(basic('bob', 'first'), '/internal/dashboard/nodes'), 403)
   })
 
+  await t.test('the Plugins page offers only what the user may do', async t => {
+    const actions = () => page.getByRole('main').getByRole('button').allTextContents()
+    await server.run('configure-plugin', '-p', 'webhook', '-prop', 'url=https://shop.example')
+    await tab.go('plugins')
+    await tab.shows('default Inactive')
+    t.same(await actions(), [], 'VIEW_CONFIGURATION')
+
+    await server.run('register-user', '-u', 'tenant', '-p', 'secret', '-r', 'CONTEXT_ADMIN@default')
+    await logIn('tenant', 'secret', 'plugins')
+    await page.getByRole('alert').waitFor()
+    t.notMatch(await page.getByRole('navigation').textContent(), 'Plugins')
+    const refused = await page.request.post(`${server.url}/v1/plugins/configuration`, {
+      data: { name: 'webhook', context: 'default', properties: { webhook: { url: 'http://10.0.0.1' } } }
+    })
+    t.match([refused.status(), await refused.text()], [403, /CONFIGURE_PLUGIN|ADMIN/])
+    await server.run('delete-user', '-u', 'tenant')
+
+    await logIn(ADMIN, 'secret', 'plugins')
+    await tab.shows('default Inactive')
+    t.same(await actions(), ['Configure', 'Activate', 'Unregister'])
+  })
+
   await t.test('a password is changed, and a user is deleted', async t => {
-    await logIn(ADMIN, 'secret')
+    await tab.go('users')
     await tab.button('Edit').click()
     await page.getByLabel('New password').fill('second')
     await field('Repeat the password').fill('second')

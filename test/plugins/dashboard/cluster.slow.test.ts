@@ -3,22 +3,36 @@ import { Tab, withBrowser } from '../../support/browser.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce } from '../../support/retry.js'
+import { GrpcClient } from '../messaging/grpc-fixture.js'
+
+const NODES = ['node-1', 'node-2', 'node-3']
 
 t.test('an operator creates, changes and monitors a three-node cluster', withBrowser(), async t => {
-  const cluster = new ClusterProcesses()
+  const cluster = new ClusterProcesses({ 'axoniq.axonserver.cluster.auto-balancing': 'false' })
   t.teardown(() => cluster.remove())
-  const [tab] = await Promise.all([
-    Tab.open(t),
-    ...['node-1', 'node-2', 'node-3'].map(name => cluster.start(name))
-  ])
+  const [tab] = await Promise.all([Tab.open(t), ...NODES.map(name => cluster.start(name))])
   const { page } = tab
+  const dialog = page.getByRole('dialog')
+  const inRow = (node: string, name: string) =>
+    page.getByRole('row', { name: node }).getByRole('button', { name, exact: true })
+  /** Submits the open form, retrying while it is rejected, as happens during an election. */
+  const submit = async (result: RegExp) => {
+    await until(`the form leads to ${result}`, async () => {
+      if (result.test(await tab.text())) return true
+      await page.evaluate('document.querySelector("dialog[open] [type=submit]")?.click()')
+      return false
+    }).catch(() => tab.shows(result))
+    await page.keyboard.press('Escape')
+    await dialog.waitFor({ state: 'hidden' })
+  }
   const port = String((await cluster.ports('node-1')).internal)
 
   await t.test(
-    'the page initialises one node and joins another, and a third appears without a reload',
-    async () => {
+    'the page joins a node, and shows without a reload what the CLI initialises and joins',
+    async t => {
       await page.goto(cluster.server('node-1').url)
-      await tab.button('Initialise').click()
+      await tab.shows('node-1 is not in a cluster yet')
+      await cluster.run('node-1', 'init-cluster')
       await tab.shows('The cluster is healthy. 1 node, 2 contexts')
       await page.goto(cluster.server('node-3').url)
       await page.getByLabel('Host of a node').fill('localhost')
@@ -29,6 +43,7 @@ t.test('an operator creates, changes and monitors a three-node cluster', withBro
       await tab.shows(
         /The cluster is healthy\. 3 nodes.*default (?=(node-\d (Leader|Primary) ?){3})(node-\d Primary ?)*node-\d Leader ?(node-\d Primary ?)*Up to date/
       )
+      t.equal(tab.requests.filter(request => request.endsWith('main.js')).length, 2, 'once for each node')
     }
   )
 
@@ -91,29 +106,100 @@ t.test('an operator creates, changes and monitors a three-node cluster', withBro
     await tab.shows(/Last backup.* None node-2 .* ago node-3/)
   })
 
-  await t.test('one dead node degrades the cluster, and two stop it', async () => {
-    await tab.go('overview')
-    await cluster.kill('node-1')
-    await tab.shows(/Degraded: .*node-1 Not connected 0 of 2 –.*default node-1 Primary, down.*Leader/)
-    await cluster.start('node-1')
-    await tab.shows('The cluster is healthy')
-    await Promise.all([cluster.kill('node-1'), cluster.kill('node-2')])
+  await t.test(
+    'a dead node degrades the cluster, and its application is not shown as disconnected',
+    async t => {
+      const client = new GrpcClient(cluster.server('node-1').grpcPort, 'default')
+      t.teardown(() => client.close())
+      let stream: ReturnType<GrpcClient['platformStream']> | undefined
+      await until('the application is shown', async () => {
+        if (stream === undefined || stream.status !== undefined) {
+          stream = client.platformStream()
+          stream.send({
+            $case: 'register',
+            value: { clientId: 'c', componentName: 'a/b 店', tags: {}, version: '' }
+          })
+        }
+        return (await tab.text()).includes('a/b 店 Connected default node-1 1')
+      })
+      await cluster.kill('node-1')
+      await tab.shows(/Degraded: .*not counting those on node-1\..*queries per second, excluding node-1 –/)
+      await tab.shows('a/b 店 Node not reporting, last seen')
+      await tab.shows(/Degraded: .*node-1 Not connected 0 of 2 –.*default node-1 Primary, down.*Leader/)
+    }
+  )
+
+  await t.test('two dead nodes block appends, and node removal is not offered in that state', async () => {
+    await cluster.kill('node-2')
     await tab.shows(
-      /Appends to default are blocked: 2 of 3 nodes are down, since .*node-1 and node-2 are unreachable/
+      /^(?!.*Remove node-).*Appends to default are blocked: 2 of 3 nodes are down, since .*node-1 and node-2 are unreachable/
     )
   })
 
   await t.test(
     'the page shows when its own node stopped responding, and reconnects automatically',
-    async t => {
+    async () => {
       await cluster.kill('node-3')
       await tab.shows(/No response from node-3 since [\d: -]+\. The data below is from that time/)
-      await cluster.start('node-3')
+      await Promise.all(NODES.map(name => cluster.start(name)))
       await page.getByText('No response from').waitFor({ state: 'hidden' })
-      t.same(
-        tab.errors.filter(error => !error.startsWith('Failed to load resource')),
-        []
-      )
+      await tab.shows(/The cluster is healthy.*a\/b 店 Disconnected/)
     }
+  )
+
+  await t.test(
+    'a group is created, a context is added to it, and the role of a member is changed',
+    async () => {
+      await page.goto(`${cluster.server('node-1').url}/#contexts`)
+      await tab.button('New group').click()
+      await page.getByLabel('Name').fill('sales')
+      await page.getByLabel('node-2').selectOption('Not a member')
+      await page.getByLabel('node-3').selectOption('Passive backup')
+      await submit(/sales node-1 Primary ?node-3 Passive backup/)
+      await tab.button('New context').click()
+      await page.getByLabel('Name').fill('orders')
+      await dialog.getByLabel('Replication group').selectOption('sales')
+      await submit(/orders group sales/)
+      await tab.go('contexts?group=sales')
+      await inRow('node-3', 'Change role').click()
+      await dialog.getByRole('combobox').selectOption('Active backup')
+      await submit(/node-3 Active backup Connected/)
+      await cluster.settled('node-1')
+    }
+  )
+
+  await t.test('a node that is removed from _admin lists the admin nodes, and offers no changes', async t => {
+    await tab.go('contexts?group=_admin')
+    await tab.shows('_admin Replication group')
+    await inRow('node-3', 'Remove').click()
+    await page.getByLabel('Type node-3').fill('node-3')
+    await submit(/Members 2/)
+    await cluster.settled('node-1')
+    await page.goto(`${cluster.server('node-3').url}/#contexts`)
+    await tab.shows(/node-3 is not an admin node.*admin node: node-1 \(localhost:\d+\), node-2 /)
+    t.notMatch(await tab.text(), 'New context')
+  })
+
+  await t.test('the remedy buttons repair the cluster after its active backup has died', async () => {
+    await page.goto(cluster.server('node-1').url)
+    await cluster.kill('node-3')
+    await tab.button('Change the role of node-3 in sales').click()
+    await submit(/Degraded: .*node-3 Passive backup, down/)
+    await tab.button('Remove node-3').click()
+    await page.getByLabel('Type node-3').fill('node-3')
+    await submit(/The cluster is healthy\. 2 nodes/)
+  })
+
+  await t.test('a group is deleted with its contexts', async () => {
+    await tab.go('contexts?group=sales')
+    await tab.button('Delete').click()
+    await tab.shows('deleted with all their events: orders')
+    await page.getByLabel('Type sales').fill('sales')
+    await submit(/Contexts 2 .*Replication groups 2|Group sales not found/)
+  })
+
+  t.same(
+    tab.errors.filter(error => !error.startsWith('Failed to load resource')),
+    []
   )
 })
