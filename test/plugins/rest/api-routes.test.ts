@@ -2,11 +2,15 @@ import t, { type Test } from 'tap'
 import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
 import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.js'
+import { currentUserRoute } from '../../../plugins/rest/access/login-routes.js'
+import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
+import { handler } from '../../messaging/command-fixtures.js'
 import { command, commandResponse, FakeStream, messagingWith } from '../../messaging/fixtures.js'
+import { TestCluster } from '../../messaging/peers/cluster.js'
 import { queryRequest, queryResponse } from '../../messaging/query/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ErrorLog, inject, serve, textRoute } from './fixtures.js'
+import { ErrorLog, inject, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
 async function serveMessaging(t: Test) {
   const { messaging } = messagingWith()
@@ -280,4 +284,133 @@ t.test('server errors are text with a code, other errors are JSON objects, and b
   t.match(wrongMethod, { status: 405, body: { error: 'Method Not Allowed' } })
   t.equal(wrongMethod.headers.allow, 'GET, HEAD, PUT')
   t.match(await inject(app, '/thing/%zz'), { status: 400, body: { status: 400, product: 'Product' } })
+})
+
+async function serveOverview(t: Test) {
+  const { messaging } = messagingWith()
+  t.teardown(() => messaging.stop())
+  const administration = new MemoryAdministration('node-1')
+  await administration.initialise(['default', 'other'])
+  const app = await serve(t, [
+    plainNodeRoutes(administration),
+    contextRoutes(administration, { developmentMode: false }),
+    clientRoutes(messaging),
+    currentUserRoute()
+  ])
+  return { messaging, app }
+}
+
+t.test('a node describes itself with exactly the fields of the protocol', async t => {
+  const { app } = await serveOverview(t)
+  const node = {
+    name: 'node-1',
+    hostName: 'node-1.example.com',
+    grpcPort: 8124,
+    httpPort: 8024,
+    internalHostName: 'node-1',
+    grpcInternalPort: 8224
+  }
+  t.same((await inject(app, '/v1/public')).body, [{ ...node, role: 'PRIMARY', connected: true }])
+  t.same((await inject(app, '/v1/public/me')).body, {
+    ...node,
+    authentication: false,
+    clustered: true,
+    ssl: false,
+    adminNode: true,
+    developmentMode: false,
+    storageContextNames: ['default', 'other'],
+    contextNames: ['_admin', 'default', 'other'],
+    pluginsEnabled: true
+  })
+})
+
+t.test('reports the edition, the absence of a logged-in user, and the visible contexts', async t => {
+  const { app } = await serveOverview(t)
+  t.same((await inject(app, '/v1/public/license')).body, {
+    expiryDate: null,
+    edition: 'Enterprise Edition',
+    licensee: null,
+    featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
+  })
+  const user = await inject(app, '/v1/public/user')
+  t.match(user, { status: 200, text: '' })
+  t.notOk('content-type' in user.headers)
+  t.same((await inject(app, '/v1/public/visiblecontexts')).body, ['default', 'other'])
+  t.same((await inject(app, '/v1/public/visiblecontexts?includeAdmin=false')).body, ['default', 'other'])
+  t.same((await inject(app, '/v1/public/visiblecontexts?includeAdmin=true')).body, [
+    '_admin',
+    'default',
+    'other'
+  ])
+})
+
+t.test('the overview lists each component once, with its instances and contexts', async t => {
+  const { messaging, app } = await serveOverview(t)
+  for (const [context, clientId, componentName] of [
+    ['other', 'a', 'stock'],
+    ['other', 'b', 'orders'],
+    ['default', 'b', 'orders'],
+    ['default', 'c', 'orders']
+  ] as const)
+    messaging.clients.connect(context, { clientId, componentName, tags: new Map(), version: '' })
+  const connectedTo = ['node-1']
+  t.same((await inject(app, '/v1/public/overview-list')).body, [
+    { name: 'orders', instances: 3, contexts: ['default', 'other'], connectedTo },
+    { name: 'stock', instances: 1, contexts: ['other'], connectedTo }
+  ])
+  t.same((await inject(app, '/v1/public/overview-list?for-context=default')).body, [
+    { name: 'orders', instances: 2, contexts: ['default'], connectedTo }
+  ])
+})
+
+function threeNodes(t: Test) {
+  const cluster = new TestCluster(['a', 'b', 'c'])
+  const get = async (node: string, url: string) => {
+    const app = await serve(
+      t,
+      [clientRoutes, handlerRoutes].map(routes => routes(cluster.get(node)))
+    )
+    return cluster.finish(inject(app, url))
+  }
+  const connect = (node: string, clientId: string) =>
+    cluster
+      .get(node)
+      .clients.connect('default', { clientId, componentName: 'shop', tags: new Map(), version: '' })
+  return { cluster, get, connect }
+}
+
+t.test('every node lists the same clients, and counts each command once', async t => {
+  const { cluster, get, connect } = threeNodes(t)
+  connect('b', 'on b')
+  connect('a', 'on a')
+  const { stream } = handler(cluster.get('a').commands, { clientId: 'on a' })
+  cluster.network.settle()
+  for (const node of ['a', 'b', 'c'])
+    cluster
+      .get(node)
+      .commands.context('default')
+      .dispatch(command({ id: node }), () => {})
+  cluster.network.settle()
+  for (const id of ['a', 'b']) stream.respond(commandResponse(id))
+  cluster.network.settle()
+  for (const node of ['a', 'b', 'c']) {
+    const { body, headers } = await get(node, '/v1/components/clients')
+    t.match(body, [
+      { name: 'on a', axonServerNode: 'a' },
+      { name: 'on b', axonServerNode: 'b' }
+    ])
+    t.notOk(headers['myelin-silent-nodes'])
+    t.equal((await get(node, '/v1/commands/count')).body, 1)
+    t.match((await get(node, '/v1/public/command-metrics')).body, { length: 1, 0: { count: 2 } })
+    t.match((await get(node, '/v1/commands')).body, [{ proxy: node === 'a' ? null : 'a' }])
+  }
+})
+
+t.test('a list does not wait for hung nodes, and names them as missing', async t => {
+  const { cluster, connect } = threeNodes(t)
+  connect('a', 'on a')
+  const listing = cluster.get('a').activity.list('clients')
+  await yieldToEventLoop(cluster.clock)
+  cluster.clock.advance(1500)
+  t.match(await listing, { rows: [{ clientId: 'on a' }], silent: ['b', 'c'] })
 })

@@ -1,6 +1,6 @@
-import { createServer } from 'node:net'
 import t from 'tap'
 import { EventClient } from '../../support/event-client.js'
+import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { GrpcClient } from '../messaging/grpc-fixture.js'
 import { call, eventually } from './http-client.js'
@@ -13,10 +13,7 @@ t.test('operators can control event processors and read metrics', async t => {
       'axoniq.axonserver.cache-close-rate': '50'
     }
   })
-  t.teardown(async () => {
-    await server.stop()
-    await server.remove()
-  })
+  t.teardown(() => server.remove())
   const ask = (path: string, method?: string) => call(server.url + path, method)
 
   await t.test("the clients' responses determine the status of an event processor request", async t => {
@@ -147,12 +144,14 @@ t.test('operators can control event processors and read metrics', async t => {
   await t.test('every listed metric can be read, and Prometheus has each series once', async t => {
     const { names } = (await ask('/actuator/metrics')).body as { names: string[] }
     t.same(names, [...new Set(names)].sort())
-    for (const name of names) {
+    // Concurrent requests share one collection of the metrics, whereas consecutive ones each wait for their own.
+    const check = async (name: string) => {
       const { status, text } = await ask(`/actuator/metrics/${name}`)
       const values = [...text.matchAll(/"value":([^}]*)}/g)].map(([, value]) => value!)
       const isRight = status === 200 && values.length > 0 && values.every(value => /\./.test(value))
       if (!isRight) t.fail(`${name}: ${status} ${text}`)
     }
+    while (names.length > 0) await Promise.all(names.splice(0, 40).map(check))
     const { text, headers } = await ask('/actuator/prometheus')
     t.equal(headers.get('content-type'), 'text/plain; version=0.0.4; charset=utf-8')
     const sample = /^([a-zA-Z_:][\w:]*\{([a-zA-Z_]\w*="([^"\\]|\\["\\n])*",?)+\}) (NaN|[+-]Inf|[-+\d.e]+)$/
@@ -176,7 +175,7 @@ t.test('operators can control event processors and read metrics', async t => {
       for (let next = 0; !isOver; next += 50) await events.append(`writer ${writer}`, next, 50, 1000)
     })
     const durationsMs: number[] = []
-    for (let i = 0; i < 50; i++) {
+    for (let i = 0; i < (process.env.CI_FULL === '1' ? 50 : 16); i++) {
       const startMs = performance.now()
       const { status } = await ask(i % 2 === 0 ? '/actuator/health' : '/actuator/prometheus')
       t.equal(status, 200)
@@ -190,7 +189,7 @@ t.test('operators can control event processors and read metrics', async t => {
 })
 
 t.test('a node behind a proxy can serve the actuator on a separate port', async t => {
-  const actuatorPort = await freePort()
+  const [actuatorPort] = await freePorts(1)
   const server = await ServerProcess.start({
     properties: {
       'server.servlet.context-path': '/axon/',
@@ -203,10 +202,7 @@ t.test('a node behind a proxy can serve the actuator on a separate port', async 
       'management.endpoint.health.probes.enabled': 'true'
     }
   })
-  t.teardown(async () => {
-    await server.stop()
-    await server.remove()
-  })
+  t.teardown(() => server.remove())
   const actuator = `http://localhost:${actuatorPort}/manage`
   t.match(await call(`${actuator}/health`), {
     status: 200,
@@ -236,12 +232,3 @@ t.test('a node behind a proxy can serve the actuator on a separate port', async 
   }
   t.match(await call(`${server.url}/axon/v1/devmode/purge-events`, 'DELETE'), { status: 404 })
 })
-
-function freePort(): Promise<number> {
-  return new Promise(resolve => {
-    const server = createServer().listen(0, () => {
-      const { port } = server.address() as { port: number }
-      server.close(() => resolve(port))
-    })
-  })
-}

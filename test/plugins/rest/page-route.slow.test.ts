@@ -1,5 +1,6 @@
 import t from 'tap'
 import { dashboardPages } from '../../../plugins/dashboard/documents.js'
+import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { inject, serve } from './fixtures.js'
@@ -29,12 +30,45 @@ t.test('browsers get the page, and other clients get a text with a hint', async 
     })
 })
 
-t.test('a server without the dashboard explains how to add it, at startup and at /', async t => {
-  const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
-  t.teardown(() => server.remove())
-  t.match(server.output, 'add dashboard to myelin.plugins')
-  t.match(await (await fetch(server.url, { headers: browser })).text(), /is running.*add dashboard to myelin/)
+t.test('the URL has the scheme, the address and the path of the HTTP port', async t => {
+  const url = (options: object) =>
+    new HttpListener({
+      hosts: ['::', '0.0.0.0'],
+      port: 8024,
+      contextPath: '',
+      ...options
+    } as unknown as HttpListenerOptions).url('node-1')
+  t.equal(url({}), 'http://localhost:8024/')
+  t.equal(url({ tls: {} }), 'https://node-1:8024/')
+  t.equal(url({ hosts: ['10.0.0.7'], contextPath: '/axon' }), 'http://10.0.0.7:8024/axon/')
+  t.equal(url({ hosts: ['::1'] }), 'http://[::1]:8024/')
 })
+
+t.test('startup ends by printing the URL of the dashboard', async t => {
+  const properties = { 'server.address': '127.0.0.1', 'server.servlet.context-path': '/axon' }
+  const server = await ServerProcess.start({ properties })
+  t.teardown(() => server.remove())
+  await server.waitFor(/Started AxonServer.*\n.*Dashboard: .*\n/, 20_000)
+  const url = /Dashboard: (.*)/.exec(server.output)![1]!
+  t.equal(url, `http://127.0.0.1:${server.httpPort}/axon/`)
+  t.match(await (await fetch(url, { headers: { accept: 'text/html' } })).text(), '<script')
+})
+
+t.test(
+  'a server without the dashboard prints no URL, and explains how to add it, at startup and at /',
+  async t => {
+    const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
+    t.teardown(() => server.remove())
+    t.match(server.output, 'add dashboard to myelin.plugins')
+    t.match(
+      await (await fetch(server.url, { headers: browser })).text(),
+      /is running.*add dashboard to myelin/
+    )
+    await server.stop()
+    await server.waitFor(/shutting down/, 20_000)
+    t.notMatch(server.output, 'Dashboard: ')
+  }
+)
 
 t.test(
   'without access control, browsers are served only under host names that an attacker cannot own',

@@ -10,10 +10,7 @@ t.test('the access check of a request cannot be bypassed', { timeout: 60_000 }, 
   const server = await ServerProcess.start({
     properties: { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
   })
-  t.teardown(async () => {
-    await server.stop()
-    await server.remove()
-  })
+  t.teardown(() => server.remove())
   const system = readFileSync(join(server.directory, 'security', '.token'), 'utf8').trim()
   const ask = (path: string, method: string, headers: Record<string, string>, body?: object) =>
     fetch(server.url + path, {
@@ -53,7 +50,9 @@ t.test('the access check of a request cannot be bypassed', { timeout: 60_000 }, 
   await t.test('rejected requests do not flood the log', async t => {
     const before = server.output.length
     const path = `/${'x'.repeat(5000)}`
-    for (let i = 0; i < 100; i++) t.equal((await ask(path, 'POST', {})).status, 401)
+    const statuses = new Set<number>()
+    for (let i = 0; i < 100; i++) statuses.add((await ask(path, 'POST', {})).status)
+    t.same([...statuses], [401])
     for (let i = 0; i < 100; i++) await ask('/v1/public/user', 'GET', { 'AxonIQ-Access-Token': `${i}` })
     t.ok(server.output.length - before < 10_000)
   })
