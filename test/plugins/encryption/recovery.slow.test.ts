@@ -41,6 +41,9 @@ async function setUp(t: Test) {
   return { directory, url, run, activate, restartWithout, read, bobKey: bobKey! }
 }
 
+// Each test has its own node, and spends most of its time waiting for it.
+t.jobs = 2
+
 t.test('a lost journal takes the keys with it that are newer than the last checkpoint', async t => {
   const { url, activate, restartWithout, read } = await setUp(t)
   await register(url, 'eve', 'eve@example.com')

@@ -1,108 +1,19 @@
 import { randomUUID } from 'node:crypto'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import type { SubjectKey } from '../../../plugins/encryption/ciphertext.js'
 import { type ForEach, KeyStore } from '../../../plugins/encryption/key-store.js'
-import { type Client, rpcs } from '../../../src/client/index.js'
+import { rpcs } from '../../../src/client/index.js'
 import { definePlugin, type PluginState, PluginStates } from '../../../src/plugin-api.js'
-import type { TestServerOptions } from '../../../src/testing.js'
 import { TransformationState } from '../../../src/wire/generated/event.js'
 import { collect, failure, range } from '../../client/support/helpers.js'
 import { until } from '../../support/cluster-processes.js'
 import { filesWith } from '../../support/files-with.js'
 import { testServer } from '../../support/test-server.js'
 import { MASTER, OTHER_MASTER } from './fixtures.js'
+import { checkPaths, EMAIL, FIELDS, joined, json, MARKER, start, subscribed } from './server-fixture.js'
 
-const EMAIL = 'ada@plaintext.example'
-const MARKER = 'myelin.encryption'
-const FIELDS = ['Joined:$.id:$.email', 'Member:aggregate:$.email', 'Met:$.people[*].id:$.people[*].name']
-const secrets = { master: MASTER, other: OTHER_MASTER, short: 'hunter2' }
-
-async function start(t: Test, options: TestServerOptions = {}, fields = FIELDS) {
-  const server = await testServer(t, { plugins: ['encryption'], secrets, ...options })
-  await server.activate('encryption', { key: 'secret:master', fields })
-  const configure = (property: string) =>
-    server.run('configure-plugin', '-p', 'encryption', '-prop', property)
-  const pause = () => server.run('pause-plugin', '-p', 'encryption')
-  const get = async (path: string) => (await fetch(server.url + path)).text()
-  const shred = (...args: string[]) => server.run('shred', '--yes', ...args)
-  const read = (count: number) => collect(server.client.events.stream(), count)
-  return { ...server, ...server.client, configure, pause, get, shred, read }
-}
-
-const joined = (id: string, email: unknown = EMAIL) => ({ type: 'Joined', data: { id, email } })
-const json = (data: unknown) => Buffer.from(JSON.stringify(data))
-
-/** Returns the first batch of a new persistent stream. */
-async function subscribed({ events }: Client, options: { filter?: string } = {}) {
-  const stop = new AbortController()
-  const received: unknown[] = []
-  const handle = (batch: readonly { data: unknown }[]) => {
-    received.push(...batch.map(({ data }) => data))
-    stop.abort()
-  }
-  await events.subscribe(randomUUID(), handle, { ...options, signal: stop.signal })
-  return received
-}
-
-/** Checks that every path returns the email, that no file has it, and that every path returns null after shredding. */
-async function checkPaths(
-  t: Test,
-  server: Awaited<ReturnType<typeof start>>,
-  paths: Record<string, () => Promise<unknown>>
-) {
-  const check = async (expected: string) => {
-    for (const [name, read] of Object.entries(paths)) {
-      const result = await read()
-      const text = (typeof result === 'string' ? result : JSON.stringify(result)).replaceAll('\\', '')
-      const emails = new Set(Array.from(text.matchAll(/"email":([^,}]*)/g), match => match[1]))
-      t.strictSame([...emails], [expected], `${name} returns ${expected}`)
-      t.notMatch(text, MARKER)
-    }
-  }
-  await check(`"${EMAIL}"`)
-  t.strictSame(filesWith(server.directory, EMAIL), [])
-  t.not(filesWith(server.directory, '"email":"enc1:').length, 0)
-  t.match(await server.shred('7'), /^7: shredded\nEvery replica has erased/)
-  await check('null')
-  t.notMatch(JSON.stringify(server.log), EMAIL)
-}
-
-t.test('every write and read of a classic context', async t => {
-  const server = await start(t)
-  const { events, client, get } = server
-  const aggregate = (sequence: number) => ({ type: 'Member', id: '7', sequence })
-  await events.append([{ ...joined('7'), aggregate: aggregate(0), metadata: { trace: 5 } }])
-  await events.saveSnapshot({ type: 'Member', data: { email: EMAIL }, aggregate: aggregate(0) })
-  const post = (path: string, body: unknown) =>
-    fetch(server.url + path, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
-      body: json(body)
-    })
-  const payload = { type: 'Joined', revision: '', data: json(joined('7').data) }
-  t.ok((await post('/v1/events', { messages: [{ payload: { ...payload, data: `${payload.data}` } }] })).ok)
-  const event = rpcs.EventStore.AppendSnapshot.request.decode(Buffer.alloc(0))
-  const scheduled = { ...event, messageIdentifier: 'scheduled', payload }
-  await collect(client.call(rpcs.EventScheduler.ScheduleEvent, [{ instant: 0, event: scheduled }]))
-  t.strictSame((await server.read(3))[0]!.metadata, { trace: 5 })
-
-  const query = encodeURIComponent('select(payloadData)')
-  await checkPaths(t, server, {
-    stream: () => server.read(3),
-    aggregate: () => collect(events.aggregate('7')),
-    snapshot: () => collect(events.aggregate('7', { snapshot: true })),
-    'persistent stream': () => subscribed(client),
-    'REST events': () => get('/v1/events?aggregateId=7'),
-    'REST snapshots': () => get('/v1/snapshots?aggregateId=7'),
-    search: () => get(`/v1/search?query=${query}`),
-    'snapshot search': () => get(`/v1/search?querySnapshots=true&query=${query}`),
-    dashboard: async () =>
-      (await get('/internal/dashboard/events')).replace(
-        /eyJ[\w+/=]+/g,
-        data => `${Buffer.from(data, 'base64')}`
-      )
-  })
-})
+// Each test has its own node, and spends most of its time waiting for it.
+t.jobs = 3
 
 t.test('every write and read of a DCB context', async t => {
   const server = await start(t, { dcb: true }, [...FIELDS, 'Enrolled:tag.student:$.email'])

@@ -1,67 +1,9 @@
-import t, { type Test } from 'tap'
-import type { TestServerOptions } from '../../../src/testing.js'
+import t from 'tap'
 import { until } from '../../support/cluster-processes.js'
-import { testServer } from '../../support/test-server.js'
-import { KEY, TestReceiver } from './receiver-fixture.js'
+import { setUp } from './server-fixture.js'
 
-async function setUp(t: Test, options: TestServerOptions = {}) {
-  const receiver = await TestReceiver.start(t)
-  const server = await testServer(t, {
-    plugins: ['webhook'],
-    secrets: { shop: KEY, bad: 'hunter2' },
-    ...options
-  })
-  const stream = `${server.url}/v1/persistent-streams/myelin-webhook`
-  return {
-    receiver,
-    server,
-    activate: (config = {}) =>
-      server.activate('webhook', { url: receiver.url, 'signing-key': 'secret:shop', ...config }),
-    append: (...types: string[]) => server.client.events.append(types.map(type => ({ type, data: {} }))),
-    status: () => server.run('status').catch((error: Error) => error.message),
-    changeStream: async (method: string, suffix = '') => t.ok((await fetch(stream + suffix, { method })).ok),
-    hasClients: (count: number) =>
-      until(`the stream has ${count} clients`, async () =>
-        (await (await fetch(`${server.url}/actuator/metrics/myelin.streams.clients`)).text()).includes(
-          `"value":${count}`
-        )
-      )
-  }
-}
-
-t.test('payloads and metadata arrive unchanged', async t => {
-  const { receiver, server, activate } = await setUp(t)
-  const json = '{"id": 9007199254740993, "price": 1.10, "name": "Zoë 店"}'
-  const others = [
-    Buffer.from([0xff, 0, 1]),
-    Buffer.from('1}],"events":[{"position":7'),
-    Buffer.from('<a/>'),
-    Buffer.of()
-  ]
-  const aggregate = { type: 'Order', id: 'o"1', sequence: 0 }
-  const metadata = { text: 'a', count: 3, flag: true, ratio: Number.NaN, raw: Buffer.from('hi') }
-  const head = { id: 'first', type: 'Placed', version: '2', timestamp: 1234, aggregate }
-  await server.client.events.append([{ ...head, metadata, data: Buffer.from(json) }])
-  await server.client.events.append(others.map(data => ({ type: 'Other', data })))
-  await activate()
-  await receiver.hasAccepted(0, 1, 2, 3, 4)
-  const { body } = receiver.accepted[0]!
-  t.ok(
-    body.startsWith('{"context":"default","events":[{"position":0,') && body.includes(`"data":${json}}`),
-    body
-  )
-  t.strictSame(receiver.events[0], {
-    ...head,
-    position: 0,
-    isReplay: false,
-    metadata: { ...metadata, ratio: 'NaN', raw: { base64: 'aGk=' } },
-    data: JSON.parse(json)
-  })
-  t.strictSame(
-    receiver.events.slice(1).map(({ data, dataBase64 }) => [data, dataBase64]),
-    others.map(bytes => [undefined, bytes.toString('base64')])
-  )
-})
+// Each test has its own node, and spends most of its time waiting for it.
+t.jobs = 3
 
 t.test('tagged events are sent in bounded requests, and only the failed request is repeated', async t => {
   const { receiver, server, activate } = await setUp(t, { dcb: true })
@@ -167,11 +109,12 @@ t.test('an invalid configuration or key is refused, and the error does not quote
     t.notMatch(message, 'hunter2')
   }
   t.notMatch(JSON.stringify(server.log), 'hunter2')
-})
 
-t.test('a URL with a password is refused even before the key is set', async t => {
-  const { server } = await setUp(t)
   const configure = (url: string) => server.run('configure-plugin', '-p', 'webhook', '-prop', `url=${url}`)
-  await t.rejects(configure('https://ann:hunter2@shop.example'), /must not contain credentials/)
+  await t.rejects(
+    configure('https://ann:hunter2@shop.example'),
+    /must not contain credentials/,
+    'even before the key is set'
+  )
   await t.resolves(configure('https://shop.example'))
 })

@@ -7,7 +7,7 @@ import { testDirectory } from '../../support/test-directory.js'
 import { KEY, type SentEvent, TestReceiver } from './receiver-fixture.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']
-const KILLS = 3
+const KILLS = process.env.CI_FULL === '1' ? 3 : 2
 
 t.test('every event arrives in order while the leader is killed repeatedly', async t => {
   const receiver = await TestReceiver.start(t)
