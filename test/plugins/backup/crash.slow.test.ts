@@ -14,7 +14,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { BackupVolume } from './memory-backups.js'
 
-const SEEDS = 3
+const SEEDS = process.env.CI_FULL === '1' ? 3 : 1
 
 /** Durably copies a volume to a disk with a different fault seed. */
 async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<BackupVolume> {

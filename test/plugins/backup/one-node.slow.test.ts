@@ -12,6 +12,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { join, relative } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
 import type { BackupStatus } from '../../../plugins/backup/backup-status.js'
@@ -34,7 +35,8 @@ const FIRST = 'contexts/default/00000000000000000000.events'
 const EVENTS = 100
 const PROPERTIES = {
   'axoniq.axonserver.accesscontrol.enabled': 'true',
-  'axoniq.axonserver.event.segment-size': '16KB'
+  'axoniq.axonserver.event.segment-size': '16KB',
+  'myelin.backup.time-percent': '100'
 }
 
 t.test('backups of one node', async t => {
@@ -46,7 +48,8 @@ t.test('backups of one node', async t => {
       properties: { ...PROPERTIES, ...properties },
       ...(directory === join(root, 'restored') && { engine: 'classic-level' })
     })
-  let server = await start()
+  // The first backup must be slow enough to be interrupted.
+  let server = await start(at(), { 'myelin.backup.time-percent': '1' })
   t.teardown(() => server.stop('SIGKILL'))
   const send = (
     path: string,
@@ -83,12 +86,10 @@ t.test('backups of one node', async t => {
 
   await t.test('a backup resumes after the node is killed, and reuses the files already written', async t => {
     t.match(await get('/actuator/health/backup'), { status: 'UP', details: { lastBackup: 'never' } })
-    await server.stop()
-    server = await start(at(), { 'myelin.backup.time-percent': '1' })
     await send('/v1/backups', { folder: 'b/1' })
     t.equal((await send('/v1/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
-    // Busy-waits, because the backup finishes quickly.
-    for (const endMs = Date.now() + 60_000; Date.now() < endMs; )
+    // Polls far more often than `until`, because the backup finishes quickly.
+    for (const endMs = Date.now() + 60_000; Date.now() < endMs; await delay(1))
       if (statSync(at('b/1', FIRST), { throwIfNoEntry: false })?.size) break
     await server.stop('SIGKILL')
     await t.rejects(verifyCommand(at('b/1')), /is incomplete/)

@@ -3,6 +3,7 @@ import t from 'tap'
 import { Event, ScheduleEventRequest } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { allSettled, runMyelin } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { testDirectory } from '../../support/test-directory.js'
@@ -18,7 +19,8 @@ t.test('a scheduled event survives a restore and a context deletion, and is publ
   const directory = join(root, 'restored')
   let server = await ServerProcess.start({ directory: join(root, 'old') })
   t.teardown(() => server.stop('SIGKILL'))
-  const run = async (...args: string[]) => t.equal((await runMyelin([...args, '-S', server.url])).errors, '')
+  const run = async (...args: string[]) =>
+    t.equal((await runInProcess([...args, '-S', server.url])).errors, '')
   const restore = async (...args: string[]) =>
     (await runMyelin(['backup', 'restore', '../old/b', ...args], directory)).errors
   const clientOf = (context: string) => {
