@@ -1,9 +1,14 @@
+import { once } from 'node:events'
 import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
 import t from 'tap'
+import { BATCH_EVENTS_MAX } from '../../../src/cli/commands/import-export/event-log.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { encodeKeyValuePair, encodeMessage, wrapMessage } from '../../../src/wire/index.js'
-import { myelin } from '../../support/command-line.js'
+import { until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import {
   Context,
@@ -16,8 +21,9 @@ import {
 
 const directory = testDirectory(t)
 const server = await startServer(t)
-const run = (...args: string[]) => myelin(directory, ...args, '-S', server.url)
-const read = (file: string) => readFileSync(join(directory, file), 'utf8')
+const run = (...args: string[]) => runInProcess([...args, '-S', server.url])
+const at = (file: string) => join(directory, file)
+const read = (file: string) => readFileSync(at(file), 'utf8')
 const tokensOf = (text: string) =>
   text
     .split('\n')
@@ -26,8 +32,8 @@ const tokensOf = (text: string) =>
 const line = (token: number, id: string, sequence: number) =>
   JSON.stringify({ token, id: `${token}`, timestamp: 1, aggregate: { type: 'T', id, sequence } })
 const importLines = (context: string, lines: readonly string[], ...more: string[]) => {
-  writeFileSync(join(directory, `${context}.jsonl`), lines.join('\n'))
-  return run('import', '-f', `${context}.jsonl`, '-c', context, ...more)
+  writeFileSync(at(`${context}.jsonl`), lines.join('\n'))
+  return run('import', '-f', at(`${context}.jsonl`), '-c', context, ...more)
 }
 
 t.test('export, import and export again give the same bytes', async t => {
@@ -57,12 +63,12 @@ t.test('export, import and export again give the same bytes', async t => {
   )
   const mixed = await createMixedContext(t, server, 'mixed')
   for (const [name, original] of Object.entries({ classic, native, tagged, mixed })) {
-    t.has(await run('export', '-c', name, '-f', `${name}.out`), { exitCode: 0 })
-    t.match(await run('import', '-f', `${name}.out`, '-c', `${name}-copy`), {
+    t.has(await run('export', '-c', name, '-f', at(`${name}.out`)), { exitCode: 0 })
+    t.match(await run('import', '-f', at(`${name}.out`), '-c', `${name}-copy`), {
       exitCode: 0,
-      stdout: /verified \d+ events/
+      output: /verified \d+ events/
     })
-    t.equal((await run('export', '-c', `${name}-copy`)).stdout, read(`${name}.out`))
+    t.equal((await run('export', '-c', `${name}-copy`)).output, read(`${name}.out`))
     const copy = await Context.open(t, server, `${name}-copy`, original.isDcb)
     t.strictSame(await copy.views({ isExact: false }), await original.views({ isExact: false }))
   }
@@ -76,8 +82,11 @@ t.test('export, import and export again give the same bytes', async t => {
     'the copy matches the original'
   )
   t.notMatch(read('tagged.out'), 'aggregate', 'tagged events stay tagged')
-  t.equal(statSync(join(directory, 'classic.out')).mode & 0o077, 0, 'only the owner can read the file')
-  t.match(await run('export', '-c', 'native', '-f', 'classic.out'), { exitCode: 1, stderr: /already exists/ })
+  t.equal(statSync(at('classic.out')).mode & 0o077, 0, 'only the owner can read the file')
+  t.match(await run('export', '-c', 'native', '-f', at('classic.out')), {
+    exitCode: 1,
+    errors: /already exists/
+  })
 })
 
 t.test('parts of a context', async t => {
@@ -85,31 +94,31 @@ t.test('parts of a context', async t => {
   await parts.append(
     ...[0, 1, 2, 3, 4, 5].map(i => classicEvent('ab'[i % 2]!, i >> 1, { timestamp: START_MS + 60_000 * i }))
   )
-  const exported = async (...args: string[]) => (await run('export', '-c', 'parts', ...args)).stdout
+  const exported = async (...args: string[]) => (await run('export', '-c', 'parts', ...args)).output
   t.same(tokensOf(await exported('--since', '2026-03-01T12:01Z', '--until', '2026-03-01T12:03Z')), [1, 2, 3])
-  t.same(tokensOf((await run('export', '-c', 'mixed', '--tag', 'Order=b')).stdout), [3, 5, 11])
+  t.same(tokensOf((await run('export', '-c', 'mixed', '--tag', 'Order=b')).output), [3, 5, 11])
   t.equal(await exported('--since', '6'), '')
 
   const [start, rest] = [await exported('--until', '2'), await exported('--since', '3')]
   t.match(await importLines('joined', [rest]), {
     exitCode: 1,
-    stderr: /cannot keep their tokens.*starts at token 3/
+    errors: /cannot keep their tokens.*starts at token 3/
   })
   t.has(await importLines('joined', [start]), { exitCode: 0 })
-  t.match(await importLines('joined', [rest]), { exitCode: 1, stderr: /belong together.*--append/ })
+  t.match(await importLines('joined', [rest]), { exitCode: 1, errors: /belong together.*--append/ })
   t.has(await importLines('joined', [rest], '--append'), { exitCode: 0 })
-  t.equal((await run('export', '-c', 'joined')).stdout, start + rest)
+  t.equal((await run('export', '-c', 'joined')).output, start + rest)
 
   t.match(await importLines('selected', [await exported('-a', 'a')]), {
     exitCode: 1,
-    stderr: /Line 2 .*must be 1, but is 2.*--renumber/
+    errors: /Line 2 .*must be 1, but is 2.*--renumber/
   })
   t.has(await importLines('selected', [await exported('-a', 'b')], '--renumber'), { exitCode: 0 })
-  t.same(tokensOf((await run('export', '-c', 'selected', '-a', 'b')).stdout), [0, 1, 2])
-  const ofMixed = (await run('export', '-c', 'mixed', '-a', 'a')).stdout
+  t.same(tokensOf((await run('export', '-c', 'selected', '-a', 'b')).output), [0, 1, 2])
+  const ofMixed = (await run('export', '-c', 'mixed', '-a', 'a')).output
   t.match(await importLines('selected-dcb', [ofMixed], '--renumber'), {
     exitCode: 0,
-    stdout: /verified 4 events/
+    output: /verified 4 events/
   })
 })
 
@@ -117,49 +126,82 @@ t.test('a bad file stores nothing from the bad line on', async t => {
   const good = [line(0, 'a', 0), '', line(1, 'a', 1)]
   t.match(await importLines('bad', [...good, '{"token":2', line(3, 'a', 3)]), {
     exitCode: 1,
-    stderr: /Line 4 of bad.jsonl is malformed: it is not valid JSON.*Nothing was written/
+    errors: /Line 4 of .*bad.jsonl is malformed: it is not valid JSON.*Nothing was written/
   })
   t.match(await importLines('bad', [...good, line(2, 'a', 3), line(3, 'b', 0), line(4, 'b', 0)]), {
     exitCode: 1,
-    stderr:
+    errors:
       /2 of the events .*token 2: aggregate a has the sequence number 3, but 2 comes next.*token 4: .*Nothing was written/s
   })
-  t.notMatch((await run('contexts')).stdout, 'bad')
+  t.notMatch((await run('contexts')).output, 'bad')
   t.has(await importLines('bad', good), { exitCode: 0 })
   t.match(await importLines('bad', [...good, '{"token":2}', line(3, 'a', 2)]), {
     exitCode: 1,
-    stderr: /Line 4 .*id is missing.*Nothing from that line on/
+    errors: /Line 4 .*id is missing.*Nothing from that line on/
   })
   t.equal(await (await Context.open(t, server, 'bad')).head(), 2)
 })
 
+const partialOf = (file: string) => readdirSync(directory).find(name => name.startsWith(`${file}.`))
+
+/** Starts an export, and resolves once `isStalled` holds. The export gets no response from the server for as long as it does. */
+async function stalledExport(args: readonly string[], isStalled: () => boolean): Promise<RunningCommand> {
+  async function* stall(chunks: AsyncIterable<Buffer>) {
+    for await (const chunk of chunks) {
+      await until('the export may continue', () => !isStalled())
+      yield chunk
+    }
+  }
+  const proxy = createServer({ noDelay: true }, socket => {
+    const node = connect({ host: '127.0.0.1', port: server.grpcPort, noDelay: true })
+    pipeline(node, stall, socket).catch(() => {})
+    pipeline(socket, node).catch(() => {})
+  })
+  await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
+  const grpc = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const command = new RunningCommand(directory, ...args, '-S', server.url, '--grpc', grpc)
+  await command.until('it stalls', isStalled)
+  return command
+}
+
 t.test('an interrupted export resumes', async t => {
-  const count = 6000
+  const count = BATCH_EVENTS_MAX + 10
   const many = await Context.create(t, server, 'many', true)
   await many.appendTagged(
     ...Array.from({ length: count }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
   )
-  const partial = () => readdirSync(directory).find(name => name.endsWith('.partial'))
-  const args = ['export', '-c', 'many', '-f', 'many.out']
-  const command = new RunningCommand(directory, ...args, '-S', server.url)
-  await command.until('some events are written', () => partial() !== undefined && read(partial()!) !== '')
+  const partial = () => partialOf('many.out')
+  const args = ['export', '-c', 'many', '-f', at('many.out')]
+  let hasExited = false
+  const command = await stalledExport(
+    args,
+    () => !hasExited && partial() !== undefined && read(partial()!) !== ''
+  )
   t.match(await command.signal('SIGINT'), { exitCode: 1, stderr: /Interrupted. Run the same command again/ })
+  hasExited = true
   const marked = read(partial()!).replace('"name":"E"', '"name":"M"')
-  writeFileSync(join(directory, partial()!), marked)
-  truncateSync(join(directory, partial()!), marked.length - 5)
-  t.match(await run(...args), { exitCode: 0, stdout: /Exported 6,000 events/ })
+  writeFileSync(at(partial()!), marked)
+  truncateSync(at(partial()!), marked.length - 5)
+  t.match(await run(...args), { exitCode: 0, output: /Exported 2,010 events/ })
   t.same(tokensOf(read('many.out')), [...Array(count).keys()])
   t.match(read('many.out'), '"name":"M"', 'the earlier lines are kept')
   t.equal(partial(), undefined)
-
-  await Promise.all([1, 2].map(() => run('export', '-c', 'many', '-f', 'twice.out')))
-  t.equal(tokensOf(read('twice.out')).length, count, 'two exports do not write to one file')
-
-  const late = new RunningCommand(directory, 'export', '-c', 'many', '-f', 'taken.out', '-S', server.url)
-  await late.until('the export has started', () =>
-    readdirSync(directory).some(name => name.startsWith('taken.out.'))
-  )
-  writeFileSync(join(directory, 'taken.out'), 'other events')
-  t.match(await late.finished, { exitCode: 1, stderr: /was created during the export/ })
-  t.equal(read('taken.out'), 'other events')
 })
+
+t.test(
+  'an export neither shares its file with another, nor replaces one that is created meanwhile',
+  async t => {
+    const args = ['export', '-c', 'tagged', '-f', at('twice.out')]
+    const partial = () => partialOf('twice.out')
+    let isReleased = false
+    const slow = await stalledExport(args, () => !isReleased && partial() !== undefined)
+    t.has(await run(...args), { exitCode: 0 })
+    t.equal(read('twice.out'), read('tagged.out'))
+
+    writeFileSync(at('twice.out'), 'other events')
+    isReleased = true
+    t.match(await slow.finished, { exitCode: 1, stderr: /was created during the export/ })
+    t.equal(read('twice.out'), 'other events')
+    t.equal(read(partial()!), read('tagged.out'), 'its own file is complete')
+  }
+)

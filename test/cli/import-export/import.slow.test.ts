@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import { rpcs } from '../../../src/client/entry.js'
 import { until } from '../../support/cluster-processes.js'
-import { myelin } from '../../support/command-line.js'
+import { runInProcess } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import {
   Context,
@@ -34,7 +34,7 @@ const argumentsFor = (context: string, more: string[]) => [
   context,
   ...more
 ]
-const runImport = (context: string, ...more: string[]) => myelin(directory, ...argumentsFor(context, more))
+const runImport = (context: string, ...more: string[]) => runInProcess(argumentsFor(context, more))
 const startImport = (context: string, ...more: string[]) =>
   new RunningCommand(directory, ...argumentsFor(context, more))
 const targetContexts = async () =>
@@ -83,13 +83,13 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
 
   t.match(await runImport('orders', '--dry-run'), {
     exitCode: 0,
-    stdout: /704 events.*will be created.*scheduled events.*Nothing was written/s
+    output: /704 events.*will be created.*scheduled events.*Nothing was written/s
   })
   t.notOk((await targetContexts()).includes('orders'))
 
   t.match(await runImport('orders'), {
     exitCode: 0,
-    stdout:
+    output:
       /verified 704 events.*SHA-256 [\da-f]{64}.*verified 3 snapshots.*mail continues at token 17\..*To switch over.*To go back.*--from TARGET/s
   })
   const copy = await assertCopied(t, orders, 'orders')
@@ -108,7 +108,7 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
   })
   t.match(await runImport('orders'), {
     exitCode: 0,
-    stdout: /already has 704 of them.*verified 705 events.*continues at token 705/s
+    output: /already has 704 of them.*verified 705 events.*continues at token 705/s
   })
   t.strictSame(await streams(copy), await streams(orders), 'a second run moves the stream forward')
   await orders.call(rpcs.PersistentStreamService.DeleteStream, { streamId: 'mail' })
@@ -129,7 +129,7 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
   await t.resolves(copy.append(classicEvent('a', 3)), 'the aggregates continue')
   t.match(await runImport('orders'), {
     exitCode: 1,
-    stderr: /has other events: its event 705 .*Nothing was written/
+    errors: /has other events: its event 705 .*Nothing was written/
   })
 })
 
@@ -137,7 +137,7 @@ t.test('a converted context keeps the sequence numbers and tags of every form of
   const mixed = await createMixedContext(t, source, 'mixed')
   t.match(await runImport('mixed'), {
     exitCode: 0,
-    stdout: /DCB snapshots.*verified 12 events.*verified 1 snapshot/s
+    output: /DCB snapshots.*verified 12 events.*verified 1 snapshot/s
   })
   const copy = await assertCopied(t, mixed, 'mixed')
   for (const aggregateId of ['a', 'b', 'c'])
@@ -150,7 +150,7 @@ t.test('a converted context keeps the sequence numbers and tags of every form of
     sequence: 11,
     tag: [{ key: Buffer.from('Order'), value: Buffer.from('b') }]
   })
-  t.match(await runImport('mixed'), { exitCode: 0, stdout: /The tags of 1 event were updated/ })
+  t.match(await runImport('mixed'), { exitCode: 0, output: /The tags of 1 event were updated/ })
   t.strictSame((await copy.views()).tags, (await mixed.views()).tags)
 })
 
@@ -159,10 +159,10 @@ t.test('the way back copies the new events to a server that has only the public 
   const mixed = await Context.open(t, target, 'mixed', true)
   await mixed.append(classicEvent('a', 7), classicEvent('d', 0), classicEvent('a', 8))
   await mixed.appendTagged({ id: 'late', name: 'Paid', tags: ['Order=d'] })
-  t.match(await myelin(directory, ...args, 'orders,mixed'), {
+  t.match(await runInProcess([...args, 'orders,mixed']), {
     exitCode: 0,
-    stdout: /The copy is complete/,
-    stderr: /cannot be conditional/
+    output: /The copy is complete/,
+    errors: /cannot be conditional/
   })
   for (const [name, isDcb] of [
     ['orders', false],
@@ -176,29 +176,27 @@ t.test('the way back copies the new events to a server that has only the public 
 })
 
 t.test('imports that run at the same time store each event once, even without sequence numbers', async t => {
-  for (const isDcb of [false, true]) {
-    const name = `racing-${isDcb}`
-    const original = await Context.create(t, source, name, isDcb)
-    const copy = await Context.create(t, target, name, isDcb)
-    const racing = [
-      startImport(name, '--follow'),
-      startImport(name, '--follow'),
-      startImport(name, '--follow')
-    ]
-    await Promise.all(racing.map(command => command.following()))
-    // The three poll independently. A burst of many transactions makes them overlap.
-    await (isDcb
-      ? original.appendTagged(
-          ...Array.from({ length: 700 }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
-        )
-      : original.append(...numbered(20_000)))
-    for (const outcome of await Promise.all(racing.map(command => command.signal('SIGINT'))))
-      t.match(outcome, { exitCode: 0, stdout: /To switch over/ })
+  const create = async (name: string, isDcb: boolean) => ({
+    original: await Context.create(t, source, name, isDcb),
+    copy: await Context.create(t, target, name, isDcb)
+  })
+  const [classic, dcb] = [await create('racing', false), await create('racing-dcb', true)]
+  const racing = [1, 2, 3].map(() => startImport('racing,racing-dcb', '--follow'))
+  const signalAll = (signal: NodeJS.Signals) => Promise.all(racing.map(command => command.signal(signal)))
+  await Promise.all(racing.map(command => command.following()))
+  // The three resume together, and each finds many transactions to copy, so they overlap.
+  void signalAll('SIGSTOP')
+  await classic.original.append(...numbered(process.env.CI_FULL === '1' ? 20_000 : 3000))
+  await dcb.original.appendTagged(
+    ...Array.from({ length: 700 }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
+  )
+  void signalAll('SIGCONT')
+  for (const outcome of await signalAll('SIGINT')) t.match(outcome, { exitCode: 0, stdout: /To switch over/ })
+  for (const { original, copy } of [classic, dcb])
     t.ok(
       JSON.stringify(await copy.views()) === JSON.stringify(await original.views()),
       'every API presents the same events'
     )
-  }
 })
 
 t.test('a following import stops when somebody else writes to the target', async t => {
@@ -257,7 +255,7 @@ t.test('--until recovers to a point in time, and shows the cut', async t => {
   ] as const) {
     t.match(await runImport('history', '--into', into, '--until', cut), {
       exitCode: 0,
-      stdout:
+      output:
         /\n {2}10 {2}2026-03-01T12:00:09.000Z {2}Happened\n.*from token 11 on are left out.*\n {2}11 .*may split a transaction.*verified 1 snapshot/s
     })
     const copy = await Context.open(t, target, into)
@@ -265,23 +263,17 @@ t.test('--until recovers to a point in time, and shows the cut', async t => {
   }
   t.match(await runImport('history', '--into', 'by-token', '--until', '5'), {
     exitCode: 1,
-    stderr: /up to token 10, which is after the cut/
+    errors: /up to token 10, which is after the cut/
   })
-  const local = await myelin(
-    directory,
+  const local = await runInProcess([
     'import',
     '-S',
     target.url,
-    '-c',
-    'by-token',
-    '--into',
-    'local',
-    '--until',
-    '0'
-  )
+    ...'-c by-token --into local --until 0'.split(' ')
+  ])
   t.match(
     local,
-    { exitCode: 0, stdout: /verified 1 event.*verified 1 snapshot/s },
+    { exitCode: 0, output: /verified 1 event.*verified 1 snapshot/s },
     'the source defaults to the same server'
   )
 })
@@ -294,7 +286,7 @@ t.test('an event that the target refuses is named, and all before it are stored'
   )
   t.match(await runImport('large'), {
     exitCode: 1,
-    stderr: /Cannot store event 9 .*AXONIQ-2001.*run the command again/
+    errors: /Cannot store event 9 .*AXONIQ-2001.*run the command again/
   })
   t.equal(await (await Context.open(t, target, 'large')).head(), 9)
 })
@@ -315,7 +307,7 @@ t.test('the verification finds an event that has changed since it was copied', a
     'the transformation is applied',
     async () => (await original.call(service.Transformations, {}))[0]!.state === 3
   )
-  t.match(await runImport('changed'), { exitCode: 1, stderr: /Verification failed: event 150 / })
+  t.match(await runImport('changed'), { exitCode: 1, errors: /Verification failed: event 150 / })
 })
 
 t.test('bad requests are refused before anything is written', async t => {
@@ -323,8 +315,8 @@ t.test('bad requests are refused before anything is written', async t => {
   await Context.create(t, source, 'other-kind', true)
   await Context.create(t, target, 'other-kind')
   const before = await targetContexts()
-  const refused = async (pattern: RegExp, outcome: ReturnType<typeof myelin>) =>
-    t.match(await outcome, { exitCode: 1, stderr: pattern })
+  const refused = async (pattern: RegExp, outcome: ReturnType<typeof runImport>) =>
+    t.match(await outcome, { exitCode: 1, errors: pattern })
   await refused(/is classic. Convert it.*Nothing was written/, runImport('fine,other-kind'))
   await refused(/Cannot connect to context missing/, runImport('fine,missing'))
   await refused(/apply to one context/, runImport('fine,other-kind', '--into', 'x'))
@@ -335,7 +327,7 @@ t.test('bad requests are refused before anything is written', async t => {
   await refused(/a time with its zone/, runImport('fine', '--until', '2026-02-30T12:00Z'))
   await refused(
     /both context default/,
-    myelin(directory, 'import', '-S', target.url, '--from', target.address, '-c', 'default')
+    runInProcess(['import', '-S', target.url, '--from', target.address, '-c', 'default'])
   )
   t.strictSame(await targetContexts(), before)
 })

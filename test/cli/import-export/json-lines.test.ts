@@ -78,7 +78,7 @@ t.test('any event survives a line byte for byte', async t => {
   const property = fc.asyncProperty(event, async original =>
     assert.deepEqual(await parse(formatLine(original)), { ...original })
   )
-  await t.resolves(fc.assert(property, { numRuns: 2000 }))
+  await t.resolves(fc.assert(property, { numRuns: process.env.CI_FULL === '1' ? 2000 : 500 }))
 })
 
 t.test('the order of metadata does not affect the line, and repeated keys are kept', async t => {

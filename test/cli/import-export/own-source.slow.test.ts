@@ -1,14 +1,14 @@
 import t from 'tap'
 import { rpcs } from '../../../src/client/entry.js'
 import { until } from '../../support/cluster-processes.js'
-import { myelin } from '../../support/command-line.js'
+import { runInProcess } from '../../support/command-line.js'
 import { filesWith } from '../../support/files-with.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { Context, classicEvent, RunningCommand, startServer } from './fixture.js'
 
 const directory = testDirectory(t, { secrets: { master: 'the master secret of this test file' } })
 const server = await startServer(t, { directory, properties: { 'myelin.plugins': '+encryption' } })
-const run = (command: string) => myelin(directory, ...command.split(' '))
+const run = (command: string) => runInProcess([...command.split(' '), '-S', server.url])
 
 async function expire(context: Context, name: string): Promise<void> {
   const head = await context.head()
@@ -32,7 +32,7 @@ await t.test('a copy of an encrypted context is not stored in plaintext by accid
   await client.events.append([{ type: 'Joined', data: { id: 'ada', email: 'ada@example.com' } }])
   t.match(await run('import -c personal --into plain --until 0'), {
     exitCode: 1,
-    stderr: /encryption .* is not active in context plain.*Nothing was written/
+    errors: /encryption .* is not active in context plain.*Nothing was written/
   })
   await encrypt('safe')
   t.match(await run('import -c personal --into safe --until 0'), { exitCode: 0 })
@@ -41,7 +41,7 @@ await t.test('a copy of an encrypted context is not stored in plaintext by accid
   await run('pause-plugin -p encryption -c personal')
   t.match(await run('import -c personal --into plain'), {
     exitCode: 1,
-    stderr: /not active in context personal/
+    errors: /not active in context personal/
   })
   t.match(await run('import -c personal --into plain --ignore-plugins'), { exitCode: 0 })
 })
@@ -60,5 +60,5 @@ await t.test('retention may delete the events that a following import has copied
   await expire(original, 'expiring')
   t.match(await prompt.signal('SIGINT'), { exitCode: 0, stdout: /The copy is complete/ })
   t.match(await late.signal('SIGCONT'), { exitCode: 1, stderr: /deleted the events from token 2 on/ })
-  t.match(await run('export -c expiring'), { exitCode: 0, stderr: /events before token 3 have been deleted/ })
+  t.match(await run('export -c expiring'), { exitCode: 0, errors: /events before token 3 have been deleted/ })
 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { rpcs } from '../../../src/client/entry.js'
 import { TestAuthority } from '../../support/certificates.js'
-import { myelin } from '../../support/command-line.js'
+import { myelin, runInProcess } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { Context, classicEvent, RunningCommand, startServer } from './fixture.js'
 
@@ -23,8 +23,9 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
         [`${PREFIX}.accesscontrol.enabled`]: 'true'
       }
       const server = await startServer(t, { directory, properties })
+      const systemToken = readFileSync(join(directory, 'security/.token'), 'utf8').trim()
       const admin = async (...args: string[]) =>
-        t.has(await myelin(directory, ...args, '-S', server.url), { exitCode: 0 })
+        t.has(await runInProcess([...args, '-S', server.url, '-t', systemToken]), { exitCode: 0 })
       await admin(
         'register-application',
         '-a',
@@ -62,13 +63,12 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
 
   const from = ['import', '--from', source!.server.address, '--from-cacert', source!.ca]
   const to = ['-S', target!.server.url, '--cacert', target!.ca, '-t', 'target-admin-token']
-  t.match(await myelin(root, ...from, ...to), {
+  t.match(await runInProcess([...from, ...to]), {
     exitCode: 1,
-    stderr: /Cannot connect to context default.*--from-token/
+    errors: /Cannot connect to context default.*--from-token/
   })
   t.match(
-    await myelin(
-      root,
+    await runInProcess([
       ...from,
       '--from-token',
       'source-reader-token',
@@ -77,8 +77,8 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
       '--into',
       'read',
       ...to
-    ),
-    { exitCode: 0, stdout: /\(DCB\).*verified 1 event/s },
+    ]),
+    { exitCode: 0, output: /\(DCB\).*verified 1 event/s },
     'the role READ_EVENTS suffices in the source'
   )
   const unverified = [
