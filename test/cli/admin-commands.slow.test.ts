@@ -8,9 +8,19 @@ import { groupRoutes } from '../../plugins/cluster/routes/group-routes.js'
 import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { isThisMachine } from '../../src/cli/commands/admin/this-machine.js'
 import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/cluster-processes.js'
+import { myelin, runInProcess } from '../support/command-line.js'
 import { MemoryAdministration } from '../support/memory-administration.js'
 import { repository } from '../support/repository.js'
+
+const spawned = new Set<string>()
+
+/** Runs each command as a process the first time, and after that in this process, which is much cheaper. */
+function runCommand(args: readonly string[]) {
+  if (spawned.has(args[0]!)) return runInProcess(args)
+  spawned.add(args[0]!)
+  return runMyelin(args)
+}
 
 /** Starts nodes that can reach each other. Commands go to the first node unless they specify a server with -S. */
 async function startNodes(t: Test, ...names: string[]) {
@@ -27,13 +37,11 @@ async function startNodes(t: Test, ...names: string[]) {
       return { administration, url: await app.listen({ port: 0, host: '127.0.0.1' }) }
     })
   )
-  const directory = t.testdir()
-  const run = (...args: string[]) =>
-    myelin(directory, ...args, ...(args.includes('-S') ? [] : ['-S', nodes[0]!.url]))
+  const run = (...args: string[]) => runCommand(args.includes('-S') ? args : [...args, '-S', nodes[0]!.url])
   return { nodes, run, administration: nodes[0]!.administration }
 }
 
-const done = (stdout: string | RegExp = '') => ({ exitCode: 0, stdout, stderr: '' })
+const done = (output: string | RegExp = '') => ({ exitCode: 0, output, errors: '' })
 
 t.test('a cluster can be formed, listed and shrunk as the manual describes', async t => {
   const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2', 'node-3')
@@ -44,7 +52,7 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
     ...done()
   })
   t.same(
-    (await run('cluster')).stdout.split('\n').map(line => line.split(/ {2,}/)),
+    (await run('cluster')).output.split('\n').map(line => line.split(/ {2,}/)),
     [
       ['Name', 'Hostname', 'gRPC Port', 'HTTP Port Connected'],
       ...['node-1', 'node-2', 'node-3'].map(name => [name, `${name}.example.com`, '8124', '8024 *']),
@@ -56,7 +64,7 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
     done(/^default +node-1 +default +node-1\[PRIMARY\],node-2\[PRIMARY\],node-3/m)
   )
   const json = await run('contexts', '-o', 'json')
-  t.same(JSON.parse(json.stdout), JSON.parse(JSON.stringify(administration.contexts())))
+  t.same(JSON.parse(json.output), JSON.parse(JSON.stringify(administration.contexts())))
   t.same(await run('unregister-node', '-n', 'node-2'), done())
   t.same(
     administration.nodes().map(({ name }) => name),
@@ -69,11 +77,11 @@ t.test('a degraded cluster lists the same nodes, and prints its findings to stan
   await run('init-cluster')
   await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1')
   administration.connect('node-2', false)
-  const { stdout, stderr, exitCode } = await run('cluster')
+  const { output, errors, exitCode } = await run('cluster')
   t.equal(exitCode, 0)
-  t.match(stdout, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
+  t.match(output, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
   t.match(
-    stderr,
+    errors,
     /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2 -S http:\/\/node-1\S+\n$/
   )
 })
@@ -140,7 +148,7 @@ t.test('context commands pass every option to the server', async t => {
   ]
   t.match(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), {
     ...done(),
-    stderr: /stored, but currently ignored: x, y, z/
+    errors: /stored, but currently ignored: x, y, z/
   })
   const orders = () => administration.contexts().find(({ context }) => context === 'orders')
   const roles = [
@@ -160,7 +168,7 @@ t.test('context commands pass every option to the server', async t => {
   t.same(await run('register-context', '-c', 'plain'), done())
   t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
     ...done(),
-    stderr: /currently ignored: x/
+    errors: /currently ignored: x/
   })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
   t.match(
@@ -205,18 +213,18 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
   const { nodes, run, administration } = await startNodes(t, 'node-1')
   await administration.initialise(['default'])
   const { url } = nodes[0]!
-  t.match(await run('delete-context', '-c', 'no'), {
+  t.match(await runMyelin(['delete-context', '-c', 'no', '-S', url]), {
     exitCode: 148,
-    stdout: '',
-    stderr: `Error processing command 'delete-context' on '${url}/v1/context/no': HTTP/1.1 404 Not Found - [AXONIQ-1302] `
+    output: '',
+    errors: `Error processing command 'delete-context' on '${url}/v1/context/no': HTTP/1.1 404 Not Found - [AXONIQ-1302] `
   })
   t.match(await run('add-node-to-context', '-c', 'default', '-n', 'node-1', '-r', 'KING'), {
     exitCode: 144,
-    stderr: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
+    errors: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
   })
-  t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, stderr: /nowhere: ENOENT/ })
+  t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, errors: /nowhere: ENOENT/ })
   const before = administration.requests.length
-  for (const [args, stderr] of [
+  for (const [args, errors] of [
     [['register-node'], /'register-node': required option '-h, --internal-host <host>' not specified/],
     [['register-node', '-h', 'a', '-c', 'b', '--no-contexts'], /are mutually exclusive/],
     [['register-node', '-h', 'a', '-p', 'x'], /"x" is not a valid port number/],
@@ -227,7 +235,7 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
     [['cluster', '-S', 'http://127.0.0.1:1'], /cannot connect to http:\/\/127\.0\.0\.1:1 /],
     [['cluster', '-S', `${url}/nowhere`], /404 Not Found/]
   ] as const)
-    t.match(await run(...args), { exitCode: 1, stderr }, args.join(' '))
+    t.match(await run(...args), { exitCode: 1, errors }, args.join(' '))
   t.equal(administration.requests.length, before, 'no request was sent')
 })
 
@@ -255,7 +263,7 @@ t.test('a command sends the given token, or else the one from the server’s tok
   t.match(await myelin(repository, 'cluster', '-S', url.replace('prefix', 'closed')), {
     stderr: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
   })
-  t.match(await myelin(withFile, 'update-license', '-f', 'a.license', '-S', url), done())
+  t.match(await runMyelin(['update-license', '-f', 'a.license', '-S', url], withFile), done())
   t.match(seen.at(-1), {
     'content-type': /^multipart\/form-data; boundary=/,
     body: /name="licenseFile"; filename="axoniq.license"\r\n.*\r\n\r\na license\r\n--/

@@ -6,6 +6,7 @@ import { decodeMessage } from '../../src/wire/index.js'
 import { GrpcClient } from '../plugins/messaging/grpc-fixture.js'
 import { BytesClient } from '../support/bytes-client.js'
 import { runMyelin, until } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
 import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
@@ -22,7 +23,7 @@ t.test(
     const start = (name: string) => ServerProcess.start({ directory: join(root, name) })
     let server = await start('node')
     t.teardown(() => server.stop('SIGKILL'))
-    const myelin = (...args: string[]) => runMyelin([...args, '-S', server.url])
+    const myelin = (...args: string[]) => runInProcess([...args, '-S', server.url])
     const get = async (path: string) => (await fetch(server.url + path)).text()
     const numbers = async () =>
       [...(await get('/v1/events?aggregateId=a')).matchAll(/"aggregateSequenceNumber":(\d+)/g)].map(
@@ -63,7 +64,7 @@ t.test(
     await until('the application is connected', async () =>
       (await get('/v1/components/clients')).includes('shop')
     )
-    t.match(await myelin('convert-context', '-c', 'default', '--yes'), {
+    t.match(await runMyelin(['convert-context', '-c', 'default', '--yes', '-S', server.url]), {
       exitCode: 0,
       errors: /cannot be undone.*aggregate cache.*\nshop +1 .*No backup of default is known/s,
       output: /cannot be undone/
@@ -96,7 +97,9 @@ t.test(
       await client.unary(`${DCB}/AddTags`, tagsRequest(4, ['till=1']))
       await client.unary(`${DCB}/RemoveTags`, tagsRequest(5, ['till=1']))
       const search = async (query: string) =>
-        (await myelin('events', `${query} | last 100 years`)).output.trim().split(/\s+/)
+        (await runMyelin(['events', `${query} | last 100 years`, '-S', server.url])).output
+          .trim()
+          .split(/\s+/)
       t.same(await search('tags contains "till=1" | select(token)'), ['token', '4'])
       const only = '["Order=a"]'
       t.same(await search('aggregateIdentifier = "a" | select(tags)'), [

@@ -5,6 +5,7 @@ import t from 'tap'
 import { type Client, connect, type NewEvent, rpcs } from '../../src/client/entry.js'
 import { TransformationState } from '../../src/wire/generated/event.js'
 import { runMyelin, until } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
 import { killOnExit } from '../support/process-guard.js'
 import { ServerProcess } from '../support/server-process.js'
@@ -43,7 +44,7 @@ async function createContext(context: string, dcbContext = false) {
   const client = await connect({ servers: [server.address], context, token: TOKEN })
   t.teardown(() => client.close())
   const common = ['erase', '-c', context, '-S', server.url, '-t', TOKEN]
-  return { client, common, erase: (...args: string[]) => runMyelin([...common, ...args]) }
+  return { client, common, erase: (...args: string[]) => runInProcess([...common, ...args]) }
 }
 
 async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
@@ -87,86 +88,10 @@ async function countErased(client: Client): Promise<number> {
 }
 
 await t.test(
-  'an aggregate is erased from the disks, with its snapshots, and can still be appended to',
-  async t => {
-    const { client, common, erase } = await createContext('customers')
-    const id = 'ada "7" | \\'
-    await client.events.append([eventOf('bob', 0, 'kept-address'), eventOf(id, 0, 'secret-address')])
-    await client.events.append(filler(1500))
-    await client.events.append([eventOf(id, 1, 'secret-address'), ...filler(900)])
-    await client.events.append([eventOf(id, 2, 'secret-address', 1)])
-    await client.events.saveSnapshot({ type: 'State', data: 'kept-address', aggregate: position('bob', 0) })
-    for (const sequence of [0, 2])
-      await client.events.saveSnapshot({
-        type: 'State',
-        data: 'secret-address',
-        aggregate: position(id, sequence)
-      })
-
-    const preview = await erase('-a', id, '--dry-run')
-    t.match(preview, {
-      exitCode: 0,
-      output: /3 events and 2 snapshots.*\n1 .*\n1502 .*\n2403 .*Nothing was changed/s
-    })
-    t.notMatch(preview.output, /secret/)
-    t.match(await erase('-a', id), {
-      exitCode: 1,
-      errors: /Nothing was changed, because the input did not match/
-    })
-    t.equal(await newest(client), undefined, 'neither has started a transformation')
-    t.not(filesWith(server.directory, 'secret-address').length, 0)
-
-    t.match(await runMyelin([...common, '-a', id], undefined, 'customers\n'), {
-      exitCode: 0,
-      output: /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nEarlier backups/
-    })
-    t.same(filesWith(server.directory, 'secret-address'), [])
-    t.equal(await countErased(client), 3)
-    t.same(await typesOf(client, id), ['empty', 'empty', 'empty'])
-    t.same(await typesOf(client, 'bob'), ['State'])
-    t.notMatch((await newest(client))!.description, /ada/)
-    t.match(await erase('-a', id), {
-      exitCode: 0,
-      errors: /Already erased: 3 events/,
-      output: /^Checked the previous/
-    })
-    await t.rejects(client.events.append([eventOf(id, 2, 'again')]), { code: 'AXONIQ-2000' })
-    await client.events.append([eventOf(id, 3, 'new')])
-    t.match(await erase('-a', 'nobody'), { exitCode: 3 })
-  }
-)
-
-await t.test(
-  'a search erases only what matches, and the aggregate is then loaded from its events',
-  async t => {
-    const { client, erase } = await createContext('partly')
-    await client.events.append(['a', 'wrong', 'c'].map((data, sequence) => eventOf('ada', sequence, data)))
-    for (const sequence of [0, 2])
-      await client.events.saveSnapshot({
-        type: 'State',
-        data: sequence,
-        aggregate: position('ada', sequence)
-      })
-    for (const invalid of ['payloadType = "Moved" | limit(1)', 'last hour', 'select(token)', ' '])
-      t.match(await erase(invalid, '--yes'), { exitCode: 1 }, `"${invalid}" is refused`)
-
-    const query = 'aggregateIdentifier = "ada" | payloadData contains "wrong"'
-
-    const { output } = await erase(query, '--yes', '-o', 'json')
-    t.has(JSON.parse(output), { events: 1, snapshots: 1, changed: true })
-    t.same(await typesOf(client, 'ada'), ['Moved', 'empty', 'Moved'])
-    const snapshots = await all(
-      client.call(rpcs.EventStore.ListAggregateSnapshots, [{ aggregateId: 'ada', maxResults: 1 }])
-    )
-    t.match(snapshots, [{ aggregateSequenceNumber: 0 }], 'the snapshot from before the event remains')
-  }
-)
-
-await t.test(
   'an erasure resumes after it is interrupted or killed, and leaves other transformations alone',
   async t => {
     const { client, common, erase } = await createContext('large')
-    const count = 6000
+    const count = process.env.CI_FULL === '1' ? 6000 : 3000
     await client.events.append([...filler(count, 'doomed'), ...filler(10)])
     const query = 'payloadData contains "doomed"'
 
@@ -180,7 +105,7 @@ await t.test(
       const before = await newest(client)
       const sequence = before?.state === TransformationState.ACTIVE ? before.sequence : -1
       const child = spawn(process.execPath, [shippedServer(), ...common, query, '--yes'], {
-        stdio: 'ignore',
+        stdio: ['ignore', 'ignore', 'pipe'],
         detached: true
       })
       killOnExit(child)
@@ -189,6 +114,8 @@ await t.test(
         const now = await newest(client)
         return now?.state === TransformationState.ACTIVE && now.sequence > sequence
       }
+      // The command prints its preview right before it starts.
+      await once(child.stderr.resume(), 'data')
       while (child.exitCode === null && !(await hasAdvanced()));
       child.kill(signal)
       return (await exited)[0]
@@ -203,14 +130,87 @@ await t.test(
     t.match(await erase(query, '--yes'), {
       exitCode: 0,
       errors: /Continuing erasure/,
-      output: /^Erased 6,001 events/
+      output: new RegExp(`^Erased ${count / 1000},001 events`)
     })
     t.equal(await countErased(client), count + 1)
     t.same(filesWith(server.directory, '"doomed"'), [])
   }
 )
 
-await t.test('the preview and the exit code are true to what is on the disks', async t => {
+// The other tests mostly wait for compactions, each in its own context.
+t.jobs = 3
+
+t.test('an aggregate is erased from the disks, with its snapshots, and can still be appended to', async t => {
+  const { client, common, erase } = await createContext('customers')
+  const id = 'ada "7" | \\'
+  await client.events.append([eventOf('bob', 0, 'kept-address'), eventOf(id, 0, 'secret-address')])
+  await client.events.append(filler(1500))
+  await client.events.append([eventOf(id, 1, 'secret-address'), ...filler(900)])
+  await client.events.append([eventOf(id, 2, 'secret-address', 1)])
+  await client.events.saveSnapshot({ type: 'State', data: 'kept-address', aggregate: position('bob', 0) })
+  for (const sequence of [0, 2])
+    await client.events.saveSnapshot({
+      type: 'State',
+      data: 'secret-address',
+      aggregate: position(id, sequence)
+    })
+
+  const preview = await erase('-a', id, '--dry-run')
+  t.match(preview, {
+    exitCode: 0,
+    output: /3 events and 2 snapshots.*\n1 .*\n1502 .*\n2403 .*Nothing was changed/s
+  })
+  t.notMatch(preview.output, /secret/)
+  t.match(await runMyelin([...common, '-a', id]), {
+    exitCode: 1,
+    errors: /Nothing was changed, because the input did not match/
+  })
+  t.equal(await newest(client), undefined, 'neither has started a transformation')
+  t.not(filesWith(server.directory, 'secret-address').length, 0)
+
+  t.match(await runMyelin([...common, '-a', id], undefined, 'customers\n'), {
+    exitCode: 0,
+    output: /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nEarlier backups/
+  })
+  t.same(filesWith(server.directory, 'secret-address'), [])
+  t.equal(await countErased(client), 3)
+  t.same(await typesOf(client, id), ['empty', 'empty', 'empty'])
+  t.same(await typesOf(client, 'bob'), ['State'])
+  t.notMatch((await newest(client))!.description, /ada/)
+  t.match(await erase('-a', id), {
+    exitCode: 0,
+    errors: /Already erased: 3 events/,
+    output: /^Checked the previous/
+  })
+  await t.rejects(client.events.append([eventOf(id, 2, 'again')]), { code: 'AXONIQ-2000' })
+  await client.events.append([eventOf(id, 3, 'new')])
+  t.match(await runMyelin([...common, '-a', 'nobody']), { exitCode: 3 })
+})
+
+t.test('a search erases only what matches, and the aggregate is then loaded from its events', async t => {
+  const { client, erase } = await createContext('partly')
+  await client.events.append(['a', 'wrong', 'c'].map((data, sequence) => eventOf('ada', sequence, data)))
+  for (const sequence of [0, 2])
+    await client.events.saveSnapshot({
+      type: 'State',
+      data: sequence,
+      aggregate: position('ada', sequence)
+    })
+  for (const invalid of ['payloadType = "Moved" | limit(1)', 'last hour', 'select(token)', ' '])
+    t.match(await erase(invalid, '--yes'), { exitCode: 1 }, `"${invalid}" is refused`)
+
+  const query = 'aggregateIdentifier = "ada" | payloadData contains "wrong"'
+
+  const { output } = await erase(query, '--yes', '-o', 'json')
+  t.has(JSON.parse(output), { events: 1, snapshots: 1, changed: true })
+  t.same(await typesOf(client, 'ada'), ['Moved', 'empty', 'Moved'])
+  const snapshots = await all(
+    client.call(rpcs.EventStore.ListAggregateSnapshots, [{ aggregateId: 'ada', maxResults: 1 }])
+  )
+  t.match(snapshots, [{ aggregateSequenceNumber: 0 }], 'the snapshot from before the event remains')
+})
+
+t.test('the preview and the exit code are true to what is on the disks', async t => {
   const { client, erase } = await createContext('truthful')
   await client.events.append([eventOf('ada', 0, 'deleted-elsewhere')])
   const [transformationId] = await all(client.call(StartTransformation, [{ description: 'by a program' }]))
@@ -225,7 +225,7 @@ await t.test('the preview and the exit code are true to what is on the disks', a
   t.match(await erase('-a', 'misspelled'), { exitCode: 3, output: /^No events match/ })
 })
 
-await t.test('nothing is erased in a context or on a server that the user may not have meant', async t => {
+t.test('nothing is erased in a context or on a server that the user may not have meant', async t => {
   const { client, erase } = await createContext('default')
   await client.events.append([eventOf('ada', 0, 'kept'), ...filler(1)])
   t.match(await erase('-a', 'ada', '--yes', '-c', ''), { exitCode: 1, errors: /--context .*empty/ })
@@ -247,7 +247,7 @@ await t.test('nothing is erased in a context or on a server that the user may no
   })
 })
 
-await t.test('after retention has deleted events, erase claims no more than it has found', async t => {
+t.test('after retention has deleted events, erase claims no more than it has found', async t => {
   const { client, erase } = await createContext('expired')
   await client.events.append([eventOf('eve', 0, 'expired'), eventOf('dan', 0, 'expired')])
   const setRetention = (time: string) =>
@@ -276,7 +276,7 @@ await t.test('after retention has deleted events, erase claims no more than it h
   t.match(await erase('-a', 'eve', '--yes'), { exitCode: 5, output: /1 event and 0.*1 event with DCB tags/s })
 })
 
-await t.test('events with DCB tags are reported, and the others are erased only on request', async t => {
+t.test('events with DCB tags are reported, and the others are erased only on request', async t => {
   const { client, erase } = await createContext('converted')
   await client.events.append([...filler(2), eventOf('ada', 0, 'classic')])
   await convert(client, 'converted')

@@ -46,7 +46,7 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
     await run('node-2', 'quarantine list'),
     /context default, tokens 0 to 2, .*\n {2}retained because too few members/
   )
-  t.match(await nodes.run('node-2', 'quarantine', 'purge', purged!), {
+  t.match(await runMyelin(['quarantine', 'purge', purged!, '-S', second.url]), {
     exitCode: 1,
     errors: /Nothing was changed/
   })

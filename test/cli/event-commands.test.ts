@@ -1,13 +1,14 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
-import { connect, rpcs } from '../../src/client/entry.js'
+import { rpcs } from '../../src/client/entry.js'
 import { runMyelin, until } from '../support/cluster-processes.js'
-import { ServerProcess } from '../support/server-process.js'
+import { runInProcess } from '../support/command-line.js'
+import { testServer } from '../support/test-server.js'
 
-const server = await ServerProcess.start({ properties: { 'axoniq.axonserver.devmode.enabled': 'true' } })
-t.teardown(() => server.remove())
-const myelin = (...args: string[]) => runMyelin([...args, '-S', server.url])
-const client = await connect({ servers: [server.address] })
-t.teardown(() => client.close())
+const server = await testServer(t, { properties: { 'axoniq.axonserver.devmode.enabled': true } })
+const { client } = server
+const myelin = (...args: string[]) => runInProcess([...args, '-S', server.url])
 
 await t.test('append stores the payload as given, and numbers the events of an aggregate', async t => {
   const payload = '{"amount":12.50,"id":12345678901234567890}'
@@ -80,7 +81,7 @@ await t.test('streams are listed, reset, resized and deleted', async t => {
   }
   for await (const _ of client.call(creation, [{ streamId: 'mail', initializationProperties }]));
   t.match(
-    (await myelin('streams')).output,
+    (await runMyelin(['streams', '-S', server.url])).output,
     /^ID +Segments +Clients +Lag +Failing +Filter\nmail +2 +0 +2 +0\n$/
   )
   t.match(await myelin('streams', 'reset', 'mail', '--to', 'head'), { exitCode: 0 })
@@ -93,6 +94,26 @@ await t.test('streams are listed, reset, resized and deleted', async t => {
   t.match(await myelin('streams', 'delete', 'mail', '--to', 'head'), { exitCode: 1, errors: /expected/ })
   t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 0 })
   t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 1, errors: /no persistent stream mail/ })
+})
+
+await t.test('events are exported, imported into another context, and erased there', async t => {
+  const file = join(t.testdir(), 'events.jsonl')
+  t.match(await myelin('export', '-f', file), { exitCode: 0, output: /^Exported 2 events/ })
+  t.match(await myelin('import', '-f', file, '-c', 'copy'), { exitCode: 0, output: /verified 2 events/ })
+  t.equal((await myelin('export', '-c', 'copy')).output, readFileSync(file, 'utf8'))
+  t.match(await myelin('erase', '-c', 'copy', '-a', 'o1', '--yes'), {
+    exitCode: 0,
+    output: /^Erased 2 events/
+  })
+  t.notMatch((await myelin('export', '-c', 'copy')).output, /Placed|Paid/)
+})
+
+await t.test('diagnose reports on the node, without its events', async t => {
+  const file = join(t.testdir(), 'report.json')
+  t.match(await myelin('diagnose', file), { exitCode: 0 })
+  const report = readFileSync(file, 'utf8')
+  t.match(JSON.parse(report), { configuration: { 'axoniq.axonserver.devmode.enabled': 'true' } })
+  t.notMatch(report, '12345678901234567890')
 })
 
 await t.test('purge-events empties the default context, in development mode only', async t => {
