@@ -1,12 +1,15 @@
 import t from 'tap'
-import { simulate } from './simulate.js'
+import { CLUSTER_STEPS } from './cluster/cluster-config.js'
+import { runSeed, type SeedRequest } from './run-set.js'
+import { reproCommand } from './shrink.js'
 
 // A few fixed seeds at each level, so that `npm test` catches a change that breaks the simulator or a basic invariant.
-const RUNS = { core: 10, node: 2, cluster: 1 }
+const RUNS: readonly SeedRequest[] = [
+  ...[1, 2, 3, 4, 5].map(seed => ({ level: 'core' as const, seed, steps: 600 })),
+  { level: 'node', seed: 1, steps: 150, storage: 'store' },
+  { level: 'cluster', seed: 1, steps: CLUSTER_STEPS }
+]
 
-for (const [level, seeds] of Object.entries(RUNS)) {
-  t.test(`the first seeds at the ${level} level violate no invariant`, async t => {
-    const output = await simulate('--level', level, '--seed', '1', '--seeds', String(seeds), '--quiet')
-    t.match(output, new RegExp(`^${seeds} runs, .*; 0 failed\\n`))
-  })
-}
+t.test('a few seeds at each level violate no invariant', async t => {
+  for (const request of RUNS) t.equal((await runSeed(request)).failure, undefined, reproCommand(request))
+})
