@@ -42,7 +42,6 @@ export class StoreFixture extends VirtualNode {
         directory: `${options.directory}/log`,
         clock: systemClock,
         fileBytes: options.journalFileBytes ?? 1024 * 1024,
-        tailBytesMax: 1024 * 1024,
         ...(options.newIdentity && { newIdentity: options.newIdentity })
       },
       consensus: { runtime: { defer: task => setImmediate(task) } },

@@ -77,6 +77,7 @@ export class VirtualNode {
       batchBytesMax: 4 * MiB,
       queueBytesMax: 64 * MiB,
       reserveBytes: 64 * KiB,
+      tailBytesMax: MiB,
       onFatal,
       ...options.journal
     })
