@@ -7,10 +7,10 @@ import { contextRoutes } from '../../plugins/cluster/routes/context-routes.js'
 import { groupRoutes } from '../../plugins/cluster/routes/group-routes.js'
 import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { isThisMachine } from '../../src/cli/commands/admin/this-machine.js'
+import { createNodes, isSettled, until } from '../cluster/memory/memory-nodes.js'
 import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
 import { runMyelin } from '../support/cluster-processes.js'
 import { myelin, runInProcess } from '../support/command-line.js'
-import { MemoryAdministration } from '../support/memory-administration.js'
 import { repository } from '../support/repository.js'
 
 const spawned = new Set<string>()
@@ -24,10 +24,10 @@ function runCommand(args: readonly string[]) {
 
 /** Starts nodes that can reach each other. Commands go to the first node unless they specify a server with -S. */
 async function startNodes(t: Test, ...names: string[]) {
-  const network = new Map<string, MemoryAdministration>()
+  const cluster = createNodes(t)
   const nodes = await Promise.all(
     names.map(async name => {
-      const administration = new MemoryAdministration(name, network)
+      const { administration } = await cluster.start(name)
       const app = await serve(t, [
         plainNodeRoutes(administration),
         clusterRoutes(administration),
@@ -37,16 +37,28 @@ async function startNodes(t: Test, ...names: string[]) {
       return { administration, url: await app.listen({ port: 0, host: '127.0.0.1' }) }
     })
   )
-  const run = (...args: string[]) => runCommand(args.includes('-S') ? args : [...args, '-S', nodes[0]!.url])
-  return { nodes, run, administration: nodes[0]!.administration }
+  const { administration, url } = nodes[0]!
+  /** Runs a command, and waits until it has taken effect. */
+  const run = async (...args: string[]) => {
+    const outcome = await runCommand(args.includes('-S') ? args : [...args, '-S', url])
+    await until('the change has taken effect', () => isSettled(administration))
+    return outcome
+  }
+  /** Keeps the leaders on the first node, so that balancing cannot interrupt a command. */
+  const pinLeaders = async () => {
+    for (const { context } of administration.contexts())
+      await administration.transferLeadership(context, names[0])
+  }
+  return { cluster, nodes, run, pinLeaders, administration }
 }
 
 const done = (output: string | RegExp = '') => ({ exitCode: 0, output, errors: '' })
 
 t.test('a cluster can be formed, listed and shrunk as the manual describes', async t => {
-  const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2', 'node-3')
+  const { nodes, run, pinLeaders, administration } = await startNodes(t, 'node-1', 'node-2', 'node-3')
   t.same(await run('init-cluster'), done())
   t.same(await run('init-cluster', '-c', 'other'), done(), 'repeating the command changes nothing')
+  await pinLeaders()
   t.same(await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1'), done())
   t.same(await run('register-node', '-h=node-1', '-S', nodes[2]!.url, '-p8224', '-c', '_admin,default'), {
     ...done()
@@ -55,7 +67,7 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
     (await run('cluster')).output.split('\n').map(line => line.split(/ {2,}/)),
     [
       ['Name', 'Hostname', 'gRPC Port', 'HTTP Port Connected'],
-      ...['node-1', 'node-2', 'node-3'].map(name => [name, `${name}.example.com`, '8124', '8024 *']),
+      ...['node-1', 'node-2', 'node-3'].map(name => [name, 'localhost', '8124', '8024 *']),
       ['']
     ]
   )
@@ -73,16 +85,24 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
 })
 
 t.test('a degraded cluster lists the same nodes, and prints its findings to standard error', async t => {
-  const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2')
+  const { cluster, nodes, run, pinLeaders, administration } = await startNodes(
+    t,
+    'node-1',
+    'node-2',
+    'node-3'
+  )
   await run('init-cluster')
-  await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1')
-  administration.connect('node-2', false)
+  await pinLeaders()
+  for (const { url } of nodes.slice(1)) await run('register-node', '-S', url, '-h', 'node-1')
+  await until('the cluster is healthy', () => administration.health().severity === 'works')
+  cluster.crash('node-2')
+  await until('the failure is reported', () => administration.health().severity === 'degraded')
   const { output, errors, exitCode } = await run('cluster')
   t.equal(exitCode, 0)
-  t.match(output, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
+  t.match(output, /^Name .*\nnode-1 .*\*\nnode-2 +localhost +8124 +8024 *\nnode-3 .*\*\n$/)
   t.match(
     errors,
-    /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2 -S http:\/\/node-1\S+\n$/
+    /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2 -S http:\/\/localhost:8024\n$/
   )
 })
 
@@ -175,19 +195,23 @@ t.test('context commands pass every option to the server', async t => {
     await run('add-node-to-context', '-c', 'orders', '-n', 'c', '-r', 'PRIMARY'),
     done('Node c added to context orders as PRIMARY\n')
   )
+  const removals = t.capture(administration, 'removeMember', administration.removeMember)
+  const deletions = t.capture(administration, 'deleteContext', administration.deleteContext)
   t.same(await run('delete-node-from-context', '-c', 'orders', '-n', 'a'), done())
   t.same(
     orders()?.roles.map(({ node }) => node),
     ['b', 'd', 'e', 'c']
   )
   t.same(await run('delete-context', '-c', 'orders', '--preserve-event-store'), done())
-  t.same(administration.preserved, [false, true])
+  t.same(removals.args(), [['sales', 'a', { preserveEventStore: false }]])
+  t.same(deletions.args(), [['orders', { preserveEventStore: true }]])
   t.notOk(orders())
 })
 
 t.test('replication groups can be created, changed, listed and deleted', async t => {
-  const { nodes, run, administration } = await startNodes(t, 'a', 'b')
+  const { nodes, run, pinLeaders, administration } = await startNodes(t, 'a', 'b')
   await administration.initialise(['default'])
+  await pinLeaders()
   await nodes[1]!.administration.join({ first: { host: 'a', port: 8224 }, contexts: 'all' })
   t.same(await run('register-replication-group', '-g', 'sales', '-n', 'a'), done())
   t.match(
@@ -197,13 +221,15 @@ t.test('replication groups can be created, changed, listed and deleted', async t
   await administration.createContext({ context: 'orders', replicationGroup: 'sales' })
   t.match(await run('transfer-leadership', '-g', 'sales', '-n', 'b'), done('b leads orders\n'))
   const pending = { changePending: true, pendingSince: 0, waitsFor: 'a, which is receiving the events' }
-  administration.disturb('sales', { pending })
+  const groups = administration.groups().map(group => ({ ...group, ...pending, pinnedLeader: undefined }))
+  const listing = t.capture(administration, 'groups', () => groups)
   t.match(
     await run('replication-groups'),
     done(
       /^Name +Leader +Members +\n.*\n.*\nsales +b +a\[PRIMARY\],b\[PRIMARY\] \(changing since 1970.*, waiting for a, which is receiving the events\)\n$/
     )
   )
+  listing.restore()
   t.same(await run('delete-node-from-replication-group', '-g', 'sales', '-n', 'a'), done())
   t.same(await run('delete-replication-group', '-g', 'sales'), done())
   t.notOk(administration.contexts().some(({ context }) => context === 'orders'))
@@ -223,7 +249,8 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
     errors: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
   })
   t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, errors: /nowhere: ENOENT/ })
-  const before = administration.requests.length
+  const joins = t.capture(administration, 'join', administration.join)
+  const creations = t.capture(administration, 'createContext', administration.createContext)
   for (const [args, errors] of [
     [['register-node'], /'register-node': required option '-h, --internal-host <host>' not specified/],
     [['register-node', '-h', 'a', '-c', 'b', '--no-contexts'], /are mutually exclusive/],
@@ -236,7 +263,7 @@ t.test('a failed command prints the URL and the reason, and exits with the HTTP 
     [['cluster', '-S', `${url}/nowhere`], /404 Not Found/]
   ] as const)
     t.match(await run(...args), { exitCode: 1, errors }, args.join(' '))
-  t.equal(administration.requests.length, before, 'no request was sent')
+  t.same([...joins(), ...creations()], [], 'no request was sent')
 })
 
 t.test('a command sends the given token, or else the one from the server’s token file', async t => {

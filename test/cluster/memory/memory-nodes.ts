@@ -229,6 +229,7 @@ function isLeading({ cluster, consensus, eventStore }: MemoryNode, context: stri
   return group !== undefined && eventStore.has(context) && consensus.status(group)?.role === 'leader'
 }
 
-function isSettled(administration: Administration): boolean {
+/** Whether this node sees a leader for every context and no pending changes. */
+export function isSettled(administration: Administration): boolean {
   return administration.contexts().every(({ changePending, leader }) => !changePending && leader !== null)
 }

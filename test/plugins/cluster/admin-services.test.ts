@@ -20,29 +20,27 @@ import {
 } from '../../../src/wire/generated/admin.js'
 import type { StreamCall } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { startServer } from '../messaging/grpc-fixture.js'
 
 const NOTHING = Buffer.alloc(0)
 
 /** A client of a cluster of two nodes. */
 async function start(t: Test) {
-  const network = new Map<string, MemoryAdministration>()
-  const administration = new MemoryAdministration('node-1', network)
+  const nodes = createNodes(t)
+  await nodes.form('node-1', 'node-2')
+  const { administration } = nodes.node('node-1')
   const services = [contextAdminService(administration), groupAdminService(administration)]
   const { connect } = await startServer(t, {}, services)
-  await administration.initialise(['default'])
-  await new MemoryAdministration('node-2', network).join({
-    first: { host: 'node-1', port: 8224 },
-    contexts: 'all'
-  })
   // No context has this name: calls about the cluster do not need one.
   const client = connect('nowhere')
   return {
     administration,
-    /** Sends a change. Its stream ends without a message. */
-    change: async <T>(method: string, codec: Codec<T>, request: T) =>
-      t.same(await client.list(`admin.${method}`, encodeMessage(codec, request)), []),
+    /** Sends a change, and waits until it has taken effect. Its stream ends without a message. */
+    change: async <T>(method: string, codec: Codec<T>, request: T) => {
+      t.same(await client.list(`admin.${method}`, encodeMessage(codec, request)), [])
+      await nodes.settled()
+    },
     refuses: async <T>(method: string, codec: Codec<T>, request: T, code: string, grpcStatus: status) => {
       const path = `admin.${method}`
       const isUnary = /\/Get/.test(method)
@@ -95,20 +93,27 @@ t.test('contexts are created, changed, read and deleted', async t => {
   ])
   const removal = { name: 'orders', preserveEventStore: false }
   const kept = { ...removal, preserveEventStore: true }
+  const deletions = t.capture(administration, 'deleteContext', administration.deleteContext)
   await change(`${service}/DeleteContext`, DeleteContextRequest, kept)
-  t.same(administration.preserved, [true])
+  t.match(deletions.args(), [['orders', { preserveEventStore: true }]])
   for (const [request, code, grpcStatus] of [
     [{ ...orders, name: 'default' }, 'AXONIQ-1304', status.ALREADY_EXISTS],
     [{ ...orders, name: '5' }, 'AXONIQ-2308', status.INVALID_ARGUMENT]
   ] as const)
     await refuses(`${service}/CreateContext`, CreateContextRequest, request, code, grpcStatus)
-  await change(`${service}/CreateContext`, CreateContextRequest, { ...orders, dcbContext: true })
-  t.match(administration.requests.at(-1), { createContext: { dcbContext: true } })
+  await change(`${service}/CreateContext`, CreateContextRequest, {
+    ...orders,
+    name: 'seats',
+    dcbContext: true
+  })
+  t.match(administration.contexts().at(-1), { context: 'seats', dcbContext: true })
   await refuses(`${service}/GetContext`, GetContextRequest, { name: 'no' }, 'AXONIQ-1302', status.NOT_FOUND)
 })
 
 t.test('replication groups and their members are changed and read', async t => {
   const { administration, change, refuses, list, get } = await start(t)
+  const removals = t.capture(administration, 'removeMember', administration.removeMember)
+  const deletions = t.capture(administration, 'deleteGroup', administration.deleteGroup)
   const service = 'ReplicationGroupAdminService'
   const member = (nodeName: string, role: Role) => ({
     nodeName,
@@ -128,17 +133,19 @@ t.test('replication groups and their members are changed and read', async t => {
   await change(join, JoinReplicationGroup, joining)
   const analytics = { ...joining, role: Role.ROLE_ANALYTICS }
   await refuses(join, JoinReplicationGroup, analytics, 'AXONIQ-2510', status.INVALID_ARGUMENT)
-  administration.disturb('sales', { pending: { changePending: true, pendingSince: 1700000000000 } })
+  const groups = administration.groups()
+  const pending = { changePending: true, pendingSince: 1700000000000 }
+  const listing = t.capture(administration, 'groups', () => groups.map(group => ({ ...group, ...pending })))
   const find = { name: 'sales' }
   const read = `${service}/GetReplicationGroup`
   t.match(await get(read, GetReplicationGroupRequest, find, ReplicationGroupOverview), {
-    changePending: true,
-    pendingSince: 1700000000000,
+    ...pending,
     members: [{ role: Role.ROLE_PRIMARY }, { nodeName: 'node-2', role: Role.ROLE_PASSIVE_BACKUP }]
   })
+  listing.restore()
   await refuses(read, GetReplicationGroupRequest, { name: 'no' }, 'AXONIQ-2108', status.NOT_FOUND)
   t.match(await list(`${service}/GetNodes`, NodeOverview), [
-    { nodeName: 'node-1', hostName: 'node-1.example.com', replicationGroups: ['_admin', 'default', 'sales'] },
+    { nodeName: 'node-1', hostName: 'localhost', replicationGroups: ['_admin', 'default', 'sales'] },
     { nodeName: 'node-2', grpcPort: 8124, httpPort: 8024 }
   ])
   const leave = `${service}/RemoveNodeFromReplicationGroup`
@@ -150,14 +157,19 @@ t.test('replication groups and their members are changed and read', async t => {
     ...find,
     preserveEventStore: true
   })
-  t.same(administration.preserved, [true, false, true])
+  t.match(removals.args(), [
+    ['sales', 'node-2', { preserveEventStore: true }],
+    ['sales', 'node-1', { preserveEventStore: false }]
+  ])
+  t.match(deletions.args(), [['sales', { preserveEventStore: true }]])
   t.equal((await list(`${service}/GetReplicationGroups`, ReplicationGroupOverview)).length, 2)
 })
 
 t.test('clients are told of new, changed and deleted contexts, slow ones only of the result', async t => {
-  const administration = new MemoryAdministration('node-1')
+  const nodes = createNodes(t)
+  await nodes.form('node-1', 'node-2')
+  const { administration } = nodes.node('node-1')
   const service = contextAdminService(administration)
-  await administration.initialise(['default'])
   const method = service.methods.find(({ path }) => path.endsWith('/SubscribeContextUpdates'))!
   if (method.kind === 'unary') throw new Error('it is a stream')
   const told: string[] = []
@@ -178,7 +190,8 @@ t.test('clients are told of new, changed and deleted contexts, slow ones only of
 
   await administration.createContext({ context: 'orders' })
   await administration.updateContext('orders', { a: '1' })
-  administration.disturb('orders', { leader: null })
+  await nodes.settled()
+  for (const node of ['node-1', 'node-2']) await administration.transferLeadership('orders', node)
   t.same(heard(), ['orders CREATED', 'orders UPDATED'], 'a change of the leader is not reported')
   isReading = false
   await administration.deleteContext('orders')

@@ -1,15 +1,13 @@
 import t from 'tap'
 import { HealthLog } from '../../../plugins/cluster/health-log.js'
 import { type Logger, ManualClock, silentLogger } from '../../../src/kernel/index.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 
-async function watched(...contexts: string[]) {
+function watched(...contexts: string[]) {
   const clock = new ManualClock()
-  const network = new Map<string, MemoryAdministration>()
-  const administration = new MemoryAdministration('node-1', network, clock)
-  await administration.initialise(contexts)
-  const other = new MemoryAdministration('node-2', network, clock)
-  await other.join({ first: { host: 'node-1', port: 8224 }, contexts: 'all' })
+  const administration = stagedCluster(clock)
+  administration.form(...contexts)
+  administration.addNode('node-2')
   const lines: string[] = []
   const note = (level: string) => (fields: object | string, message?: string) =>
     void lines.push(
@@ -26,7 +24,7 @@ async function watched(...contexts: string[]) {
 }
 
 t.test('the loss of a leader is logged with the contexts, then what to do, then the end', async t => {
-  const { administration, after } = await watched('orders')
+  const { administration, after } = watched('orders')
   administration.connect('node-2', false)
   administration.disturb('orders', { leader: null })
   const [lost, ...others] = after(1)
@@ -49,7 +47,7 @@ t.test('the loss of a leader is logged with the contexts, then what to do, then 
 
 t.test('an election is no error, and many contexts are one line', async t => {
   const names = Array.from({ length: 200 }, (_, i) => `c${i}`)
-  const { administration, after } = await watched(...names)
+  const { administration, after } = watched(...names)
   for (const name of names) administration.disturb(name, { leader: null })
   t.match(after(2), [/"contexts":"c0, c1, c10, .* and 190 more"/])
   for (const name of names) administration.disturb(name, { leader: 'node-2' })
@@ -59,7 +57,7 @@ t.test('an election is no error, and many contexts are one line', async t => {
 })
 
 t.test('what makes the next failure hurt is logged once, after the time of a restart', async t => {
-  const { administration, after } = await watched('orders')
+  const { administration, after } = watched('orders')
   administration.connect('node-2', false)
   t.same(after(9), [])
   t.match(after(100), [/^warn node-2 is unreachable/])

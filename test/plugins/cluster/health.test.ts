@@ -1,23 +1,17 @@
 import t from 'tap'
 import { clusterHealth, raftHealth } from '../../../plugins/cluster/health.js'
 import { clusterMetrics } from '../../../plugins/cluster/metrics.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 
-async function threeNodes() {
-  const network = new Map<string, MemoryAdministration>()
-  const administration = new MemoryAdministration('node-1', network)
-  await administration.initialise(['default'])
-  for (const name of ['node-2', 'node-3']) {
-    await new MemoryAdministration(name, network).join({
-      first: { host: 'node-1', port: 8224 },
-      contexts: 'all'
-    })
-  }
+function threeNodes() {
+  const administration = stagedCluster()
+  administration.form('default')
+  for (const name of ['node-2', 'node-3']) administration.addNode(name)
   return administration
 }
 
 t.test('a node that is in no cluster is healthy', async t => {
-  const administration = new MemoryAdministration('node-1')
+  const administration = stagedCluster()
   t.same(await raftHealth(administration).check(), { status: 'UP', details: {} })
   t.same(await clusterHealth(administration).check(), {
     status: 'UP',
@@ -26,14 +20,14 @@ t.test('a node that is in no cluster is healthy', async t => {
 })
 
 t.test('a node that can not find its cluster says why', async t => {
-  const reason = 'No cluster node responds at node-1:8224'
-  const { check } = clusterHealth(new MemoryAdministration('node-2'), { reason })
+  const reason = 'No cluster node responds at node-2:8224'
+  const { check } = clusterHealth(stagedCluster(), { reason })
   t.same(await check(), { status: 'WARN', details: { notJoined: reason } })
 })
 
 t.test('raft health names the leaders, and how far followers are behind', async t => {
-  const administration = await threeNodes()
-  await administration.createContext({ context: 'orders', replicationGroup: 'default' })
+  const administration = threeNodes()
+  administration.addContext('orders', 'default')
   const { check } = raftHealth(administration)
   t.match(await check(), {
     status: 'UP',
@@ -57,7 +51,7 @@ t.test('raft health names the leaders, and how far followers are behind', async 
 })
 
 t.test('cluster health has the connections, and the findings of the health report', async t => {
-  const administration = await threeNodes()
+  const administration = threeNodes()
   const { check } = clusterHealth(administration)
   const connections = { name: 'c1', 'node-2.connection': 'connected', 'node-3.connection': 'connected' }
   t.same(await check(), { status: 'UP', details: connections })
@@ -77,7 +71,7 @@ t.test('cluster health has the connections, and the findings of the health repor
 })
 
 t.test('metrics show nodes, contexts, changes, and the lag of each member in each context', async t => {
-  const administration = await threeNodes()
+  const administration = threeNodes()
   administration.connect('node-3', false)
   administration.follow('node-3', { behindEntries: 5, behindBytes: 700, behindMs: 1500 })
   administration.disturb('default', { pending: { changePending: true, pendingSince: 1 } })

@@ -1,10 +1,9 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import { nodeStats } from './fixtures.js'
-import { first, start, startLarge } from './simulated-cluster.js'
+import { start, startLarge } from './simulated-cluster.js'
 
 t.test('the overview', withBrowser(), async t => {
   shippedServer()
@@ -44,11 +43,10 @@ t.test('the overview', withBrowser(), async t => {
   })
 
   await t.test('it shows every state of nodes, contexts and changes', async t => {
-    const { administration, network, clock, url } = await start(t)
-    await administration.initialise(['default'])
-    await new MemoryAdministration('node-2', network).join({ first, contexts: 'all' })
-    await new MemoryAdministration('node-3', network).join({ first, contexts: [] })
-    await administration.setMember('default', { node: 'node-3', role: 'ACTIVE_BACKUP' })
+    const { administration, clock, url } = await start(t)
+    administration.form('default')
+    administration.addNode('node-2')
+    administration.addNode('node-3', ['default'], 'ACTIVE_BACKUP')
     await page.goto(url)
     await page.getByLabel('Show times as').selectOption('Relative')
     await tab.shows('The cluster is healthy. 3 nodes, 2 contexts')
@@ -74,7 +72,7 @@ t.test('the overview', withBrowser(), async t => {
     'a long list of problems is truncated, and is shown even if streaming is unavailable',
     async t => {
       const { administration, url } = await start(t, { streamsMax: 0 })
-      await administration.initialise(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
+      administration.form('a', 'b', 'c', 'd', 'e', 'f', 'g')
       for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
       await page.goto(url)
       await tab.shows('Appends to a, b, c, d, e and 2 more are blocked, since')
@@ -83,10 +81,10 @@ t.test('the overview', withBrowser(), async t => {
   )
 
   await t.test('markup in a name is shown as text, and a hidden tab has no stream', async t => {
-    const { administration, network, url, streams } = await start(t)
-    await administration.initialise(['default'])
+    const { administration, url, streams } = await start(t)
+    administration.form('default')
     const evil = `<img src=x onerror='alert("1")'>&`
-    await new MemoryAdministration(evil, network).join({ first, contexts: 'all' })
+    administration.addNode(evil)
     await page.goto(url)
     await tab.shows(evil)
     t.equal(await page.locator('main img').count(), 0)
@@ -98,7 +96,7 @@ t.test('the overview', withBrowser(), async t => {
   await t.test('a view that fails to render shows an error, and the other views still work', async t => {
     const clients = [{ context: 'default' } as never]
     const { administration, url } = await start(t, { stats: nodeStats({ clients }) })
-    await administration.initialise(['default'])
+    administration.form('default')
     await page.goto(`${url}/#applications`)
     await tab.shows('This view cannot be displayed')
     await tab.go('overview')

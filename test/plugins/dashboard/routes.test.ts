@@ -5,8 +5,8 @@ import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
 import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { type HealthCheck, ManualClock, systemClock } from '../../../src/kernel/index.js'
 import { until } from '../../support/cluster-processes.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
 import { manualScheduler } from '../../support/scheduler.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 import { listener } from '../rest/fixtures.js'
 import { nodeStats } from './fixtures.js'
 
@@ -16,7 +16,7 @@ async function start(t: Test, check: HealthCheck['check']): Promise<() => Promis
   const ticker = setInterval(() => clock.advance(100), 1)
   t.teardown(() => clearInterval(ticker))
   const reports = new NodeReports({
-    administration: new MemoryAdministration('node-1', new Map(), clock),
+    administration: stagedCluster(clock),
     cluster: {
       repair: { status: { state: 'idle' } },
       quarantine: { totals: { entries: 1, bytes: 5 } }
@@ -72,7 +72,7 @@ const REQUESTS = 40
 for (const path of ['state', 'stream'])
   t.test(`requests for the ${path} that share a round build their states in turns`, async t => {
     const { scheduler, clock, iterate } = manualScheduler()
-    const administration = new MemoryAdministration('node-1', new Map(), clock)
+    const administration = stagedCluster(clock)
     let built = 0
     const sources = { administration, clock, wait: {} }
     const collector = new StatsCollector({

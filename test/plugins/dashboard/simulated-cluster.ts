@@ -5,18 +5,15 @@ import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import type { FormationStatus } from '../../../src/cluster/index.js'
 import { ManualClock, Scheduler, systemClock } from '../../../src/kernel/index.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 import { listener } from '../rest/fixtures.js'
 import { nodeStats } from './fixtures.js'
 
-export const first = { host: 'node-1', port: 8224 }
-
-/** Starts the dashboard on an in-memory cluster, to test states that real nodes only pass through briefly. */
+/** Starts the dashboard on a staged cluster, to test states that real nodes only pass through briefly. */
 export async function start(t: Test, { streamsMax = 10, stats = nodeStats() } = {}) {
-  const network = new Map<string, MemoryAdministration>()
   const clock = new ManualClock()
   const wait: FormationStatus = {}
-  const administration = new MemoryAdministration('node-1', network, clock)
+  const administration = stagedCluster(clock)
   const collector = new StatsCollector({
     stats: async () => new Map([['node-1', stats]]),
     processors: async () => [],
@@ -26,7 +23,7 @@ export async function start(t: Test, { streamsMax = 10, stats = nodeStats() } = 
   const http = listener(t, { contextPath: '/axon' })
   await http.listen([...rootRoutes('Myelin', '/axon', dashboardPages), ...fileRoutes(), ...states.routes])
   const streams = () => [...states.measurements()][0]!.value
-  return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
+  return { administration, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
 }
 
 /** Starts the dashboard with 50 nodes (node-47 is down), 200 contexts and 5,000 clients, and returns its URL. */
@@ -48,10 +45,9 @@ export async function startLarge(t: Test): Promise<string> {
     handledPerSecond: 1,
     errorsPerSecond: 0
   }))
-  const { administration, network, url } = await start(t, { stats: nodeStats({ clients, connections }) })
-  await administration.initialise(clients.slice(0, 200).map(({ context }) => context))
-  for (let i = 2; i <= 50; i++)
-    await new MemoryAdministration(`node-${i}`, network).join({ first, contexts: i <= 3 ? 'all' : [] })
+  const { administration, url } = await start(t, { stats: nodeStats({ clients, connections }) })
+  administration.form(...clients.slice(0, 200).map(({ context }) => context))
+  for (let i = 2; i <= 50; i++) administration.addNode(`node-${i}`, i <= 3 ? undefined : [])
   administration.connect('node-47', false)
   return url
 }

@@ -12,7 +12,7 @@ import { command } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connect } from '../../messaging/platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 import { nodeStats } from './fixtures.js'
 
 function processorAt(...tokens: number[]): ProcessorListEntry {
@@ -162,8 +162,8 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
 })
 
 t.test('the progress of transformations is listed by node name', async t => {
-  const administration = new MemoryAdministration('node-1')
-  await administration.initialise(['default'])
+  const administration = stagedCluster()
+  administration.form('default')
   const progress = (eventsLeft: number) =>
     nodeStats({
       transformations: [

@@ -4,15 +4,15 @@ import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js
 import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
 import { groupRoutes } from '../../../plugins/cluster/routes/group-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { createNodes, isSettled, until } from '../../cluster/memory/memory-nodes.js'
 import { inject, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
-/** Serves the HTTP routes of nodes that can reach each other. */
+/** Serves the HTTP routes of nodes that can reach each other. `call` returns once the request has taken effect. */
 async function serveNodes(t: Test, ...names: string[]) {
-  const network = new Map<string, MemoryAdministration>()
+  const cluster = createNodes(t)
   const nodes = []
   for (const name of names) {
-    const administration = new MemoryAdministration(name, network)
+    const { administration } = await cluster.start(name)
     const app = await serve(t, [
       plainNodeRoutes(administration),
       clusterRoutes(administration),
@@ -20,8 +20,8 @@ async function serveNodes(t: Test, ...names: string[]) {
       groupRoutes(administration),
       raftRoutes(administration)
     ])
-    const call = (method: 'GET' | 'POST' | 'PATCH' | 'DELETE', url: string, body?: unknown) =>
-      inject(app, {
+    const call = async (method: 'GET' | 'POST' | 'PATCH' | 'DELETE', url: string, body?: unknown) => {
+      const response = await inject(app, {
         method,
         url,
         ...(body !== undefined && {
@@ -29,7 +29,11 @@ async function serveNodes(t: Test, ...names: string[]) {
           payload: JSON.stringify(body)
         })
       })
-    nodes.push({ administration, call })
+      if (method !== 'GET')
+        await until('the change has taken effect', () => isSettled(cluster.node(names[0]!).administration))
+      return response
+    }
+    nodes.push({ administration, call, cluster })
   }
   return nodes
 }
@@ -42,6 +46,7 @@ async function serveCluster(t: Test) {
   for (const { administration } of [second!, third!]) {
     await administration.join({ first: { host: 'node-1', port: 8224 }, contexts: 'all' })
   }
+  await first!.cluster.settled()
   return first!
 }
 
@@ -63,6 +68,9 @@ t.test('a cluster is initialised once, and other nodes join it when they receive
   t.match(await first!.call('POST', '/v1/context/init'), succeeded(202, /Accepted/))
   t.match(first!.administration.contexts(), [{ context: '_admin' }, { context: 'orders' }])
 
+  const joins = [second!, third!, fourth!].map(({ administration }) =>
+    t.capture(administration, 'join', administration.join)
+  )
   const description = {
     name: null,
     hostName: null,
@@ -88,12 +96,12 @@ t.test('a cluster is initialised once, and other nodes join it when they receive
   t.match(await fourth!.call('POST', '/v1/cluster', { internalHostName: 'node-1', noContexts: true }), {
     status: 202
   })
-  const asked = [second, third, fourth].map(node => node!.administration.requests)
+  const asked = joins.map(join => join.args().map(([request]) => request))
   const toFirst = { host: 'node-1', port: 8224 }
   t.same(asked, [
-    [{ join: { first: toFirst, contexts: 'all' } }],
-    [{ join: { first: toFirst, contexts: ['orders', '_admin'] } }],
-    [{ join: { first: toFirst, contexts: [] } }]
+    [{ first: toFirst, contexts: 'all' }],
+    [{ first: toFirst, contexts: ['orders', '_admin'] }],
+    [{ first: toFirst, contexts: [] }]
   ])
   t.match(await first!.call('GET', '/v1/cluster'), {
     status: 200,
@@ -107,6 +115,7 @@ t.test('a cluster is initialised once, and other nodes join it when they receive
 
 t.test('rejects an invalid join request without contacting any node', async t => {
   const [node] = await serveNodes(t, 'node-1')
+  const joins = t.capture(node!.administration, 'join', node!.administration.join)
   const join = (body: unknown) => node!.call('POST', '/v1/cluster', body)
   t.match(await join({ internalHostName: 'x', role: 'BACKUP' }), { status: 400, body: /Unknown role BACKUP/ })
   for (const scope of [{ context: 'orders' }, { noContexts: true }])
@@ -123,7 +132,7 @@ t.test('rejects an invalid join request without contacting any node', async t =>
     [{ internalHostName: 'a', context: 'b', noContexts: true }, /mutually exclusive/]
   ] as const)
     t.match(await join(body), { status: 400, body: { message } })
-  t.same(node!.administration.requests, [])
+  t.same(joins.args(), [])
   t.match(await join({ internalHostName: 'nowhere' }), refused(400, 'AXONIQ-2501'))
 })
 
@@ -204,26 +213,39 @@ t.test('replication groups are created, changed, and deleted with their contexts
 })
 
 t.test('every removal can keep the event store, with each spelling of the flag', async t => {
-  for (const path of [
-    '/v1/context/default',
-    '/v1/context/default/node-2',
-    '/v1/replicationgroups/default',
-    '/v1/replicationgroups/default/node-2'
-  ]) {
-    const { call, administration } = await serveCluster(t)
+  const { call, administration } = await serveCluster(t)
+  for (const [path, method] of [
+    ['/v1/context/default', 'deleteContext'],
+    ['/v1/context/default/node-2', 'removeMember'],
+    ['/v1/replicationgroups/default', 'deleteGroup'],
+    ['/v1/replicationgroups/default/node-2', 'removeMember']
+  ] as const) {
+    const removals = t.capture(administration, method, async () => {})
     for (const flag of ['true', 'Yes', '1', 'false'])
       await call('DELETE', `${path}?preserveEventStore=${flag}`)
-    t.same(administration.preserved, [true, true, true, false], path)
+    const expected = [true, true, true, false].map(preserveEventStore => ({ preserveEventStore }))
+    t.same(
+      removals.args().map(args => args.at(-1)),
+      expected,
+      path
+    )
+    removals.restore()
   }
 })
 
 t.test('a pending change reports when it started and what it is waiting for', async t => {
-  const { call, administration } = await serveCluster(t)
-  const pending = { changePending: true, pendingSince: 1700000000000, waitsFor: 'node-3 fetches the data' }
-  administration.disturb('default', { leader: null, pending })
-  const expected = { leader: null, ...pending }
-  t.match((await call('GET', '/v1/public/context')).body, [{}, expected])
-  t.match((await call('GET', '/v1/public/replicationgroups')).body, [{}, expected])
+  const { call, administration, cluster } = await serveCluster(t)
+  await administration.transferLeadership('_admin', 'node-1')
+  await call('POST', '/v1/context', { context: 'orders', nodes: ['node-1'] })
+  cluster.crash('node-3')
+  await administration.setMember('orders', { node: 'node-3', role: 'PRIMARY' })
+  cluster.crash('node-2')
+  await until('default has no leader', () => administration.contexts()[1]!.leader === null)
+  const { pendingSince } = administration.contexts()[2]!
+  t.ok(pendingSince > 0)
+  const expected = [{}, { leader: null }, { changePending: true, pendingSince, waitsFor: /node-3/ }]
+  t.match((await call('GET', '/v1/public/context')).body, expected)
+  t.match((await call('GET', '/v1/public/replicationgroups')).body, expected)
 })
 
 t.test('leadership is transferred to the named node, or to any other one', async t => {
@@ -234,7 +256,7 @@ t.test('leadership is transferred to the named node, or to any other one', async
   t.equal(leader(), 'node-3')
   t.match(await call('POST', transfer), { status: 200 })
   t.not(leader(), 'node-3')
-  t.match(await call('POST', `${transfer}?node=nobody`), refused(406, 'AXONIQ-2310'))
+  t.match(await call('POST', `${transfer}?node=nobody`), refused(403, 'AXONIQ-2307'))
   t.match(await call('POST', '/v1/replicationgroups/no/transfer-leadership'), refused(404, 'AXONIQ-2108'))
   const before = leader()
   t.match(await call('GET', '/internal/context/default/stepdown'), succeeded(200, /leads default/))
@@ -245,6 +267,8 @@ t.test('test suites can read the groups of a node and their members', async t =>
   const [node, other] = await serveNodes(t, 'node-1', 'node-2')
   await node!.administration.initialise(['default'])
   await other!.administration.join({ first: { host: 'node-1', port: 8224 }, contexts: ['default'] })
+  await node!.cluster.settled()
+  await node!.administration.transferLeadership('default', 'node-1')
   t.same((await node!.call('GET', '/internal/raft/groups')).body, ['_admin', 'default'])
   t.same((await other!.call('GET', '/internal/raft/groups')).body, ['default'])
   t.match((await node!.call('GET', '/internal/raft/contexts')).body, [

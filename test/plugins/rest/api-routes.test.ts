@@ -5,11 +5,11 @@ import { handlerRoutes } from '../../../plugins/messaging/routes/handler-routes.
 import { currentUserRoute } from '../../../plugins/rest/access/login-routes.js'
 import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
+import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { handler } from '../../messaging/command-fixtures.js'
 import { command, commandResponse, FakeStream, messagingWith } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { queryRequest, queryResponse } from '../../messaging/query/fixtures.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
 import { ErrorLog, inject, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
 async function serveMessaging(t: Test) {
@@ -183,8 +183,9 @@ t.test('a reconnect request always returns 200, even for a client that is not co
 t.test(
   'creating a context forwards all options, and an invalid request is rejected without changing anything',
   async t => {
-    const administration = new MemoryAdministration('node-1')
+    const { administration } = await createNodes(t).start('node-1')
     await administration.initialise([])
+    const created = t.capture(administration, 'createContext', administration.createContext)
     const app = await serve(t, [contextRoutes(administration, { developmentMode: false })])
     const post = (payload: unknown, type = 'application/json') =>
       inject(app, {
@@ -216,7 +217,7 @@ t.test(
       body: { message: /x-www-form-urlencoded.*application\/json/ }
     })
     t.match(await post(`{"context":"${'x'.repeat(1024 * 1024)}"}`), { status: 413 })
-    t.same(administration.requests, [{ initialise: [] }])
+    t.same(created.args(), [])
     const body = {
       context: 'orders',
       replicationGroup: null,
@@ -232,19 +233,15 @@ t.test(
     t.match(await post({ context: 'old', nodes: ['node-1'] }, 'application/vnd.example+json'), {
       status: 202
     })
-    const created = administration.requests.slice(1) as { createContext: unknown }[]
-    t.match(
-      created.map(({ createContext }) => createContext),
-      [
-        {
-          context: 'orders',
-          replicationGroup: undefined,
-          roles: [{ node: 'node-1', role: 'PRIMARY' }],
-          metaData: { a: '1' }
-        },
-        { context: 'old', roles: [{ node: 'node-1', role: 'PRIMARY' }] }
-      ]
-    )
+    t.match(created.args().flat(), [
+      {
+        context: 'orders',
+        replicationGroup: undefined,
+        roles: [{ node: 'node-1', role: 'PRIMARY' }],
+        metaData: { a: '1' }
+      },
+      { context: 'old', roles: [{ node: 'node-1', role: 'PRIMARY' }] }
+    ])
   }
 )
 
@@ -289,7 +286,7 @@ t.test('server errors are text with a code, other errors are JSON objects, and b
 async function serveOverview(t: Test) {
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
-  const administration = new MemoryAdministration('node-1')
+  const { administration } = await createNodes(t).start('node-1')
   await administration.initialise(['default', 'other'])
   const app = await serve(t, [
     plainNodeRoutes(administration),
@@ -304,7 +301,7 @@ t.test('a node describes itself with exactly the fields of the protocol', async 
   const { app } = await serveOverview(t)
   const node = {
     name: 'node-1',
-    hostName: 'node-1.example.com',
+    hostName: 'localhost',
     grpcPort: 8124,
     httpPort: 8024,
     internalHostName: 'node-1',

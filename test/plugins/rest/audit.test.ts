@@ -10,9 +10,9 @@ import { createSettings } from '../../../src/kernel/config/index.js'
 import { trustedProxies } from '../../../src/kernel/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { BadRequest, type HttpRoute } from '../../../src/wire/index.js'
+import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { accessControl } from '../../support/access-control.js'
 import { until } from '../../support/cluster-processes.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
 import { manualScheduler } from '../../support/scheduler.js'
 import { inject, listener, plainNodeRoutes, serve } from './fixtures.js'
 
@@ -24,14 +24,14 @@ t.test('the audit log records who changed what, and how the node is protected', 
   t.match(lines, [/AUDIT\.rest .*SSL is disabled, access control is disabled/, /development mode is enabled/])
 
   lines.length = 0
-  const administration = new MemoryAdministration('node-1')
+  const { administration } = await createNodes(t).start('node-1')
   const app = await serve(
     t,
     [plainNodeRoutes(administration), clusterRoutes(administration), raftRoutes(administration)],
     { audit }
   )
   await administration.initialise([])
-  const url = '/v1/context/init?context=a%0Ab&AxonIQ-Access-Token=geheim'
+  const url = '/v1/context/init?context=a&note=a%0Ab&AxonIQ-Access-Token=geheim'
   await inject(app, { method: 'POST', url })
   await inject(app, '/v1/cluster')
   t.equal(lines.length, 1, 'a read-only request is not logged')

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { serve } from './fixtures.js'
 
@@ -59,7 +59,7 @@ t.test('the access check of a request cannot be bypassed', { timeout: 60_000 }, 
 })
 
 t.test('without access control, cross-origin requests cannot change anything', async t => {
-  const administration = new MemoryAdministration('node-1')
+  const { administration } = await createNodes(t).start('node-1')
   const app = await serve(t, [clusterRoutes(administration)])
   const begin = async (headers: Record<string, string>) =>
     (await app.inject({ method: 'POST', url: '/v1/context/init', headers })).statusCode

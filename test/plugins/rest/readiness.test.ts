@@ -1,10 +1,10 @@
 import t from 'tap'
 import { readinessHealth } from '../../../plugins/rest/readiness.js'
 import { type KernelPhase, ManualClock } from '../../../src/kernel/index.js'
-import { MemoryAdministration } from '../../support/memory-administration.js'
+import { stagedCluster } from '../../support/staged-cluster.js'
 
 function start(requiresCluster = false) {
-  const administration = new MemoryAdministration('node-1')
+  const administration = stagedCluster()
   const clock = new ManualClock()
   const info: { phase: KernelPhase } = { phase: 'starting' }
   const { check } = readinessHealth(info, administration, clock, { timeoutMs: 30_000, requiresCluster })
@@ -26,7 +26,7 @@ t.test(
   'a node reports the context that it is waiting for, and stays ready once it has become ready',
   async t => {
     const { administration, info, check } = start()
-    await administration.initialise(['default'])
+    administration.form('default')
     administration.disturb('default', { leader: null })
     info.phase = 'ready'
     t.match(check(), because(/default has no leader/))
@@ -39,7 +39,7 @@ t.test(
 
 t.test('a node becomes ready after a timeout, because other nodes may not start until it is', async t => {
   const { administration, clock, info, check } = start()
-  await administration.initialise(['default'])
+  administration.form('default')
   administration.disturb('default', { leader: null })
   info.phase = 'ready'
   t.match(check(), because(/default/))
@@ -69,7 +69,7 @@ t.test('if readiness requires the cluster, the timeout applies only once the nod
   const { administration, clock, info, check } = start(true)
   info.phase = 'ready'
   t.match(check(), because(/not in a cluster/))
-  await administration.initialise(['default'])
+  administration.form('default')
   for (const context of ['_admin', 'default']) administration.disturb(context, { leader: null })
   clock.advance(31_000)
   t.match(check(), because(/no leader/), 'not while it is cut off')
