@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
 import { Role } from '../../../src/consensus/core/types.js'
+import { only } from './peers.js'
 import {
   confirmRound,
   createLeader,
@@ -9,7 +10,9 @@ import {
   type NodeOptions,
   nameOf,
   network,
-  node
+  node,
+  type TestNode,
+  typesOf
 } from './support/harness.js'
 
 function elected(size = 3, shared: NodeOptions = {}): Network {
@@ -248,4 +251,235 @@ t.test('a lost heartbeat round is repeated with the next heartbeat', async t => 
   net.recover()
   net.tick(1, net.at(1).options.heartbeatTicks)
   t.same(net.at(2).reads, [{ index: 1, context: 1 }])
+})
+
+const CONFIRMED: [size: number, minority: number[], majority: number][] = [
+  [3, [], 2],
+  [4, [2], 3],
+  [5, [2], 3],
+  [7, [2, 3], 4]
+]
+
+t.test('pending reads are released by responses from a majority, but not from a minority', async t => {
+  for (const [size, minority, last] of CONFIRMED) {
+    const leader = createLeader(size)
+    for (const context of [1, 2]) leader.raw.readIndex(context)
+    leader.settle()
+    t.equal(leader.raft.reads.length, 2)
+    for (let round = 0; round < 3; round++) for (const from of minority) confirmRound(leader, from, 1)
+    t.equal(leader.raft.reads.length, 2, `${size} voters, ${minority} respond`)
+    t.same(leader.reads, [])
+    confirmRound(leader, last, 1)
+    t.equal(leader.raft.reads.length, 0)
+    t.same(
+      leader.reads.map(({ context }) => context),
+      [1, 2]
+    )
+  }
+})
+
+t.test('a response confirms only the reads that arrived before its heartbeat was sent', async t => {
+  const leader = createLeader(3)
+  for (const context of [1, 2, 3]) {
+    leader.raw.readIndex(context)
+    leader.stepLocal(message('beat'))
+    t.equal(leader.take().at(-1)!.readSequence, context)
+  }
+  confirmRound(leader, 2, 2)
+  t.same(
+    leader.reads.map(({ context }) => context),
+    [1, 2]
+  )
+  t.equal(leader.raft.reads.length, 1)
+})
+
+t.test('in a joint configuration, both majorities must confirm a read', async t => {
+  const leader = node({ voters: [1, 2, 3], outgoing: [1, 4, 5] }).becomeLeader()
+  for (const from of [2, 3, 4, 5])
+    leader.receive(message('appendResponse', { from, to: 1, term: 1, index: 1 }))
+  leader.raw.readIndex(1)
+  leader.settle()
+  for (const from of [2, 3]) confirmRound(leader, from, 1)
+  t.same(leader.reads, [])
+  confirmRound(leader, 4, 1)
+  t.equal(leader.reads.length, 1)
+})
+
+t.test('responses to an earlier read do not confirm a later one with the same context', async t => {
+  const leader = createLeader(3)
+  leader.raw.readIndex(7)
+  leader.settle()
+  confirmRound(leader, 2, 1)
+  t.equal(leader.reads.length, 1)
+  leader.propose('x')
+  leader.settle()
+  leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, index: 2 }))
+  leader.raw.readIndex(7)
+  leader.settle()
+  confirmRound(leader, 3, 1)
+  confirmRound(leader, 3, 0)
+  confirmRound(leader, 2, 1)
+  t.equal(leader.reads.length, 1, 'delayed responses')
+  confirmRound(leader, 3, 2)
+  t.same(leader.reads.at(-1), { index: 2, context: 7 })
+})
+
+t.test('a delayed response does not override a newer one from the same peer', async t => {
+  const leader = createLeader(5)
+  for (const context of [1, 2]) {
+    leader.raw.readIndex(context)
+    leader.stepLocal(message('beat'))
+    leader.settle()
+  }
+  confirmRound(leader, 2, 2)
+  confirmRound(leader, 2, 1)
+  confirmRound(leader, 3, 2)
+  t.equal(leader.reads.length, 2)
+})
+
+t.test('a response to a heartbeat sent before the read does not confirm it', async t => {
+  const leader = createLeader(3)
+  leader.stepLocal(message('beat'))
+  const [before] = leader.take()
+  leader.raw.readIndex(1)
+  leader.settle()
+  confirmRound(leader, 2, before!.readSequence)
+  t.same(leader.reads, [])
+})
+
+t.test('a follower echoes the round number in its heartbeat response', async t => {
+  const follower = node().becomeFollower(1, 2)
+  for (const readSequence of [0, 3, 2]) {
+    const [sent] = follower.receive(message('heartbeat', { from: 2, to: 1, term: 1, readSequence }))
+    t.equal(sent!.readSequence, readSequence)
+  }
+})
+
+const contextsOf = (leader: TestNode) => leader.reads.map(({ context }) => context)
+
+t.test('reads that arrive while a round is in flight share the next round', async t => {
+  const leader = createLeader(3)
+  leader.raw.readIndex(1)
+  t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
+  for (let context = 2; context <= 50; context++) {
+    leader.step(message('readIndex', { from: 1 + (context % 3), to: 1, context }))
+    t.same(leader.take(), [])
+  }
+  const next = only(confirmRound(leader, 2, 1), 'heartbeat', 2)
+  t.same(contextsOf(leader), [1], 'a round that was sent before a read arrived does not confirm it')
+  t.equal(next.length, 1, 'the next round starts when the previous one is confirmed')
+  const afterConfirm = confirmRound(leader, 3, next[0]!.readSequence)
+  t.equal(contextsOf(leader).length + only(afterConfirm, 'readIndexResponse').length, 50)
+  t.same(only(afterConfirm, 'heartbeat'), [], 'no reads are pending anymore')
+})
+
+t.test('reads that arrive before a round is sent share that round', async t => {
+  const leader = createLeader(3)
+  for (let context = 1; context <= 20; context++) leader.raw.readIndex(context)
+  t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
+  t.same(only(confirmRound(leader, 2, 1), 'heartbeat'), [])
+  t.equal(leader.reads.length, 20)
+  leader.raw.readIndex(21)
+  leader.settle()
+  leader.stepLocal(message('beat'))
+  leader.raw.readIndex(22)
+  leader.settle()
+  confirmRound(leader, 3, 2)
+  t.equal(leader.reads.length, 21, 'the response may be to a heartbeat sent before the last read arrived')
+})
+
+t.test(
+  'a regular heartbeat starts a round for all waiting reads, even while another round is in flight',
+  async t => {
+    const leader = createLeader(3)
+    for (const context of [1, 2]) {
+      leader.raw.readIndex(context)
+      leader.settle()
+    }
+    leader.stepLocal(message('beat'))
+    const [beat] = only(leader.take(), 'heartbeat', 2)
+    confirmRound(leader, 2, beat!.readSequence)
+    t.same(contextsOf(leader), [1, 2], 'the first round was lost')
+  }
+)
+
+t.test('a heartbeat without waiting reads does not confirm later reads', async t => {
+  const leader = createLeader(3)
+  for (let beats = 0; beats < 3; beats++) leader.stepLocal(message('beat'))
+  const sent = only(leader.take(), 'heartbeat', 2)
+  leader.raw.readIndex(1)
+  leader.settle()
+  for (const { readSequence } of sent) confirmRound(leader, 2, readSequence)
+  t.same(leader.reads, [])
+})
+
+const E = 10
+
+t.test('a leader confirms every read with a quorum, no matter how recently it responded', async t => {
+  const leader = createLeader(3, { checkQuorum: true })
+  leader.stepLocal(message('beat'))
+  const [beat] = leader.take()
+  for (const from of [2, 3]) confirmRound(leader, from, beat!.readSequence)
+  leader.raw.readIndex(1)
+  t.same(typesOf(leader.take()), ['heartbeat', 'heartbeat'])
+  t.same(leader.reads, [])
+})
+
+t.test(
+  'a follower forgets its leader on request unless it relies on the lease, and a leader ignores the request',
+  async t => {
+    for (const allowForgetLeader of [true, false]) {
+      const member = node({ allowForgetLeader, checkQuorum: true }).becomeFollower(1, 2)
+      member.raw.forgetLeader()
+      t.equal(member.raft.leader, allowForgetLeader ? 0 : 2)
+      t.equal(member.raft.term, 1)
+      const sent = member.receive(message('preVote', { from: 3, to: 1, term: 2 }))
+      t.equal(sent.length, allowForgetLeader ? 1 : 0, 'a node without a leader grants a pre-vote immediately')
+    }
+    const leader = node({ checkQuorum: true }).becomeLeader()
+    leader.raw.forgetLeader()
+    t.equal(leader.raft.role, Role.leader)
+    t.equal(leader.raft.leader, 1)
+  }
+)
+
+for (const condition of ['keeps ticking', 'is frozen'] as const) {
+  t.test(`an isolated leader that ${condition} serves no stale reads`, async t => {
+    const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
+    net.campaign(1)
+    net.beat(1)
+    net.isolate(1)
+    const former = net.at(1)
+    for (let ticks = 0; ticks < 5 * E; ticks++) {
+      net.tick(condition === 'keeps ticking' ? [1, 2, 3] : [2, 3])
+      former.raw.readIndex(ticks)
+      former.settle()
+    }
+    t.ok([2, 3].some(id => net.at(id).raft.log.committed > 1))
+    t.same(former.reads, [])
+    net.recover()
+    net.beat(1)
+    t.same(former.reads, [], 'not even after it reconnects')
+    t.not(former.raft.role, Role.leader)
+  })
+}
+
+t.test('during a leadership transfer, a read is confirmed by a quorum or not at all', async t => {
+  const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
+  net.campaign(1)
+  net.beat(1)
+  net.ignore('heartbeatResponse')
+  net.ignore('timeoutNow')
+  net.transfer(3, { at: 1 })
+  t.equal(net.at(1).raft.leadTransferee, 3)
+  net.at(1).raw.readIndex(1)
+  net.pump()
+  t.same(net.at(1).reads, [], 'node 3 may be the leader by now')
+  net.recover()
+  net.beat(1)
+  t.same(net.at(1).reads, [{ index: 1, context: 1 }])
+  net.at(1).raw.readIndex(2)
+  net.send(message('timeoutNow', { from: 1, to: 3, term: 1 }))
+  t.equal(net.at(3).raft.role, Role.leader)
+  t.same(net.at(1).reads.slice(1), [])
 })

@@ -1,8 +1,19 @@
 import t from 'tap'
+import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
+import { ProgressState } from '../../../src/consensus/core/progress.js'
 import { maybeCommit } from '../../../src/consensus/core/replication.js'
-import { Role, type Term } from '../../../src/consensus/core/types.js'
+import { EntryKind, Role, type Term } from '../../../src/consensus/core/types.js'
 import { ack, only, progressOf, replicating } from './peers.js'
-import { confState, entry, message, network, node, snapshotMeta } from './support/harness.js'
+import {
+  confState,
+  entry,
+  message,
+  network,
+  node,
+  snapshotMeta,
+  type TestNode,
+  typesOf
+} from './support/harness.js'
 
 t.test('only leaders send heartbeats, which carry min(match, commit) but no position or entries', async t => {
   const leader = node({ snapshot: snapshotMeta(1000, 1, confState([1, 2, 3])) }).becomeLeader()
@@ -167,3 +178,140 @@ t.test(
     t.equal(open.at(1).raft.log.committed, 4)
   }
 )
+
+t.test('an acknowledgement below the match index does not end probing', async t => {
+  const leader = node({ terms: [1, 1, 1] }).becomeLeader()
+  const acknowledge = (index: number) =>
+    leader.receive(message('appendResponse', { from: 2, to: 1, term: 2, index }))
+  acknowledge(4)
+  leader.raw.reportUnreachable(2)
+  const progress = leader.raft.tracker.progress.get(2)!
+  for (const late of [1, 3]) acknowledge(late)
+  t.equal(progress.state, ProgressState.probe)
+  t.equal(progress.match, 4)
+  acknowledge(4)
+  t.equal(progress.state, ProgressState.replicate, 'an acknowledgement at the match index ends probing')
+})
+
+t.test('an acknowledgement below the first index does not end the snapshot state', async t => {
+  const leader = node({ terms: [1, 1, 1, 1, 1], commit: 5, applied: 5 }).becomeLeader()
+  leader.disk.compact(5, confState([1, 2, 3]))
+  const refusal = { from: 2, to: 1, term: 2, index: 5, reject: true, hint: 0, logTerm: 0 }
+  t.same(typesOf(leader.receive(message('appendResponse', refusal))), ['snapshot'])
+  const late = message('appendResponse', { from: 2, to: 1, term: 2, index: 3 })
+  t.notOk(typesOf(leader.receive(late)).includes('snapshot'), 'the snapshot is not resent')
+  t.equal(leader.raft.tracker.progress.get(2)!.pendingSnapshot, 5)
+})
+
+t.test(
+  'a configuration change dropped at the uncommitted size limit does not block the next one',
+  async t => {
+    const leader = node({ uncommittedBytesMax: 10 }).becomeLeader()
+    const acknowledge = () =>
+      leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, index: leader.raft.log.lastIndex }))
+    acknowledge()
+    t.equal(leader.propose('0123456789'), undefined)
+    leader.settle()
+    const changes = [{ type: ConfChangeType.addLearner, memberId: 4 }]
+    const change = { transition: Transition.auto, changes, context: Buffer.alloc(0) }
+    t.equal(leader.raw.proposeConfChange(change), 'dropped')
+    acknowledge()
+    t.equal(leader.raw.proposeConfChange(change), undefined)
+    const { log } = leader.raft
+    t.equal(log.slice(log.lastIndex, log.lastIndex + 1, 1)?.[0]?.kind, EntryKind.confChange)
+  }
+)
+
+function leading(): TestNode {
+  const leader = node({ voters: [1, 2, 3], deferCommitNotices: true }).becomeLeader()
+  return replicating(leader, 2, 3)
+}
+
+t.test('a deferred commit is piggybacked on the next append', async t => {
+  const leader = leading()
+  leader.propose('a')
+  const last = leader.raft.log.lastIndex
+  leader.take()
+  t.same(only(ack(leader, 2, last), 'append'), [], 'no peer is notified immediately')
+  t.equal(leader.raft.log.committed, last)
+  t.same(only(ack(leader, 3, last), 'append'), [], 'a peer that responds later is not notified either')
+  leader.propose('b')
+  t.same(
+    only(leader.take(), 'append').map(({ to, commit }) => [to, commit]),
+    [
+      [2, last],
+      [3, last]
+    ]
+  )
+  t.equal(leader.raw.sendCommitIndex(last), 0, 'all peers have the commit index now')
+  t.same(leader.take(), [])
+})
+
+t.test('commits are sent immediately while more entries are in flight', async t => {
+  const leader = leading()
+  leader.propose('a')
+  const first = leader.raft.log.lastIndex
+  leader.propose('b')
+  leader.take()
+  t.same(
+    only(ack(leader, 2, first), 'append').map(({ to, commit }) => [to, commit]),
+    [
+      [2, first],
+      [3, first]
+    ]
+  )
+  t.same(only(ack(leader, 2, first + 1), 'append'), [])
+})
+
+t.test('the commit of several entries is sent immediately', async t => {
+  const leader = leading()
+  leader.propose('a')
+  leader.propose('b')
+  const last = leader.raft.log.lastIndex
+  leader.take()
+  t.same(
+    only(ack(leader, 2, last), 'append').map(({ to, commit }) => [to, commit]),
+    [
+      [2, last],
+      [3, last]
+    ]
+  )
+})
+
+t.test('if no append follows, sendCommitIndex notifies the peers that lack the commit index', async t => {
+  const leader = leading()
+  leader.propose('a')
+  const last = leader.raft.log.lastIndex
+  leader.take()
+  ack(leader, 2, last)
+  t.equal(leader.raw.sendCommitIndex(last - 1), 0, 'the earlier commit index was already sent')
+  t.equal(leader.raw.sendCommitIndex(last), 2)
+  t.same(
+    only(leader.take(), 'append').map(({ to, commit, entries }) => [to, commit, entries.length]),
+    [
+      [2, last, 0],
+      [3, last, 0]
+    ]
+  )
+  t.equal(leader.raw.sendCommitIndex(last), 0)
+})
+
+t.test('the commit of a configuration change is not deferred', async t => {
+  const leader = leading()
+  leader.holdApplies = true
+  leader.raw.proposeConfChange(
+    { transition: 0, changes: [{ type: 1, memberId: 3 }], context: Buffer.alloc(0) },
+    EntryKind.confChange
+  )
+  const last = leader.raft.log.lastIndex
+  leader.take()
+  t.same(
+    only(ack(leader, 2, last), 'append').map(({ commit }) => commit),
+    [last, last]
+  )
+})
+
+t.test('only a leader sends the commit index', async t => {
+  const follower = node({ voters: [1, 2, 3], deferCommitNotices: true })
+  t.equal(follower.raw.sendCommitIndex(1), 0)
+})

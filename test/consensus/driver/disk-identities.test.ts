@@ -1,6 +1,7 @@
 import t from 'tap'
 import { EMPTY_CONF_STATE } from '../../../src/consensus/core/index.js'
 import { HeldLog } from './held-log.js'
+import { newGroup } from './new-group.js'
 import { Recorder } from './recorder.js'
 import { GROUP, TestCluster, type TestNode } from './test-cluster.js'
 
@@ -142,5 +143,16 @@ t.test(
     t.equal(cluster.leader, c, 'only c has all entries')
     t.equal(await cluster.propose(c, 'served'), 'result of served')
     t.same(c.machine.applied, ['before', 'after', 'served'])
+  }
+)
+
+t.test(
+  'remembers a bounded number of node names for senders that are not in the membership table',
+  async t => {
+    const { peers } = (await newGroup()).group
+    for (let id = 100; id < 1000; id++) peers.learn(id, `unknown ${id}`)
+    t.equal(peers.nodeOf(999), 'unknown 999')
+    t.equal(peers.nodeOf(100), undefined)
+    t.equal(peers.nodeOf(1), 'n1', "a member's name comes from the table")
   }
 )

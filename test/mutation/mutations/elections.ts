@@ -115,13 +115,13 @@ export const ELECTIONS = [
       "a vote's commit index is trusted without a matching entry",
       '!log.matches(voteCommit, voteCommitTerm)',
       'false',
-      'vote-commit'
+      'elections-votes'
     ],
     [
       'a candidate does not step back after learning of a configuration change',
       'isCampaigning && log.hasUnappliedConfChange',
       'false',
-      'vote-commit'
+      'elections-votes'
     ]
   ]),
   ...mutationsOf('role/candidate', [
@@ -175,9 +175,9 @@ export const ELECTIONS = [
       'a node forgets its leader despite relying on the lease',
       'if (!raft.options.allowForgetLeader) {',
       'if (false) {',
-      'reads-without-leases'
+      'reads'
     ],
-    ['MsgForgetLeader has no effect', 'raft.leader = NONE;', '', 'reads-without-leases'],
+    ['MsgForgetLeader has no effect', 'raft.leader = NONE;', '', 'reads'],
     [
       'an append below the commit index is checked against the log',
       'append.index < log.committed',
@@ -202,7 +202,7 @@ export const ELECTIONS = [
       'a heartbeat response does not echo the read round',
       'response.readSequence = readSequence;',
       '',
-      'reads-confirmation'
+      'reads'
     ],
     [
       'an ignored snapshot is acknowledged up to the last index',

@@ -58,7 +58,7 @@ export const LEADING = [
       'a dropped configuration change stays pending',
       'raft.pendingConfIndex = pendingBefore;',
       '',
-      'late-responses'
+      'replication-leader'
     ],
     [
       'configuration changes are not validated',
@@ -100,7 +100,7 @@ export const LEADING = [
       'a stale acknowledgement is processed',
       '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
       'false',
-      'late-responses'
+      'replication-leader'
     ],
     ['an acknowledgement does not free the window', 'progress.inflights.freeTo(index);', '', 'flow-control'],
     [
@@ -119,7 +119,7 @@ export const LEADING = [
       'the snapshot state ends while entries are still missing',
       'progress.match + 1 >= raft.log.firstIndex',
       'true',
-      'late-responses'
+      'replication-leader'
     ],
     [
       'a follower behind the commit index is not notified',
@@ -137,7 +137,7 @@ export const LEADING = [
       'a deferred commit is sent to a peer that responds late',
       'isPeer && !raft.options.deferCommitNotices &&',
       'isPeer &&',
-      'deferred-commits'
+      'replication-leader'
     ],
     ['an acknowledgement triggers no further appends', 'sendAllAppends(raft, from);', '', 'flow-control'],
     [
@@ -226,7 +226,7 @@ export const LEADING = [
       'a single response confirms a read',
       'raft.reads.take(confirmedSequence(raft))',
       'raft.reads.take(Number.MAX_SAFE_INTEGER)',
-      'reads-confirmation'
+      'reads'
     ],
     [
       'a read does not wait for a commit in the current term',
@@ -250,7 +250,7 @@ export const LEADING = [
       'the leader does not count itself when confirming a read',
       'id === raft.id ? UNLIMITED : raft.reads.confirmedBy(id)',
       'raft.reads.confirmedBy(id)',
-      'reads-confirmation'
+      'reads'
     ],
     [
       'a read waits for the next heartbeat',
@@ -258,12 +258,12 @@ export const LEADING = [
       'raft.reads.add(committed, requester, context);',
       'reads'
     ],
-    ['every read starts its own round', 'if (raft.reads.isRoundDue)', 'if (true)', 'reads-rounds'],
+    ['every read starts its own round', 'if (raft.reads.isRoundDue)', 'if (true)', 'reads'],
     [
       'the next round waits for a heartbeat',
       'respondToRead(raft, request);\n    sendRoundIfDue(raft);',
       'respondToRead(raft, request);',
-      'reads-rounds'
+      'reads'
     ],
     ['a read response omits the context', 'response.context = context;', '', 'reads'],
     ['a read response to a peer omits the index', 'response.index = index;', '', 'reads']
@@ -273,38 +273,33 @@ export const LEADING = [
       'a read joins a round that is already in flight',
       'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'Math.max(1, this.#lastSequence)',
-      'reads-confirmation'
+      'reads'
     ],
     [
       'a read does not join a round that is still queued',
       'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'this.#lastSequence + 1',
-      'reads-rounds'
+      'reads'
     ],
-    ['a round is never marked as sent', 'this.#isRoundQueued = false;', '', 'reads-confirmation'],
+    ['a round is never marked as sent', 'this.#isRoundQueued = false;', '', 'reads'],
     [
       'a read joins a heartbeat that started no new round',
       'newest === undefined || newest.sequence <= this.#lastSequence',
       'newest === undefined',
-      'reads-rounds'
+      'reads'
     ],
     [
       'a response also confirms the next round',
       'this.#requests[count].sequence <= sequence',
       'this.#requests[count].sequence <= sequence + 1',
-      'reads-confirmation'
+      'reads'
     ],
     [
       'a response does not confirm its own round',
       'this.#requests[count].sequence <= sequence',
       'this.#requests[count].sequence < sequence',
-      'reads-confirmation'
+      'reads'
     ],
-    [
-      'a delayed response overrides a newer one',
-      'sequence > this.confirmedBy(peer)',
-      'true',
-      'reads-confirmation'
-    ]
+    ['a delayed response overrides a newer one', 'sequence > this.confirmedBy(peer)', 'true', 'reads']
   ])
 ]

@@ -237,13 +237,8 @@ export const LOG = [
       'releasePostponedReads(this.raft);',
       'gate'
     ],
-    ['a read joins a round that has been sent', 'raft.reads.markRoundSent();', '', 'reads-rounds'],
-    [
-      'a peer cannot be forced to receive a snapshot',
-      'progress.needsSnapshot = isNeeded;',
-      '',
-      'snapshot-on-join'
-    ],
+    ['a read joins a round that has been sent', 'raft.reads.markRoundSent();', '', 'reads'],
+    ['a peer cannot be forced to receive a snapshot', 'progress.needsSnapshot = isNeeded;', '', 'snapshots'],
     ['applying does not resume after entries are loaded', 'this.raft.log.entriesLoaded();', '', 'loading']
   ])
 ]

@@ -71,7 +71,7 @@ export const REPLICATION = [
       'the sent commit index is not recorded',
       'progress.sentCommitTo(raft.log.committed);',
       '',
-      'deferred-commits'
+      'replication-leader'
     ],
     [
       'a peer waiting for entries to load is never resumed',
@@ -97,16 +97,21 @@ export const REPLICATION = [
       'the commit of a configuration change is deferred',
       ' || log.hasUnappliedConfChange',
       '',
-      'deferred-commits'
+      'replication-leader'
     ],
-    ['a commit is never deferred', '!options.deferCommitNotices ||', 'true ||', 'deferred-commits'],
-    ['the commit of several entries is deferred', 'log.committed === before + 1 && ', '', 'deferred-commits'],
-    ['a commit is deferred under load', ' && log.committed === log.lastIndex', '', 'deferred-commits'],
+    ['a commit is never deferred', '!options.deferCommitNotices ||', 'true ||', 'replication-leader'],
+    [
+      'the commit of several entries is deferred',
+      'log.committed === before + 1 && ',
+      '',
+      'replication-leader'
+    ],
+    ['a commit is deferred under load', ' && log.committed === log.lastIndex', '', 'replication-leader'],
     [
       'the commit index is sent to peers that already have it',
       'id !== raft.id && progress.canBumpCommit(index)',
       'id !== raft.id',
-      'deferred-commits'
+      'replication-leader'
     ]
   ]),
   ...mutationsOf('gate', [
@@ -126,13 +131,13 @@ export const REPLICATION = [
       'a peer keeps needing a snapshot after it was sent one',
       'this.needsSnapshot = false;\n        this.next',
       'this.next',
-      'snapshot-on-join'
+      'snapshots'
     ],
     [
       'a configuration change forgets that a peer needs a snapshot',
       'copy.needsSnapshot = this.needsSnapshot;',
       '',
-      'snapshot-on-join'
+      'snapshots'
     ],
     ['a rejection of an acknowledged index is processed', 'rejected <= this.match', 'false', 'progress'],
     ['a stale rejection is processed while probing', 'this.next - 1 !== rejected', 'false', 'progress'],
@@ -183,7 +188,7 @@ export const REPLICATION = [
       'a peer is sent a commit index that it cannot use',
       'commit > this.sentCommit && this.sentCommit < this.next - 1',
       'true',
-      'deferred-commits'
+      'replication-leader'
     ],
     [
       'the snapshot state does not pause',

@@ -6,13 +6,13 @@ export const TERMS = [
       'the commit index in a stale message is ignored',
       'maybeCommitByVote(raft, message);',
       '',
-      'vote-commit'
+      'elections-votes'
     ],
     [
       'vote requests are handled during the lease',
       'isVoteRequest(type) && !message.force && isInLease(raft)',
       'false',
-      'stickiness'
+      'elections-eligibility'
     ],
     [
       'a forced vote request is blocked by the lease',
@@ -20,14 +20,19 @@ export const TERMS = [
       'isInLease(raft)',
       'transfer'
     ],
-    ['the lease never expires', 'electionElapsed < options.electionTicks', 'true', 'stickiness'],
+    ['the lease never expires', 'electionElapsed < options.electionTicks', 'true', 'elections-eligibility'],
     [
       'the lease applies without a known leader',
       'options.checkQuorum && leader !== NONE',
       'options.checkQuorum',
-      'stickiness'
+      'elections-eligibility'
     ],
-    ['the lease applies without CheckQuorum', 'return options.checkQuorum && ', 'return ', 'stickiness'],
+    [
+      'the lease applies without CheckQuorum',
+      'return options.checkQuorum && ',
+      'return ',
+      'elections-eligibility'
+    ],
     [
       'a pre-vote request changes the term',
       'type === MessageType.preVote || (type === MessageType.preVoteResponse && !message.reject)',
@@ -279,7 +284,7 @@ export const TERMS = [
       'a voter without an acknowledgement counts as having every entry',
       'acknowledged(id) ?? 0',
       'acknowledged(id) ?? Number.MAX_SAFE_INTEGER',
-      'quorum-properties'
+      'quorum-properties.slow'
     ],
     [
       'a joint commit needs only the incoming majority',
