@@ -19,7 +19,6 @@ const SAMPLE = [
   'backup-without-barrier',
   'no-clock-quorum',
   'no-repair-from-members',
-  'no-log-chain-check',
   'unsynced-segments',
   'stale-interceptors'
 ]
