@@ -1,4 +1,4 @@
-import { runMyelin } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
 import type { ServerProcess } from '../support/server-process.js'
 import { call, createContext, EVENT_API, rest } from './content/feature.js'
 import { expireOnlyEvent } from './content/retention.js'
@@ -12,8 +12,8 @@ export interface GatedFeature {
   /** The first release that supports the operation. */
   readonly since: string
   /**
-   * Attempts the operation and returns the response or the error. It is retried until the result is as expected. `round` is unique to each
-   * stage of the upgrade.
+   * Attempts the operation and returns the response or the error. It is retried until the result is as expected. All operations are
+   * attempted side by side. `round` is unique to each stage of the upgrade.
    */
   attempt(server: ServerProcess, round: string): Promise<string>
   readonly accepted: RegExp
@@ -38,14 +38,8 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     async attempt(server, round) {
       const context = `classic-${round}`
       await createContext(server, context)
-      const { exitCode, errors } = await runMyelin([
-        'convert-context',
-        '-c',
-        context,
-        '--yes',
-        '-S',
-        server.url
-      ])
+      const command = ['convert-context', '-c', context, '--yes']
+      const { exitCode, errors } = await runInProcess([...command, '-S', server.url])
       return exitCode === 0 ? 'converted' : errors
     },
     accepted: /^converted$/,

@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import semver from 'semver'
@@ -32,6 +34,16 @@ export function unpack(name: string, release: string): string {
   return directory
 }
 
+/**
+ * Unpacks the data of a node. A killed node has left the lock file of another machine, which the next start waits several seconds for, so
+ * it is removed.
+ */
+export function unpackUnlocked(name: string, release: string): string {
+  const directory = unpack(name, release)
+  rmSync(join(directory, 'data/_journal/lock'), { force: true })
+  return directory
+}
+
 /** Unpacks the server of a release, for the `checkout` option of `ServerProcess`. It uses this checkout's storage engines. */
 export function releaseServer(release: string): string {
   const directory = unpack('server', release)
@@ -42,10 +54,18 @@ export function releaseServer(release: string): string {
 
 /**
  * Returns the internal port property of a saved node. The ports are fixed because the cluster's data contains them, and are below the range
- * of `freePorts`.
+ * of `freePorts`. Call `reserveSavedAddresses` first.
  */
 export function savedAddress(node: string): Record<string, string> {
   return { 'axoniq.axonserver.internal-port': `971${node.at(-1)}` }
+}
+
+/** Waits until no other process uses the saved addresses, and keeps others from them until the returned function is called. */
+export async function reserveSavedAddresses(): Promise<() => void> {
+  const lock = createServer().unref()
+  const isAcquired = () => once(lock.listen(9710, '127.0.0.1'), 'listening').then(Boolean, () => false)
+  await until('port 9710 is free, which guards the ports of the saved nodes', isAcquired, 300_000)
+  return () => void lock.close()
 }
 
 /** Returns the properties that make the nodes form a cluster automatically. */

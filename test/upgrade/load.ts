@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
-import { BytesClient } from '../support/bytes-client.js'
 import type { EventClient } from '../support/event-client.js'
 import { becomes } from '../support/retry.js'
 import type { ServerProcess } from '../support/server-process.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../support/stream-client.js'
 import { appendUnique, sourceEventIds } from './content/dcb.js'
-import { createContext, withEvents } from './content/feature.js'
+import { clientsOf, createContext, withEvents } from './content/feature.js'
 
 /** A client workload that runs throughout an upgrade. There is one client per node, and it keeps retrying while its node is down. */
 export interface Workload {
@@ -25,7 +24,7 @@ export interface Workload {
 export const LOAD_CONTEXT = 'load'
 const DCB_CONTEXT = 'dcb-load'
 const EVENTS_PER_APPEND = 3
-const PAUSE_MS = 50
+const PAUSE_MS = process.env.CI_FULL === '1' ? 50 : 100
 
 /** Creates the workloads for one test run, in the order in which they must be prepared. */
 export function workloads(): Workload[] {
@@ -77,20 +76,19 @@ function conditionalAppends(): Workload {
   }
 }
 
-/** Reads what `aggregateAppends` writes. Each node's client has its own stream, and reconnects for each batch. */
+/** Reads what `aggregateAppends` writes. Each node's client has its own stream, and opens it again for each batch. */
 function streamProcessing(): Workload {
   const received = new Map<number, Set<number>>()
   const processBatch = async (server: ServerProcess) => {
     const tokens = received.get(server.grpcPort) ?? new Set()
     received.set(server.grpcPort, tokens)
-    const client = new BytesClient(server.address, LOAD_CONTEXT)
-    const duplex = client.duplex(`${STREAM_SERVICE}/OpenStream`)
+    const duplex = clientsOf(server, LOAD_CONTEXT).bytes.duplex(`${STREAM_SERVICE}/OpenStream`)
     const stream = StreamClient.over({ duplex: () => duplex }).open(`p${server.grpcPort}`, streamProperties())
     await Promise.race([once(duplex, 'data'), once(duplex, 'end')]).catch(() => {})
     await setTimeout(PAUSE_MS)
     stream.acknowledgeAll()
     duplex.end()
-    await becomes('the call ends', () => stream.outcome !== undefined, true).finally(() => client.close())
+    await becomes('the call ends', () => stream.outcome !== undefined, true)
     for (const token of stream.tokens) tokens.add(token)
     return { tokens, isNew: stream.events.length > 0 }
   }

@@ -13,7 +13,7 @@ import {
   SMALL_FILES,
   writeToCluster
 } from './content/index.js'
-import { GATED_FEATURES, IDLE_PLUGIN } from './gated-features.js'
+import { GATED_FEATURES, type GatedFeature, IDLE_PLUGIN } from './gated-features.js'
 import { autocluster, LAST_RELEASE, NODES, releaseServer, waitUntilFormed } from './last-release.js'
 import { startClient, workloads } from './load.js'
 
@@ -91,10 +91,10 @@ async function makeLeader(nodes: ClusterProcesses, name: string): Promise<void> 
  * Checks that features of the last release work in a mixed-version cluster, and that newer ones are rejected until all nodes are upgraded.
  */
 async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: string, leader: string) {
-  for (const feature of GATED_FEATURES) {
+  const check = async (feature: GatedFeature) => {
     const works = isReleased(feature) || upgraded === NODES[2]
     // Only a leader on the new version can explain the rejection.
-    if (!works && leader !== NODES[0]) continue
+    if (!works && leader !== NODES[0]) return
     const what = `${feature.name} ${works ? 'works' : 'is rejected'} after upgrading ${upgraded}, with ${leader} as leader`
     const attempt = async () => {
       if (!works) await makeLeader(nodes, leader)
@@ -102,6 +102,7 @@ async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: st
     }
     await t.resolves(becomes(what, attempt, works ? feature.accepted : feature.refused), what)
   }
+  await Promise.all(GATED_FEATURES.map(check))
 }
 
 /** Checks that three applications, which the cluster spreads across its nodes, can send commands to each other. */

@@ -5,7 +5,14 @@ import { ClusterProcesses } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
 import { myelin } from './content/feature.js'
 import { featuresOf, propertiesOf, SMALL_FILES, writeToCluster } from './content/index.js'
-import { archivePath, autocluster, NODES, savedAddress, waitUntilFormed } from './last-release.js'
+import {
+  archivePath,
+  autocluster,
+  NODES,
+  reserveSavedAddresses,
+  savedAddress,
+  waitUntilFormed
+} from './last-release.js'
 
 // Saves the server of a release together with data written by it. See README.md.
 if (process.argv[2] === undefined) throw new Error('usage: save-release.js BUILT_CHECKOUT')
@@ -35,6 +42,7 @@ async function saveBackup(server: ServerProcess): Promise<void> {
 
 /** Stops the first node gracefully and kills the others, so that the next start has to read both a checkpoint and journals. */
 async function saveCluster(): Promise<void> {
+  await reserveSavedAddresses()
   const firstPort = savedAddress(NODES[0])['axoniq.axonserver.internal-port']!
   const nodes = new ClusterProcesses({ ...SMALL_FILES, ...propertiesOf(version), ...autocluster(firstPort) })
   const start = (name: string) => nodes.start(name, { checkout, properties: savedAddress(name) })

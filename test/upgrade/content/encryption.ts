@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { runMyelin } from '../../support/cluster-processes.js'
 import { repository } from '../../support/repository.js'
 import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
@@ -20,12 +21,12 @@ export const encryption: Feature = {
     await myelin(server, `activate-plugin ${plugin}`)
     await register(server, 0, 'ada')
     await register(server, 1, 'alan')
-    await myelin(server, `shred -c ${CONTEXT} alan --yes`)
+    await shred(server, 'alan')
   },
   check: server => becomes('the addresses', () => emails(server), ['ada@example.com', null]),
   async resume(server) {
     await register(server, 2, 'grace')
-    await myelin(server, `shred -c ${CONTEXT} ada --yes`)
+    await shred(server, 'ada')
     await becomes('the addresses', () => emails(server), [null, null, 'grace@example.com'])
   }
 }
@@ -39,6 +40,11 @@ function register(server: ServerProcess, token: number, id: string): Promise<voi
         await events.append([{ type: 'Registered', aggregate, data: { id, email: `${id}@example.com` } }])
     })
   return becomes(`${id} is registered`, append, undefined)
+}
+
+/** Only the executable finds the commands of plugins. */
+function shred(server: ServerProcess, subject: string): Promise<void> {
+  return myelin(server, `shred -c ${CONTEXT} ${subject} --yes`, runMyelin)
 }
 
 function emails(server: ServerProcess): Promise<unknown[]> {

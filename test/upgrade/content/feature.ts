@@ -1,6 +1,7 @@
 import { type Client, connect } from '../../../src/client/entry.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { allSettled, listContexts, runMyelin, until } from '../../support/cluster-processes.js'
+import { allSettled, listContexts, until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
@@ -37,9 +38,9 @@ export interface WriteOptions {
 export const EVENT_API = '/io.axoniq.axonserver.grpc.event'
 
 /** Runs an idempotent CLI command, retrying until it succeeds. The arguments must not contain spaces. */
-export function myelin(server: ServerProcess, command: string): Promise<void> {
+export function myelin(server: ServerProcess, command: string, runCommand = runInProcess): Promise<void> {
   const run = async () => {
-    const { exitCode, errors } = await runMyelin([...command.split(' '), '-S', server.url])
+    const { exitCode, errors } = await runCommand([...command.split(' '), '-S', server.url])
     return exitCode === 0 ? 'succeeded' : errors
   }
   return becomes(`myelin ${command}`, run, 'succeeded')
@@ -73,13 +74,27 @@ export async function createContext(server: ServerProcess, context: string, opti
   await becomes(`${context} serves reads`, () => withEvents(server, context, c => c.lastToken()), /^-?\d+$/)
 }
 
+const connections = new WeakMap<ServerProcess, Map<string, { events: EventClient; bytes: BytesClient }>>()
+
+/** Returns the clients of a context, which stay open until the server exits. A connection costs much more than a call. */
+export function clientsOf(server: ServerProcess, context: string) {
+  const known = connections.get(server) ?? new Map()
+  connections.set(server, known)
+  if (!known.has(context)) {
+    const events = new EventClient(server.address, context)
+    const bytes = new BytesClient(server.address, context)
+    known.set(context, { events, bytes })
+    void server.exited.then(() => [events, bytes].map(client => client.close()))
+  }
+  return connections.get(server)!.get(context)!
+}
+
 export async function withEvents<T>(
   server: ServerProcess,
   context: string,
   use: (client: EventClient) => Promise<T>
 ): Promise<T> {
-  const client = new EventClient(server.address, context)
-  return use(client).finally(() => client.close())
+  return use(clientsOf(server, context).events)
 }
 
 export async function withClient<T>(
@@ -98,9 +113,5 @@ export async function call(
   path: string,
   request: Buffer = Buffer.alloc(0)
 ): Promise<Buffer[]> {
-  const client = new BytesClient(server.address, context)
-  return client
-    .serverStream(path, request)
-    .toArray()
-    .finally(() => client.close())
+  return clientsOf(server, context).bytes.serverStream(path, request).toArray()
 }
