@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
+import { type RunningNode, startEmbedded } from './embedded-node.js'
 
 t.setTimeout(300_000)
 
@@ -30,11 +31,15 @@ const corruptions: Readonly<Record<string, Corruption>> = {
     edit(file, bytes => void bytes.fill(0, position, Math.min(bytes.length, position + PAGE_BYTES)))
 }
 
+// Each test corrupts a copy of one of these nodes.
+const killed = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
+const stopped = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
+const killedAfterCheckpoints = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
+
 t.test('corruption in the middle of the journal stops only the context whose entry was lost', async t => {
-  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
   for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyNode(t, original)
+      const node = copyNode(t, killed)
       const { file, position } = locateEvent(node, JOURNAL, '.journal', `${AFFECTED}-4/5`)
       corrupt(file, position)
       const server = await restart(t, node)
@@ -48,11 +53,10 @@ t.test('corruption in the middle of the journal stops only the context whose ent
 t.test(
   'a torn journal tail is truncated, and its acknowledged events are recovered from the event files',
   async t => {
-    const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
-    const node = copyNode(t, original)
+    const node = copyNode(t, killed)
     const { file, position } = locateEvent(node, JOURNAL, '.journal', `${AFFECTED}-14/5`)
     edit(file, bytes => void bytes.fill(0, position))
-    let server = await restart(t, node)
+    const server = await restartProcess(t, node)
     t.match(
       server.output,
       /recovered events that were missing from the journal.* context=other transactions=1 events=10/
@@ -60,18 +64,16 @@ t.test(
     await assertServesAll(t, server, NEIGHBOUR)
     await assertServesAll(t, server, AFFECTED)
     await server.stop('SIGKILL')
-    server = await restart(t, node)
-    const client = new EventClient(server.address, AFFECTED)
+    const client = new EventClient((await restart(t, node)).address, AFFECTED)
     t.equal(await client.lastToken(), EVENTS, 'recovered events and later appends survive another restart')
     client.close()
   }
 )
 
 t.test('corruption in a sealed segment fails only the reads that reach it', async t => {
-  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
   for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyNode(t, original)
+      const node = copyNode(t, stopped)
       const { file, position } = locateEvent(node, `data/${AFFECTED}`, '.events', `${AFFECTED}-4/5`)
       corrupt(file, position)
       const server = await restart(t, node)
@@ -87,10 +89,9 @@ t.test('corruption in a sealed segment fails only the reads that reach it', asyn
 })
 
 t.test('corruption in the active segment before the checkpoint stops its context', async t => {
-  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
   for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyNode(t, original)
+      const node = copyNode(t, stopped)
       const { file, position } = locateEvent(node, `data/${AFFECTED}`, '.events', `${AFFECTED}-13/5`)
       corrupt(file, position)
       const server = await restart(t, node)
@@ -102,50 +103,51 @@ t.test('corruption in the active segment before the checkpoint stops its context
 })
 
 t.test('a corrupt write-ahead log in the state store never causes responses with missing events', async t => {
-  const original = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
-  const [logName] = stateFiles(original, '.log')
-  const size = statSync(join(original, 'data/state/db', logName!)).size
+  const [logName] = stateFiles(killedAfterCheckpoints, '.log')
+  const size = statSync(join(killedAfterCheckpoints, 'data/state/db', logName!)).size
   for (const fraction of [0.01, 0.5, 0.98]) {
     for (const [name, corrupt] of Object.entries(corruptions)) {
       await t.test(`${name} at ${fraction * 100}% of the log`, t =>
-        assertCompleteOrRejected(t, original, node =>
+        assertCompleteOrRejected(t, killedAfterCheckpoints, node =>
           corrupt(join(node, 'data/state/db', logName!), Math.floor(size * fraction))
         )
       )
     }
   }
   await t.test('the log is truncated', t =>
-    assertCompleteOrRejected(t, original, node => {
+    assertCompleteOrRejected(t, killedAfterCheckpoints, node => {
       const file = join(node, 'data/state/db', logName!)
       writeFileSync(file, readFileSync(file).subarray(0, size - 20))
     })
   )
   await t.test('the log is missing', t =>
-    assertCompleteOrRejected(t, original, node => rmSync(join(node, 'data/state/db', logName!)))
+    assertCompleteOrRejected(t, killedAfterCheckpoints, node => rmSync(join(node, 'data/state/db', logName!)))
   )
   await t.test('the whole state store is missing', t =>
-    assertCompleteOrRejected(t, original, node => rmSync(join(node, 'data/state'), { recursive: true }))
+    assertCompleteOrRejected(t, killedAfterCheckpoints, node =>
+      rmSync(join(node, 'data/state'), { recursive: true })
+    )
   )
 })
 
 t.test('a corrupt table file in the state store never causes responses with missing events', async t => {
-  const original = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
-  const restarted = await ServerProcess.start({ directory: original, properties: properties(NEVER) })
-  await restarted.stop()
+  const original = copyNode(t, killedAfterCheckpoints)
+  await (await restart(t, original)).stop()
   const [table] = stateFiles(original, '.sst', '.ldb')
   if (table === undefined) return t.fail('the restart did not flush the log to a table file')
   const size = statSync(join(original, 'data/state/db', table)).size
   for (const fraction of [0.05, 0.5, 0.95]) {
+    const corrupt = (node: string) =>
+      corruptions['one flipped bit']!(join(node, 'data/state/db', table), Math.floor(size * fraction))
+    // The storage engine may abort the process.
     await t.test(`one flipped bit at ${fraction * 100}%`, t =>
-      assertCompleteOrRejected(t, original, node =>
-        corruptions['one flipped bit']!(join(node, 'data/state/db', table), Math.floor(size * fraction))
-      )
+      assertCompleteOrRejected(t, original, corrupt, restartProcess)
     )
   }
 })
 
 t.test('losing the journal after a crash loses no event that had reached the event files', async t => {
-  const node = copyNode(t, await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' }))
+  const node = copyNode(t, killedAfterCheckpoints)
   rmSync(join(node, JOURNAL), { recursive: true })
   const server = await restart(t, node)
   t.match(server.output, /the journal is missing, so a new one was created/)
@@ -156,7 +158,7 @@ t.test('losing the journal after a crash loses no event that had reached the eve
 t.test(
   'if both the state store and the journal are lost, the context rejects calls and keeps its event files',
   async t => {
-    const node = copyNode(t, await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' }))
+    const node = copyNode(t, stopped)
     const before = sizes(join(node, 'data', NEIGHBOUR))
     rmSync(join(node, 'data/state'), { recursive: true })
     rmSync(join(node, JOURNAL), { recursive: true })
@@ -179,7 +181,6 @@ async function makeNode(
 ): Promise<string> {
   const server = await ServerProcess.start({ properties: properties(options.checkpointInterval) })
   t.teardown(() => server.remove())
-  t.teardown(() => server.stop('SIGKILL'))
   const created = await fetch(`${server.url}/v1/context`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
@@ -208,13 +209,17 @@ function properties(checkpointInterval: string): Record<string, string> {
 }
 
 function copyNode(t: Test, original: string): string {
-  const node = mkdtempSync(join(tmpdir(), 'myelin-corruption-'))
+  const node = mkdtempSync(join(tmpdir(), 'myelin-copy-'))
   t.teardown(() => rmSync(node, { recursive: true, force: true, maxRetries: 3 }))
   cpSync(original, node, { recursive: true })
   return node
 }
 
-async function restart(t: Test, directory: string): Promise<ServerProcess> {
+function restart(t: Test, directory: string) {
+  return startEmbedded(t, directory, properties(NEVER))
+}
+
+async function restartProcess(t: Test, directory: string): Promise<ServerProcess> {
   const server = await ServerProcess.start({ directory, properties: properties(NEVER) })
   t.teardown(() => server.stop('SIGKILL'))
   return server
@@ -226,25 +231,21 @@ async function restart(t: Test, directory: string): Promise<ServerProcess> {
 async function assertCompleteOrRejected(
   t: Test,
   original: string,
-  corrupt: (node: string) => void
+  corrupt: (node: string) => void,
+  start: (t: Test, directory: string) => Promise<RunningNode> = restart
 ): Promise<void> {
   const node = copyNode(t, original)
   corrupt(node)
   const events = [AFFECTED, NEIGHBOUR].map(context => sizes(join(node, 'data', context)))
-  const server = ServerProcess.launch({ directory: node, properties: properties(NEVER) })
-  t.teardown(() => server.stop('SIGKILL'))
-  const started = await server.waitFor(/Started AxonServer/, 30_000).then(
-    () => true,
-    () => false
-  )
-  if (!started) {
-    const code = await server.exited
+  const server = await start(t, node).catch((error: Error) => error.message)
+  if (typeof server === 'string') {
     // The storage engine may abort the process on a corrupt table file. That is acceptable, because no client gets wrong data.
-    if (code === null) t.comment(`the storage engine aborted the process:\n${server.output.slice(-300)}`)
+    if (server.startsWith('the server exited with -1'))
+      t.comment(`the storage engine aborted the process:\n${server.slice(-300)}`)
     else {
-      t.equal(code, 1, 'the node does not start')
-      t.match(server.output, /damaged|[Cc]orrupt/)
-      t.match(server.output, /[Rr]estore .* from a backup/, 'the message says what to do')
+      t.match(server, /^the server exited with 1:|^\[KERNEL_START_FAILED\]/, 'the node does not start')
+      t.match(server, /damaged|[Cc]orrupt/)
+      t.match(server, /[Rr]estore .* from a backup/, 'the message says what to do')
     }
     t.same(
       [AFFECTED, NEIGHBOUR].map(context => sizes(join(node, 'data', context))),
@@ -253,10 +254,8 @@ async function assertCompleteOrRejected(
     )
     return
   }
-  const address = `localhost:${Number(/Gateway started on port: (\d+)/.exec(server.output)?.[1])}`
-  server.httpPort = Number(/started on port\(s\): (\d+)/.exec(server.output)?.[1])
   for (const context of [AFFECTED, NEIGHBOUR]) {
-    const client = new EventClient(address, context)
+    const client = new EventClient(server.address, context)
     try {
       t.equal(await client.lastToken(), EVENTS - 1, `${context} has all its events`)
       t.equal((await client.read(EVENTS)).length, EVENTS)
@@ -274,7 +273,7 @@ async function assertCompleteOrRejected(
   }
 }
 
-async function assertServesAll(t: Test, server: ServerProcess, context: string): Promise<void> {
+async function assertServesAll(t: Test, server: RunningNode, context: string): Promise<void> {
   const client = new EventClient(server.address, context)
   t.equal(await client.lastToken(), EVENTS - 1)
   const events = await client.read(EVENTS)
@@ -291,7 +290,7 @@ async function assertServesAll(t: Test, server: ServerProcess, context: string):
 
 async function assertRejectsCalls(
   t: Test,
-  server: ServerProcess,
+  server: RunningNode,
   context: string,
   expected: RegExp
 ): Promise<void> {
@@ -309,7 +308,7 @@ async function assertRejectsCalls(
 
 async function assertHealthWarning(
   t: Test,
-  server: ServerProcess,
+  server: RunningNode,
   component: string,
   detail: string
 ): Promise<void> {

@@ -5,7 +5,8 @@ import { aggregates } from '../upgrade/content/aggregates.js'
 import { clockOneDayAfter } from '../upgrade/saved-clock.js'
 import { earlierData } from './earlier-data.js'
 
-for (const ending of ['stopped', 'killed']) {
+// `aggregate-filter.slow.test.ts` opens the data of the stopped node too.
+for (const ending of process.env.CI_FULL === '1' ? ['stopped', 'killed'] : ['killed']) {
   t.test(
     `data from a ${ending} standalone node opens unchanged, and the node can grow into a cluster`,
     { timeout: 300_000 },

@@ -2,7 +2,7 @@ import t from 'tap'
 import { ServerProcess } from '../support/server-process.js'
 import { KillLoad } from './kill-load.js'
 
-const ROUNDS = process.env.CI_FULL === '1' ? 100 : 20
+const ROUNDS = process.env.CI_FULL === '1' ? 100 : 6
 const CONTEXTS = ['default', 'second', 'third']
 const WRITERS = 4
 

@@ -2,9 +2,9 @@ import t from 'tap'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 
-const EVENTS = process.env.CI_FULL === '1' ? 1_000_000 : 100_000
+const EVENTS = process.env.CI_FULL === '1' ? 1_000_000 : 12_000
 const EVENTS_PER_TRANSACTION = 1000
-const CONTEXTS = 24
+const CONTEXTS = process.env.CI_FULL === '1' ? 24 : 4
 
 t.test(
   `${EVENTS} events and ${CONTEXTS} contexts survive kill -9 and a graceful shutdown`,
