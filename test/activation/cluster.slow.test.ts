@@ -4,6 +4,8 @@ import t from 'tap'
 import { connect } from '../../src/client/entry.js'
 import { collect } from '../client/support/helpers.js'
 import { allSettled, ClusterProcesses, runMyelin, until } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
+import { becomes } from '../support/retry.js'
 import { ServerProcess, type ServerProcessOptions } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
 
@@ -41,9 +43,15 @@ function holdsCard({ directory }: ServerProcess): boolean {
 t.test('no node accepts or serves the data of a context without its plugin', async t => {
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())
-  const [lacking] = await Promise.all(
-    NODES.map(name => cluster.start(name, name === 'node-1' ? {} : WITH_MASK))
-  )
+  const [wide, mask] = ['wide', 'mask'].map(name => `+${directory}/${name}.mjs`)
+  const [lacking] = await Promise.all([
+    cluster.start('node-1', { properties: { 'myelin.plugins': wide! } }),
+    cluster.start('node-2', {
+      properties: { 'myelin.plugins': `${wide},${mask}` },
+      env: { WIDE_VERSION: '1.1.0' }
+    }),
+    cluster.start('node-3', WITH_MASK)
+  ])
   await cluster.run('node-1', 'init-cluster')
   const { internal } = await cluster.ports('node-1')
   for (const name of NODES.slice(1))
@@ -51,7 +59,17 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
   await cluster.settled('node-1')
   const leader = async () =>
     (await cluster.contexts('node-2')).find(({ context }) => context === 'default')!.leader
-  const status = async () => (await cluster.run('node-2', 'status')).output
+  const status = async () => (await cluster.run('node-2', 'status')).output.replace(/\s+/g, ' ')
+
+  await t.test(
+    'the status names the nodes whose node-wide plugins differ, and each start logs them',
+    async t => {
+      t.match(lacking.output, /wide.*1\.0\.0/)
+      const expected = /wide: version 1\.0\.0 on node-1; version 1\.1\.0 on node-2; missing on node-3/
+      await until('the status names them', async () => expected.test(await status()))
+    }
+  )
+
   if ((await leader()) !== 'node-1')
     await cluster.run('node-1', 'transfer-leadership', '-g', 'default', '-n', 'node-1')
 
@@ -67,8 +85,8 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
     t.match(await readFirst(cluster.server(name)), /masked.*"read":"yes"/)
   }
   t.not(await leader(), 'node-1')
-  await until('the status names the node', async () => /node-1.*mask|mask.*node-1/s.test(await status()))
-  const client = await connect({ servers: [lacking!.address], clientId: 'shop' })
+  await becomes('the status names the node', status, /mask is not working in context default on node-1/)
+  const client = await connect({ servers: [lacking.address], clientId: 'shop' })
   t.teardown(() => client.close())
   t.notOk((await cluster.clients('node-1')).includes('shop'), 'clients are sent to another node')
   t.equal((await collect(client.events.stream(), 3)).length, 3)
@@ -77,12 +95,12 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
   await cluster.kill('node-3')
   await until(
     'the node without the plugin completes the quorum',
-    async () => (await post(lacking!)).status === 200
+    async () => (await post(lacking)).status === 200
   )
   await cluster.kill('node-2')
   await cluster.start('node-2')
   await until('the context is reported as unavailable', async () =>
-    /No connected primary can run it/.test((await status()).replace(/\s+/g, ' '))
+    /No connected primary can run it/.test(await status())
   )
   for (const name of ['node-1', 'node-2']) {
     t.not((await post(cluster.server(name))).status, 200)
@@ -94,8 +112,8 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
     exitCode: 0,
     errors: /node-3 did not confirm/
   })
-  t.equal((await post(lacking!)).status, 200, 'pausing works although no node can run the plugin')
-  t.ok(holdsCard(lacking!))
+  t.equal((await post(lacking)).status, 200, 'pausing works although no node can run the plugin')
+  t.ok(holdsCard(lacking))
 })
 
 t.test('the only node with the plugin keeps serving while its demotion is pending', async t => {
@@ -117,32 +135,12 @@ t.test('the only node with the plugin keeps serving while its demotion is pendin
   t.equal((await post(able)).status, 200)
 })
 
-t.test('the status names the nodes whose node-wide plugins differ, and each start logs them', async t => {
-  const cluster = new ClusterProcesses()
-  t.teardown(() => cluster.remove())
-  const properties = { 'myelin.plugins': `+${directory}/wide.mjs` }
-  const [first] = await Promise.all([
-    cluster.start('node-1', { properties }),
-    cluster.start('node-2', { properties, env: { WIDE_VERSION: '1.1.0' } }),
-    cluster.start('node-3')
-  ])
-  t.match(first.output, /wide.*1\.0\.0/)
-  await cluster.run('node-1', 'init-cluster')
-  const { internal } = await cluster.ports('node-1')
-  for (const name of NODES.slice(1))
-    await cluster.run(name, 'register-node', '-h', 'localhost', '-p', `${internal}`)
-  const expected = /wide: version 1\.0\.0 on node-1; version 1\.1\.0 on node-2; missing on node-3/
-  await until('the status names them', async () =>
-    expected.test((await cluster.run('node-3', 'status')).output.replace(/\s+/g, ' '))
-  )
-})
-
 t.test('an activation survives a crash, the loss of the journal, and a restore', async t => {
   let server = await ServerProcess.start(WITH_MASK)
   const original = server
   t.teardown(() => Promise.all([original.remove(), server.remove()]))
   const run = async (...args: string[]) =>
-    t.match(await runMyelin([...args, '-S', server.url], server.directory), { exitCode: 0 }, args[0]!)
+    t.match(await runInProcess([...args, '-S', server.url]), { exitCode: 0 }, args[0]!)
   const restart = async (options: ServerProcessOptions, whileStopped = () => {}) => {
     await server.stop('SIGKILL')
     whileStopped()

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Hooks } from '../../src/plugin-api.js'
 import { collect, gate, range } from '../client/support/helpers.js'
@@ -64,7 +65,7 @@ t.test("a read hook sees the reader's rights, and a slow one keeps the order of 
   const read = await collect(
     server.open({ roles: ['READ_EVENTS'] }).events.source([{ tags: { type: 'Long' } }])
   )
-  t.same(
+  assert.deepEqual(
     read.map(({ data }) => String(data).split(' x')[0]),
     range(3000).map(i => `${i} masked`)
   )

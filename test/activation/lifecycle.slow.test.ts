@@ -1,89 +1,13 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import {
-  Client,
-  ContextConfig,
-  definePlugin,
-  PluginState,
-  type PluginState as State
-} from '../../src/plugin-api.js'
-import type { TestServer } from '../../src/testing.js'
-import { collect } from '../client/support/helpers.js'
+import { definePlugin } from '../../src/plugin-api.js'
 import { allSettled, runMyelin, until } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
 import { testServer } from '../support/test-server.js'
+import { label, labelOfNext } from './fixtures.js'
 
 const SECRET = 'correct-horse-battery'
-
-const label = definePlugin({
-  name: 'label',
-  version: '1.2.0',
-  kernel: '*',
-  perContext: {
-    config: [
-      { name: 'text', type: 'string', default: null, doc: 'The label.', required: true },
-      { name: 'count', type: 'int', default: 1, doc: 'A number.' },
-      { name: 'key', type: 'string', default: null, doc: 'A secret.', sensitive: true }
-    ],
-    validate(config) {
-      if (config.string('text') === 'invalid') throw new Error('text must be valid')
-    },
-    inject: ContextConfig,
-    intercept(config) {
-      const text = config.string('text')!
-      if (text === 'hang') return new Promise(() => {})
-      if (text === 'crash') throw new Error(`cannot use ${config.string('key')}`)
-      return {
-        append(events) {
-          if (text === 'leak')
-            throw Object.assign(new Error(`bad key ${config.string('key')}`), { key: config.string('key') })
-          if (text === 'refuse') events[0]!.refuse(`bad key ${config.string('key')}`)
-          for (const event of events) event.setMetaData('label', text)
-        }
-      }
-    }
-  }
-})
-
-async function labelOfNext({ open }: TestServer, context = 'default'): Promise<unknown> {
-  const { events } = open({ context })
-  const from = await events.head()
-  await events.append([{ type: 'Happened' }])
-  return (await collect(events.stream({ from }), 1))[0]!.metadata.label
-}
-
-const statusOf = (server: TestServer) => server.run('status').catch((error: Error) => error.message)
-
-t.test(
-  'a plugin is configured, activated, paused and unregistered per context, without a restart',
-  async t => {
-    const server = await testServer(t, { plugins: [label] })
-    await server.run('register-context', '-c', 'other', '-g', 'default')
-    await allSettled(server.url)
-    await server.run('configure-plugin', '-p', 'label', '-prop', 'text=one')
-    t.equal(await labelOfNext(server), undefined)
-    await server.run('activate-plugin', '-p', 'label')
-    await server.activate('label', { text: 'other' }, 'other')
-    t.same([await labelOfNext(server), await labelOfNext(server, 'other')], ['one', 'other'])
-    await server.run('configure-plugin', '-p', 'label', '-c', 'default', '-prop', 'label:text=two, or three')
-    t.match(await labelOfNext(server), /^two, ?or three$/)
-
-    await server.run('pause-plugin', '-p', 'label', '-c', 'default')
-    t.same([await labelOfNext(server), await labelOfNext(server, 'other')], [undefined, 'other'])
-    t.match(await server.run('plugins'), /label +1\.2\.0 +default +Registered +test\n +other +Active/)
-    await server.run('activate-plugin', '-p', 'label', '-c', 'default', '-v', '^1.0.0')
-    t.match(await labelOfNext(server), /^two/)
-    t.match(await server.run('plugins'), 'label may run in default in the versions ^1.0.0')
-
-    await server.run('unregister-plugin', '-p', 'label', '-c', 'default')
-    await t.rejects(server.run('activate-plugin', '-p', 'label', '-c', 'default'), {
-      message: /AXONIQ-2701.*text is required/
-    })
-    await server.run('delete-plugin', '-p', 'label')
-    t.equal(await labelOfNext(server, 'other'), undefined)
-    await t.rejects(server.run('upload-plugin', '-f', 'x.jar'), { message: /cannot be uploaded/ })
-  }
-)
 
 t.test('a change that cannot work is refused, and changes nothing', async t => {
   const server = await testServer(t, {
@@ -141,62 +65,6 @@ t.test('a secret reaches no file, log or response', async t => {
   t.ok(stored.includes('secret:key'))
   for (const text of [stored, JSON.stringify([seen, server.log])]) t.notOk(text.includes(SECRET))
 })
-
-t.test(
-  "work on the leader has the plugin's client and state, and its failure does not affect the context",
-  async t => {
-    let runs = 0
-    let state!: State
-    const counter = definePlugin({
-      name: 'counter',
-      version: '1.0.0',
-      kernel: '*',
-      perContext: {
-        roles: ['READ_EVENTS'],
-        inject: { client: Client, state: PluginState },
-        async lead(injected, signal) {
-          state = injected.state
-          if (++runs === 1) await injected.client.events.append([{ type: 'Forbidden' }])
-          for await (const { position } of injected.client.events.stream({ signal }))
-            await state.put(new Map([['last', String(position)]]))
-        }
-      }
-    })
-    const server = await testServer(t, { plugins: [counter] })
-    await server.activate('counter')
-    await server.client.events.append([{ type: 'One' }, { type: 'Two' }])
-    await until('the second run has read the events', async () => (await state.get(['last']))[0] === '1')
-    t.match(
-      await server.run('plugins'),
-      /counter is not working in default on test: .*must declare one of these roles/
-    )
-    await until('the status names it', async () =>
-      /plugin counter is not working/.test(await statusOf(server))
-    )
-
-    t.same(
-      [
-        ...(await state.putIfAbsent(
-          new Map([
-            ['last', 'x'],
-            ['new', 'y']
-          ])
-        ))
-      ],
-      [
-        ['last', '1'],
-        ['new', 'y']
-      ]
-    )
-    await state.put(new Map([['new', undefined]]))
-    t.same(await state.get(['new']), [undefined])
-    await t.rejects(state.put(new Map([['large', 'x'.repeat(65 * 1024)]])), RangeError)
-    await server.run('pause-plugin', '-p', 'counter')
-    await server.client.events.append([{ type: 'Three' }])
-    await until('the status is OK', async () => /OK/.test(await statusOf(server)))
-    t.same([runs, await state.get(['last'])], [2, ['1']])
-  }
-)
 
 t.test('a preserved context keeps its plugins, and a new context with the same name has none', async t => {
   const server = await testServer(t, { plugins: [label] })
@@ -278,7 +146,7 @@ t.test(
     }
     await server.activate('label', { text: 'kept' })
     await labelOfNext(server)
-    t.match(await runMyelin(['backup', 'create', 'second', '-S', server.url]), { exitCode: 0 })
+    t.match(await runInProcess(['backup', 'create', 'second', '-S', server.url]), { exitCode: 0 })
     const restore = [
       'backup',
       'restore',
