@@ -22,7 +22,7 @@ async function append(): Promise<void> {
       () => console.log(`event ${number}`),
       (error: Error) => console.log(`failed to append ${number}: ${error.message}`)
     )
-    await sleep(20)
+    await sleep(50)
   }
 }
 

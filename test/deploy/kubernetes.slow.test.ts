@@ -2,6 +2,7 @@ import t from 'tap'
 import { issueCertificate } from '../../plugins/tls/certificates/make-certificates.js'
 import { Namespaces } from '../cluster/processes/namespaces.js'
 import { missingProgram } from '../support/client-checks.js'
+import type { ListedContext } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
 import { Application } from './application.js'
 import { type Labels, type Manifest, render } from './manifests.js'
@@ -28,7 +29,7 @@ t.test('a cluster with TLS and access control', options, async t => {
 
   await kubernetes.rollOut('myelin')
   t.same(
-    await members(kubernetes.pod('myelin-0')),
+    await securedMembers(kubernetes.pod('myelin-0')),
     { _admin: PRIMARIES, default: PRIMARIES },
     'has formed when its pods, which start in parallel, are ready'
   )
@@ -61,7 +62,7 @@ t.test('a cluster with TLS and access control', options, async t => {
     await kubernetes.createPod(name).ready()
   }
   await application.progress()
-  t.same(await members(kubernetes.pod('myelin-0')), { _admin: PRIMARIES, default: PRIMARIES })
+  t.same(await securedMembers(kubernetes.pod('myelin-0')), { _admin: PRIMARIES, default: PRIMARIES })
   const acknowledged = await application.stop()
   t.same(await application.read(), acknowledged, 'loses no event while each volume in turn is replaced')
   t.notOk(kubernetes.history.some(pod => pod.hasFailedLiveness))
@@ -174,13 +175,18 @@ function issueCertificates(kubernetes: TestKubernetes): string {
   return ca.certificate
 }
 
+/** Asks a pod without access control. A request is much cheaper to poll than a command. */
+async function members(pod: Pod) {
+  return rolesIn((await pod.get('http', 'http', { path: '/v1/public/context' })).body)
+}
+
+async function securedMembers(pod: Pod) {
+  return rolesIn(await pod.exec('myelin', 'contexts', '-o', 'json'))
+}
+
 /** Returns the `node:role` pairs of each context, or `pending` while they are changing. */
-async function members(pod: Pod): Promise<Record<string, string[] | 'pending'>> {
-  const contexts = JSON.parse(await pod.exec('myelin', 'contexts', '-o', 'json')) as {
-    context: string
-    changePending: boolean
-    roles: { node: string; role: string }[]
-  }[]
+function rolesIn(json: string): Record<string, string[] | 'pending'> {
+  const contexts = JSON.parse(json) as ListedContext[]
   return Object.fromEntries(
     contexts.map(({ context, changePending, roles }) => [
       context,
