@@ -246,3 +246,32 @@ t.test('suggests a name only if its edit distance is small', async t => {
   t.equal(suggestName('axoniq.axonserver.something', names), undefined)
   t.equal(suggestName('x'.repeat(1000), names), undefined)
 })
+
+t.test(
+  'a rejected setting prevents startup, an exposure does not, and both are errors in config check',
+  async t => {
+    const cwd = t.testdir()
+    const options = (argv: string[]) => ({ argv, env: {}, cwd })
+    const ssl = '--axoniq.axonserver.ssl'
+    const withoutTls = [`${ssl}.client-auth=require`]
+    const mutual = [...withoutTls, `${ssl}.enabled=true`, `${ssl}.internal-client-auth=require`]
+    t.throws(
+      () => loadConfiguration(options(withoutTls)),
+      /TLS is disabled.*Set axoniq\.axonserver\.ssl\.enabled=true/
+    )
+    t.match(
+      loadConfiguration(options(mutual)).warnings.join(),
+      /HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/
+    )
+    t.throws(
+      () => loadConfiguration(options([...mutual, '--myelin.config.strict=true'])),
+      /HTTP port accepts clients without a certificate/
+    )
+    for (const argv of [withoutTls, mutual])
+      t.match(
+        checkConfiguration(options(argv)),
+        { exitCode: 1, text: /^1 error, 0 warnings\.$/m },
+        argv.join(' ')
+      )
+  }
+)
