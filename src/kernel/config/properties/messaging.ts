@@ -269,9 +269,7 @@ export const MANAGEMENT_PROPERTIES = group('Actuator', 'management', [
     '.endpoint.health.probes.enabled',
     null,
     'Serve `/actuator/health/liveness` and `/actuator/health/readiness`.',
-    {
-      defaultText: '`true` when running in Kubernetes'
-    }
+    { defaultText: '`true`' }
   ),
   flag('.health.livenessstate.enabled', true, 'Include `livenessState` in the health components.'),
   flag('.health.readinessstate.enabled', true, 'Include `readinessState` in the health components.'),
