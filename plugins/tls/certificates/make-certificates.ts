@@ -1,4 +1,4 @@
-import { createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
+import { createPrivateKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
@@ -138,7 +138,7 @@ export function issueCertificate(
     privateKeyEncoding: { type: 'pkcs8', format: 'pem' }
   })
   const { name, days, nowMs } = request
-  const { pki } = forge
+  const { pki, md } = forge
   const certificate = pki.createCertificate()
   const issuer = authority && pki.certificateFromPem(authority.certificate)
   certificate.publicKey = pki.publicKeyFromPem(publicKey)
@@ -155,15 +155,8 @@ export function issueCertificate(
       ? [{ name: 'authorityKeyIdentifier', keyIdentifier: issuer.generateSubjectKeyIdentifier().getBytes() }]
       : [])
   ])
-  signCertificate(certificate, authority?.key ?? privateKey)
+  certificate.sign(pki.privateKeyFromPem(authority?.key ?? privateKey), md.sha256.create())
   return { certificate: pki.certificateToPem(certificate).replaceAll('\r', ''), key: privateKey }
-}
-
-/** Signs with Node's RSA, because that of node-forge is written in JavaScript and takes a tenth of a second. */
-function signCertificate(certificate: forge.pki.Certificate, key: string): void {
-  const content = () => Buffer.from(forge.asn1.toDer(certificate.tbsCertificate).getBytes(), 'binary')
-  const signer = { sign: () => sign('sha256', content(), key).toString('binary') }
-  certificate.sign(signer as unknown as forge.pki.rsa.PrivateKey, forge.md.sha256.create())
 }
 
 function extensionsOf({ use, hosts }: CertificateRequest): object[] {
