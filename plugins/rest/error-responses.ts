@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module'
 import { EpochMs, type Infer, Type } from '../../src/api/index.js'
 import { ConnectionError, MyelinError } from '../../src/client/index.js'
 import type { Logger } from '../../src/kernel/index.js'
@@ -14,7 +13,7 @@ import {
 import { type IncomingRequest, isBrowser, requestPath } from './incoming-request.js'
 
 // An `import` would evaluate the module's lazy exports too, and loading its WebSocket client adds a tenth to the startup time.
-export const { STATUS_CODES }: typeof import('node:http') = createRequire(import.meta.url)('node:http')
+export const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
 export interface ErrorResponseOptions {
   readonly product: string
