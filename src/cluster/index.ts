@@ -3,10 +3,8 @@ export {
   Administration,
   ClusterAdministration,
   type ContextDescription,
-  type CreateContextOptions,
   type GroupInfo,
-  type PendingChangeStatus,
-  type RemovalOptions
+  type PendingChangeStatus
 } from './administration.js'
 export { createBalancingPlan } from './balancing-plan.js'
 export { Cluster, ClusterToken } from './cluster.js'
@@ -15,7 +13,6 @@ export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor
 export type { Finding, HealthReport } from './health/report.js'
 export { autocluster, FormationStatus } from './membership/autocluster.js'
 export type { BootstrapGuard } from './membership/bootstrap-guard.js'
-export type { JoinOptions } from './membership/joiner.js'
 export { RecoveryFile } from './membership/recovery-file.js'
 export { BackedUpMetadata, toSingleNodePosition } from './metadata/backed-up-metadata.js'
 export {
