@@ -4,7 +4,7 @@ import { ContextHistories } from './context-histories.js'
 import { ManyContexts, NEWCOMER, NODES } from './many-contexts.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
-const CONTEXTS = IS_FULL ? 1000 : 12
+const CONTEXTS = IS_FULL ? 1000 : 30
 const [KILLED, RESTARTED] = IS_FULL ? [NODES, NODES] : [[NODES[0]], [NODES[1]]]
 
 t.test(
