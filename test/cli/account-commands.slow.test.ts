@@ -6,7 +6,7 @@ import { type Cluster, ClusterAccess } from '../../src/cluster/index.js'
 import type { MetadataChange } from '../../src/cluster/metadata/change.js'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { serve } from '../plugins/rest/fixtures.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { inheritedEnvironment } from '../support/server-process.js'
 import { shippedServer } from '../support/shipped-server.js'
 
@@ -24,7 +24,7 @@ async function start(t: Test) {
   const app = await serve(t, accountRoutes(access))
   const url = await app.listen({ port: 0, host: '127.0.0.1' })
   const cwd = t.testdir()
-  const run = (...args: string[]) => myelin(cwd, ...args, '-S', url)
+  const run = (...args: string[]) => runMyelin([...args, '-S', url], cwd)
   const runWithInput = (input: string, ...args: string[]) =>
     new Promise<string>(resolve => {
       const options = { cwd, env: inheritedEnvironment }
@@ -44,7 +44,7 @@ t.test('applications are listed by name, get new tokens, and can be deleted', as
       grants: [{ context: '*', roles: ['READ'] }],
       metaData: {}
     })
-  t.match((await run('applications')).stdout, /^Name +Description +Roles +\naudit +\*\{READ\} +\nshop /)
+  t.match((await run('applications')).output, /^Name +Description +Roles +\naudit +\*\{READ\} +\nshop /)
   const { body: token } = await app.inject({ method: 'PATCH', url: '/v1/applications/shop' })
   t.ok(token.startsWith((await app.inject('/v1/applications/shop')).json().tokenPrefix))
   for (const kind of ['user', 'application'])
@@ -60,7 +60,7 @@ t.test('register-user prompts until the passwords match, and delete-user removes
   const input = 'first-password\nmistyped\nsecond-password\nsecond-password\n'
   t.match(await runWithInput(input, 'register-user', '-u', 'ann'), /do not match/)
   t.match(access.state.users, [{ name: 'ann', password: String }])
-  t.match((await run('users')).stdout, /^Name +\nann +\n$/)
+  t.match((await run('users')).output, /^Name +\nann +\n$/)
   t.equal((await run('delete-user', '-u', 'ann')).exitCode, 0)
   t.same(access.state.users, [])
 })

@@ -9,8 +9,7 @@ import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { isThisMachine } from '../../src/cli/commands/admin/this-machine.js'
 import { createNodes, isSettled, until } from '../cluster/memory/memory-nodes.js'
 import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
-import { runMyelin } from '../support/cluster-processes.js'
-import { myelin, runInProcess } from '../support/command-line.js'
+import { runInProcess, runMyelin } from '../support/command-line.js'
 import { repository } from '../support/repository.js'
 
 const spawned = new Set<string>()
@@ -280,15 +279,15 @@ t.test('a command sends the given token, or else the one from the server’s tok
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/prefix/`
   const withFile = t.testdir({ security: { '.token': 'from-file\nmore\n' }, 'a.license': 'a license' })
   const token = async (cwd: string, ...args: string[]) => {
-    t.match(await myelin(cwd, 'contexts', '-S', url, ...args), { exitCode: 0 })
+    t.match(await runMyelin(['contexts', '-S', url, ...args], cwd), { exitCode: 0 })
     return seen.at(-1)!['axoniq-access-token']
   }
   t.equal(await token(withFile), 'from-file')
   t.equal(await token(withFile, '-t', 'given'), 'given')
   t.equal(await token(repository), undefined)
   t.match(seen.at(-1), { path: '/prefix/v1/public/context', accept: 'application/json' })
-  t.match(await myelin(repository, 'cluster', '-S', url.replace('prefix', 'closed')), {
-    stderr: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
+  t.match(await runMyelin(['cluster', '-S', url.replace('prefix', 'closed')], repository), {
+    errors: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
   })
   t.match(await runMyelin(['update-license', '-f', 'a.license', '-S', url], withFile), done())
   t.match(seen.at(-1), {

@@ -4,7 +4,7 @@ import t from 'tap'
 import { connect as connectClient, rpcs } from '../../src/client/entry.js'
 import { createSettings, loadConfiguration } from '../../src/kernel/config/configuration.js'
 import { findUnauthenticatedPorts, formatAddress, nodeIdentity } from '../../src/kernel/index.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { freePorts } from '../support/free-ports.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -71,7 +71,7 @@ for (const { argument, address, advertised, transport, skip } of [
         { clientId: 'a' }
       ]))
         t.equal(primary?.hostName, advertised)
-      t.match(await myelin(directory, 'contexts'), { exitCode: 0, stdout: /default/ })
+      t.match(await runMyelin(['contexts'], directory), { exitCode: 0, output: /default/ })
       t.notMatch(server.output, /WARN.*(network|directs)/)
     }
   )

@@ -2,15 +2,18 @@ import { X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 
 t.test('myelin certs creates a CA and certificates for nodes and clients', async t => {
   const directory = t.testdir()
-  const made = await myelin(directory, 'certs', 'node-1.example.com,10.0.0.1', 'node-2', '--client', 'orders')
+  const made = await runMyelin(
+    ['certs', 'node-1.example.com,10.0.0.1', 'node-2', '--client', 'orders'],
+    directory
+  )
   t.match(made, {
     exitCode: 0,
-    stderr: '',
-    stdout: /cert-chain-file=certs[\\/]node-1\.example\.com\.pem/
+    errors: '',
+    output: /cert-chain-file=certs[\\/]node-1\.example\.com\.pem/
   })
   const files = ['ca', 'node-1.example.com', 'node-2', 'orders'].flatMap(name => [
     `${name}.key`,
@@ -27,9 +30,12 @@ t.test('myelin certs creates a CA and certificates for nodes and clients', async
   t.notOk(node.checkHost('node-2'))
   t.equal(statSync(join(directory, 'certs', 'ca.key')).mode & 0o777, 0o600)
 
-  const again = await myelin(directory, 'certs', 'node-2')
-  t.match(again, { exitCode: 0, stdout: /^Authority: certs.ca\.pem\n/ })
+  const again = await runMyelin(['certs', 'node-2'], directory)
+  t.match(again, { exitCode: 0, output: /^Authority: certs.ca\.pem\n/ })
   t.equal(read('ca').serialNumber, authority.serialNumber, 'the existing CA is reused')
   t.ok(read('node-2').checkIssued(authority))
-  t.match(await myelin(directory, 'certs', '--days', 'many'), { exitCode: 1, stderr: /--days is "many"/ })
+  t.match(await runMyelin(['certs', '--days', 'many'], directory), {
+    exitCode: 1,
+    errors: /--days is "many"/
+  })
 })

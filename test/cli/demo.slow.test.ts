@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import t from 'tap'
 import { portIfFree } from '../../src/cli/free-ports.js'
 import { Tab, withBrowser } from '../support/browser.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { DemoProcess } from '../support/demo-process.js'
 import { becomes } from '../support/retry.js'
 import { shippedServer } from '../support/shipped-server.js'
@@ -24,7 +24,7 @@ t.test('the demo', { timeout: 300_000 }, async t => {
   // The demo must not touch the user's own cluster or data.
   const env = { MYELIN_SERVER: 'http://127.0.0.1:1', AXONIQ_AXONSERVER_EVENT_STORAGE: cwd }
   const demo = await DemoProcess.start(shippedServer(), { cwd, env })
-  const run = async (...args: string[]) => (await myelin(demo.directory, ...args)).stdout
+  const run = async (...args: string[]) => (await runMyelin(args, demo.directory)).output
   const get = async (path: string) => (await fetch(demo.url + path)).text()
 
   await t.test('listens on loopback, is healthy, and has accounts', async t => {

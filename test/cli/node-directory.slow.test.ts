@@ -16,7 +16,7 @@ import { releaseEndpointFile } from '../../src/cli/endpoint/endpoint-file.js'
 import { ParsedArguments } from '../../src/cli/options.js'
 import { TestAuthority } from '../support/certificates.js'
 import { ClusterProcesses, hasPrimaries } from '../support/cluster-processes.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -58,10 +58,10 @@ t.test('commands find a node that differs from the defaults in every way', async
     }
   })
   t.teardown(() => server.stop('SIGKILL'))
-  const contexts = (...options: string[]) => myelin(directory, 'contexts', ...options)
+  const contexts = (...options: string[]) => runMyelin(['contexts', ...options], directory)
 
   await t.test('over HTTPS and gRPC, with mutual TLS and the system token', async t => {
-    t.match(await contexts(), { exitCode: 0, stdout: /default/, stderr: /^$/ })
+    t.match(await contexts(), { exitCode: 0, output: /default/, errors: /^$/ })
     const client = await connect(directory, 'default')
     t.teardown(() => client.close())
     await client.events.append([{ type: 'Opened' }])
@@ -69,11 +69,11 @@ t.test('commands find a node that differs from the defaults in every way', async
   })
 
   await t.test('options win', async t => {
-    t.match(await contexts('-t', 'wrong'), { stderr: /403/ })
-    t.match(await contexts('--cacert', cluster.file), { stderr: /unknown CA/ })
+    t.match(await contexts('-t', 'wrong'), { errors: /403/ })
+    t.match(await contexts('--cacert', cluster.file), { errors: /unknown CA/ })
     t.match(await contexts('--cacert', web.file), { exitCode: 0 })
     const url = `https://127.0.0.1:${server.httpPort}/store`
-    t.match(await contexts('-S', url), { stderr: /not valid for 127\.0\.0\.1/ })
+    t.match(await contexts('-S', url), { errors: /not valid for 127\.0\.0\.1/ })
     t.match(await contexts('-S', url, '-i'), { exitCode: 0 })
   })
 
@@ -100,10 +100,17 @@ t.test('commands find a node that differs from the defaults in every way', async
 
   await t.test('after a crash, commands say so instead of trying the default port', async t => {
     await server.stop('SIGKILL')
-    t.match(await contexts(), { exitCode: 1, stderr: /node in this directory is not running/ })
-    t.match(await myelin(directory, 'status', '-o', 'json'), { exitCode: 3, stdout: /UNKNOWN.*not running/ })
-    t.match(await myelin(directory, 'diagnose'), { exitCode: 0, stdout: /^Wrote/, stderr: /not running/ })
-    t.match(await myelin(directory, 'backup', 'verify', 'none'), { stderr: /^(?!.*not running)/s })
+    t.match(await contexts(), { exitCode: 1, errors: /node in this directory is not running/ })
+    t.match(await runMyelin(['status', '-o', 'json'], directory), {
+      exitCode: 3,
+      output: /UNKNOWN.*not running/
+    })
+    t.match(await runMyelin(['diagnose'], directory), {
+      exitCode: 0,
+      output: /^Wrote/,
+      errors: /not running/
+    })
+    t.match(await runMyelin(['backup', 'verify', 'none'], directory), { errors: /^(?!.*not running)/s })
   })
 })
 
@@ -115,14 +122,14 @@ t.test('the system token stays on its node, even if the cluster assigns another'
   })
   t.teardown(() => nodes.remove())
   const [a, b] = await Promise.all([nodes.start('a'), nodes.start('b')])
-  t.match(await myelin(a.directory, 'init-cluster'), { exitCode: 0 })
+  t.match(await runMyelin(['init-cluster'], a.directory), { exitCode: 0 })
   t.match(
-    await myelin(b.directory, 'register-node', '-h', `localhost:${(await nodes.ports('a')).internal}`),
+    await runMyelin(['register-node', '-h', `localhost:${(await nodes.ports('a')).internal}`], b.directory),
     { exitCode: 0 }
   )
   await becomes(
     'b serves the context',
-    async () => hasPrimaries((await myelin(a.directory, 'contexts')).stdout, 'default', 2),
+    async () => hasPrimaries((await runMyelin(['contexts'], a.directory)).output, 'default', 2),
     true
   )
   // The cluster spreads the instances of an application over its nodes.
@@ -130,10 +137,10 @@ t.test('the system token stays on its node, even if the cluster assigns another'
   for (let i = 0; i < 3; i++) clients.push(await connect(a.directory, 'default'))
   for (const client of clients) t.equal(await client.events.head(), 0)
   await Promise.all(clients.map(client => client.close()))
-  const metrics = JSON.parse((await myelin(b.directory, 'metrics', '--all', '-o', 'json')).stdout)
+  const metrics = JSON.parse((await runMyelin(['metrics', '--all', '-o', 'json'], b.directory)).output)
   t.equal(metrics['grpc.server.calls'] ?? 0, 0, 'the other node has received no call')
   t.equal(await b.stop(), 0)
-  t.match(await myelin(b.directory, 'contexts'), { stderr: /node in this directory is not running/ })
+  t.match(await runMyelin(['contexts'], b.directory), { errors: /node in this directory is not running/ })
 })
 
 t.test('an endpoint file is checked before it is used', async t => {

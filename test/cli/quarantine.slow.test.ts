@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import type { QuarantineStatus } from '../../src/api/index.js'
-import { ClusterProcesses, runMyelin, until } from '../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { runMyelin } from '../support/command-line.js'
 import { EventClient } from '../support/event-client.js'
 
 async function startThreeNodes(t: Test) {

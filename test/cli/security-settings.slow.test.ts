@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import t from 'tap'
 import { TestAuthority } from '../support/certificates.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { freePorts } from '../support/free-ports.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
@@ -44,17 +44,17 @@ t.test(
     const url = `http://localhost:${server.httpPort}`
     t.match(server.output, /WARN.*The HTTP port accepts clients without a certificate/)
     t.match(server.output, /WARN.*The internal port accepts peers without a certificate/)
-    const status = await myelin(server.directory, 'status', '-S', url)
+    const status = await runMyelin(['status', '-S', url], server.directory)
     t.match(status, {
       exitCode: 1,
-      stdout:
+      output:
         /^WARNING - The HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/s
     })
     t.match(
-      status.stdout,
+      status.output,
       /The internal port accepts peers without a certificate.*internal-client-auth=require/s
     )
-    t.match(status.stdout, `:${server.httpPort}\n`, 'the remedy has the bound port')
+    t.match(status.output, `:${server.httpPort}\n`, 'the remedy has the bound port')
     const health = await fetch(`${url}/actuator/health`)
     t.equal(health.status, 200, 'probes still pass')
     t.match(await health.json(), {
@@ -71,10 +71,10 @@ t.test('config check rejects a protection whose plugin is not loaded', async t =
     ['access-control', `${PREFIX}.accesscontrol.enabled`, /no plugin provides access control/]
   ] as const) {
     const check = (isOn: boolean) =>
-      myelin(directory, 'config', 'check', `--myelin.plugins=-${plugin}`, `--${property}=${isOn}`)
+      runMyelin(['config', 'check', `--myelin.plugins=-${plugin}`, `--${property}=${isOn}`], directory)
     const refused = await check(true)
-    t.match(refused, { exitCode: 1, stdout: problem })
-    t.match(refused.stdout, /^1 error, 0 warnings/m)
+    t.match(refused, { exitCode: 1, output: problem })
+    t.match(refused.output, /^1 error, 0 warnings/m)
     t.equal((await check(false)).exitCode, 0)
   }
 })
@@ -114,19 +114,9 @@ t.test(
     t.equal(await statusOf(`http://127.0.0.1:${actuator}/actuator/info`), 200)
 
     const password = 'a-long-password'
-    await myelin(
-      server.directory,
-      'register-user',
-      '-S',
-      url,
-      '-t',
-      token,
-      '-u',
-      'ann',
-      '-p',
-      password,
-      '-r',
-      'ADMIN'
+    await runMyelin(
+      ['register-user', '-S', url, '-t', token, '-u', 'ann', '-p', password, '-r', 'ADMIN'],
+      server.directory
     )
     const body = new URLSearchParams({ username: 'ann', password })
     const login = await fetch(`${url}/login`, { method: 'POST', body, redirect: 'manual' })

@@ -3,7 +3,7 @@ import t from 'tap'
 import { call } from '../plugins/rest/http-client.js'
 import { TestAuthority } from '../support/certificates.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { testDirectory } from '../support/test-directory.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -69,12 +69,12 @@ for (const { hostname, written, skip } of [
     const [, b] = await Promise.all([nodes.start('a', { properties }), nodes.start('b')])
     await nodes.settled('a')
     const register = (...args: string[]) =>
-      myelin(b.directory, 'register-node', '-S', `HTTP://${written}:${b.httpPort}`, ...args)
+      runMyelin(['register-node', '-S', `HTTP://${written}:${b.httpPort}`, ...args], b.directory)
     t.match(await register('-h', `${written}:1`, '-p', '2'), {
       exitCode: 1,
-      stderr: /use only one of them/
+      errors: /use only one of them/
     })
-    t.same(await register('-h', written, '-p', `${internal}`), { exitCode: 0, stdout: '', stderr: '' })
+    t.same(await register('-h', written, '-p', `${internal}`), { exitCode: 0, output: '', errors: '' })
     await nodes.settled('b')
   })
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { ConnectionError, type ConnectOptions, connect } from '../../src/client/entry.js'
 import { TestAuthority } from '../support/certificates.js'
 import { until } from '../support/cluster-processes.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
 import { collect, failure } from './support/helpers.js'
@@ -30,7 +30,7 @@ t.test('a secured node', async t => {
   })
   t.teardown(() => server.stop())
   const admin = async (...args: string[]) =>
-    t.has(await myelin(directory, ...args, '-S', server.url), { exitCode: 0 })
+    t.has(await runMyelin([...args, '-S', server.url], directory), { exitCode: 0 })
   const register = (name: string, token: string) =>
     admin('register-application', '-a', name, '-r', 'USE_CONTEXT@default', '-T', token)
   await register('shop', TOKEN)

@@ -5,7 +5,7 @@ import { TestAuthority } from '../support/certificates.js'
 import { findProgram, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { until } from '../support/cluster-processes.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
@@ -94,7 +94,10 @@ t.test('the samples in the documentation work with a secured node', async t => {
               deadlineMs: 20_000
             })
           ).output
-        await myelin(directory, 'register-user', '-S', server.url, '-u', name, '-p', 'secret', '-r', 'ADMIN')
+        await runMyelin(
+          ['register-user', '-S', server.url, '-u', name, '-p', 'secret', '-r', 'ADMIN'],
+          directory
+        )
         await until(`${name} responds`, async () => /Myelin is running/.test(await curl(url)), 30_000)
         const headers = [`Origin: ${url}`, 'Accept: text/html', 'X-Forwarded-For: 203.0.113.9'].flatMap(
           header => ['-H', header]

@@ -9,7 +9,7 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, wrapMessage } from '../../src/wire/index.js'
 import { connect, exchange } from '../plugins/grpc/fixture.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
-import { myelin } from '../support/command-line.js'
+import { runMyelin } from '../support/command-line.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { freePorts } from '../support/free-ports.js'
 import { repository } from '../support/repository.js'
@@ -58,7 +58,7 @@ function save(title: string): string {
 
 async function outputOf(line: string): Promise<string> {
   const [program, ...args] = line.split(' ')
-  if (program === 'myelin') return (await myelin(directory, ...args)).stdout.trim()
+  if (program === 'myelin') return (await runMyelin(args, directory)).output.trim()
   const headers = Object.fromEntries([...line.matchAll(/-H '(.*?): (.*?)'/g)].map(match => match.slice(1)))
   return (await fetch(`http://${args.at(-1)}`, { headers })).text()
 }
@@ -88,7 +88,7 @@ t.test('the example of clients works', async t => {
 
 t.test('the example of a per-context plugin works', async t => {
   const server = await follow(t, 'Per-context plugins')
-  t.match(await myelin(directory, 'activate-plugin', '-p', 'latest', '-S', server.url), { exitCode: 0 })
+  t.match(await runMyelin(['activate-plugin', '-p', 'latest', '-S', server.url], directory), { exitCode: 0 })
   await storedMetaData(t, server, 'order-0')
   await server.waitFor(/remembered \d+ events/, 10_000)
 })
@@ -149,14 +149,14 @@ t.test('the recipe for an authenticator works', async t => {
 t.test('the recipe for a command works, and a broken command does not affect the others', async t => {
   await follow(t, 'A command')
   writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
-  t.match(await myelin(directory, 'help'), {
+  t.match(await runMyelin(['help'], directory), {
     exitCode: 0,
-    stdout: /Plugins:\n( .*\n)* +moon +provided by/,
-    stderr: /^$/
+    output: /Plugins:\n( .*\n)* +moon +provided by/,
+    errors: /^$/
   })
-  t.match(await myelin(directory, 'moon'), {
+  t.match(await runMyelin(['moon'], directory), {
     exitCode: 1,
-    stderr: /Cannot load the command moon from plugin .*: eclipse/
+    errors: /Cannot load the command moon from plugin .*: eclipse/
   })
 })
 

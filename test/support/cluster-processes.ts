@@ -1,11 +1,9 @@
-import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runInProcess } from './command-line.js'
 import { freePorts } from './free-ports.js'
 import { ServerProcess, type ServerProcessOptions } from './server-process.js'
-import { shippedServer } from './shipped-server.js'
 
 export interface ListedContext {
   readonly context: string
@@ -174,20 +172,6 @@ function areSettled(contexts: readonly ListedContext[]): boolean {
 export function hasPrimaries(output: string, context: string, count: number): boolean {
   const line = output.split('\n').find(text => text.startsWith(`${context} `)) ?? ''
   return line.split('[PRIMARY]').length === count + 1 && !line.includes('changing')
-}
-
-/** Runs a `myelin` command with `input` on its standard input, and resolves with its exit code, stdout and stderr. */
-export function runMyelin(args: readonly string[], cwd?: string, input = '') {
-  return new Promise<{ exitCode: number; output: string; errors: string }>(resolve => {
-    const child = spawn(process.execPath, [shippedServer(), ...args], { cwd })
-    // The command may exit without reading its input.
-    child.stdin.on('error', () => {}).end(input)
-    let output = ''
-    let errors = ''
-    child.stdout.on('data', chunk => (output += chunk))
-    child.stderr.on('data', chunk => (errors += chunk))
-    child.once('close', code => resolve({ exitCode: code ?? -1, output, errors }))
-  })
 }
 
 /** Polls a condition until it holds. Rejects after `deadlineMs`, with `what` in the error message. */

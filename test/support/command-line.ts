@@ -3,25 +3,23 @@ import { inheritedEnvironment } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface Outcome {
-  /** The exit code, or null if a signal killed the process. */
-  readonly exitCode: number | null
-  readonly stdout: string
-  readonly stderr: string
+  /** The exit code, or -1 if a signal killed the process. */
+  readonly exitCode: number
+  readonly output: string
+  readonly errors: string
 }
 
-/** Runs a `myelin` command in a child process, as a user would. */
-export function myelin(cwd: string, ...args: string[]): Promise<Outcome> {
+/** Runs a `myelin` command as a process, with `input` on its standard input. */
+export function runMyelin(args: readonly string[], cwd?: string, input = ''): Promise<Outcome> {
   return new Promise(resolve => {
     const child = spawn(process.execPath, [shippedServer(), ...args], { cwd, env: inheritedEnvironment })
-    let stdout = ''
-    let stderr = ''
-    child.stdout.on('data', chunk => {
-      stdout += chunk
-    })
-    child.stderr.on('data', chunk => {
-      stderr += chunk
-    })
-    child.once('close', exitCode => resolve({ exitCode, stdout, stderr }))
+    // The command may exit without reading its input.
+    child.stdin.on('error', () => {}).end(input)
+    let output = ''
+    let errors = ''
+    child.stdout.on('data', chunk => (output += chunk))
+    child.stderr.on('data', chunk => (errors += chunk))
+    child.once('close', code => resolve({ exitCode: code ?? -1, output, errors }))
   })
 }
 
@@ -29,7 +27,7 @@ export function myelin(cwd: string, ...args: string[]): Promise<Outcome> {
  * Runs a `myelin` command that calls a server, without the cost of a process. Use it where the command is only a means. It must name the
  * server with `-S`, and cannot read standard input.
  */
-export async function runInProcess(args: readonly string[]) {
+export async function runInProcess(args: readonly string[]): Promise<Outcome> {
   const [{ runCommandLine }, { backupCommands }] = await Promise.all([
     import('../../src/cli/index.js'),
     import('../../plugins/backup/commands/index.js')

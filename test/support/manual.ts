@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runMyelin, until } from './cluster-processes.js'
+import { until } from './cluster-processes.js'
+import { runMyelin } from './command-line.js'
 import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ClusterProcesses, runMyelin } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { runMyelin } from '../support/command-line.js'
 import { EventClient } from '../support/event-client.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'

@@ -177,7 +177,7 @@ t.test('an interrupted export resumes', async t => {
     args,
     () => !hasExited && partial() !== undefined && read(partial()!) !== ''
   )
-  t.match(await command.signal('SIGINT'), { exitCode: 1, stderr: /Interrupted. Run the same command again/ })
+  t.match(await command.signal('SIGINT'), { exitCode: 1, errors: /Interrupted. Run the same command again/ })
   hasExited = true
   const marked = read(partial()!).replace('"name":"E"', '"name":"M"')
   writeFileSync(at(partial()!), marked)
@@ -200,7 +200,7 @@ t.test(
 
     writeFileSync(at('twice.out'), 'other events')
     isReleased = true
-    t.match(await slow.finished, { exitCode: 1, stderr: /was created during the export/ })
+    t.match(await slow.finished, { exitCode: 1, errors: /was created during the export/ })
     t.equal(read('twice.out'), 'other events')
     t.equal(read(partial()!), read('tagged.out'), 'its own file is complete')
   }

@@ -50,8 +50,8 @@ export function withoutAppendAt(): string {
 
 /** A `myelin` command that a test can watch and signal while it runs. */
 export class RunningCommand {
-  stdout = ''
-  stderr = ''
+  output = ''
+  errors = ''
   readonly finished: Promise<Outcome>
   readonly #child
 
@@ -62,10 +62,12 @@ export class RunningCommand {
       detached: true
     })
     killOnExit(this.#child)
-    this.#child.stdout.setEncoding('utf8').on('data', text => (this.stdout += text))
-    this.#child.stderr.setEncoding('utf8').on('data', text => (this.stderr += text))
+    this.#child.stdout.setEncoding('utf8').on('data', text => (this.output += text))
+    this.#child.stderr.setEncoding('utf8').on('data', text => (this.errors += text))
     this.finished = new Promise(resolve =>
-      this.#child.once('close', exitCode => resolve({ exitCode, stdout: this.stdout, stderr: this.stderr }))
+      this.#child.once('close', exitCode =>
+        resolve({ exitCode: exitCode ?? -1, output: this.output, errors: this.errors })
+      )
     )
   }
 
@@ -73,11 +75,11 @@ export class RunningCommand {
   async until(what: string, condition: () => boolean | Promise<boolean>, deadlineMs = 60_000): Promise<void> {
     await until(what, async () => this.#child.exitCode !== null || (await condition()), deadlineMs)
     if (!(await condition()))
-      throw new Error(`The command exited before ${what}:\n${this.stdout}${this.stderr}`)
+      throw new Error(`The command exited before ${what}:\n${this.output}${this.errors}`)
   }
 
   following(deadlineMs?: number): Promise<void> {
-    return this.until('the import follows', () => this.stdout.includes('Press Ctrl-C'), deadlineMs)
+    return this.until('the import follows', () => this.output.includes('Press Ctrl-C'), deadlineMs)
   }
 
   /** The most memory that the process has had, or undefined without `/proc`. */

@@ -191,7 +191,7 @@ t.test('imports that run at the same time store each event once, even without se
     ...Array.from({ length: 700 }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
   )
   void signalAll('SIGCONT')
-  for (const outcome of await signalAll('SIGINT')) t.match(outcome, { exitCode: 0, stdout: /To switch over/ })
+  for (const outcome of await signalAll('SIGINT')) t.match(outcome, { exitCode: 0, output: /To switch over/ })
   for (const { original, copy } of [classic, dcb])
     t.ok(
       JSON.stringify(await copy.views()) === JSON.stringify(await original.views()),
@@ -209,7 +209,7 @@ t.test('a following import stops when somebody else writes to the target', async
   await original.append(...numbered(3, 3))
   t.match(await command.finished, {
     exitCode: 1,
-    stderr: /Somebody else has written to context intruded .*its event 3 is not/
+    errors: /Somebody else has written to context intruded .*its event 3 is not/
   })
   t.equal(await copy.head(), 4)
 })
@@ -226,7 +226,7 @@ t.test('a following import notices that the source has been recreated', async t 
   await (await Context.open(t, source, 'recreated')).append(...numbered(5, 100))
   t.match(await command.signal('SIGCONT'), {
     exitCode: 1,
-    stderr: /Event 2 has changed in context recreated/
+    errors: /Event 2 has changed in context recreated/
   })
 })
 
@@ -237,7 +237,7 @@ t.test('the import advises against the switch-over while the source receives eve
   let isFinished = false
   const finished = command.signal('SIGINT').finally(() => (isFinished = true))
   while (!isFinished) await original.append(...numbered(1))
-  t.match(await finished, { exitCode: 1, stderr: /still receiving events.*Do not switch over yet/ })
+  t.match(await finished, { exitCode: 1, errors: /still receiving events.*Do not switch over yet/ })
 })
 
 t.test('--until recovers to a point in time, and shows the cut', async t => {

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { rpcs } from '../../../src/client/entry.js'
 import { TestAuthority } from '../../support/certificates.js'
-import { myelin, runInProcess } from '../../support/command-line.js'
+import { runInProcess, runMyelin } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { Context, classicEvent, RunningCommand, startServer } from './fixture.js'
 
@@ -90,7 +90,7 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
     '-c',
     'courses'
   ]
-  t.has(await myelin(root, 'export', ...unverified, '-f', 'courses.jsonl'), { exitCode: 0 })
+  t.has(await runMyelin(['export', ...unverified, '-f', 'courses.jsonl'], root), { exitCode: 0 })
   t.match(readFileSync(join(root, 'courses.jsonl'), 'utf8'), '"tags":[{"key":"course","value":"logic"}]')
 
   const command = new RunningCommand(root, ...from, '--from-token', 'source-admin-token', ...to, '--follow')
@@ -102,7 +102,7 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   await courses.appendTagged({ id: '1', name: 'Closed', tags: ['course=logic'] })
   t.match(await command.signal('SIGINT'), {
     exitCode: 0,
-    stdout:
+    output:
       /verified 1 snapshot.*every event of courses and default. The source lists no other contexts for this token.*To switch over/s
   })
   t.strictSame(await (await target!.open('default')).views(), await orders.views())
@@ -111,5 +111,5 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   const again = new RunningCommand(root, ...from, '--from-token', 'source-admin-token', ...to, '--follow')
   await again.following()
   await source!.admin('register-context', '-c', 'late')
-  t.match(await again.signal('SIGINT'), { exitCode: 1, stderr: /new contexts: late. Do not switch over/ })
+  t.match(await again.signal('SIGINT'), { exitCode: 1, errors: /new contexts: late. Do not switch over/ })
 })

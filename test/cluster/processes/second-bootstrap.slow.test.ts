@@ -1,7 +1,8 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ClusterProcesses, runMyelin, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { runMyelin } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
 import { listRpcs } from '../../hostile/support/reflection.js'
-import { runMyelin } from '../../support/cluster-processes.js'
+import { runMyelin } from '../../support/command-line.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { testDirectory } from '../../support/test-directory.js'
 

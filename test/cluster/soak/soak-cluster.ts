@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { runMyelin } from '../../support/cluster-processes.js'
+import { runMyelin } from '../../support/command-line.js'
 import { ManyContexts, NODES } from '../processes/many-contexts.js'
 import { type Interval, quantile } from './evaluation.js'
 

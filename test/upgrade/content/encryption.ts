@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { runMyelin } from '../../support/cluster-processes.js'
+import { runMyelin } from '../../support/command-line.js'
 import { repository } from '../../support/repository.js'
 import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
