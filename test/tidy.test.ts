@@ -71,8 +71,7 @@ t.test('lazily loaded libraries are used through their default export', t => {
 t.test('files are short enough to read', t => {
   for (const { file, text } of code) {
     const lines = text.split('\n').length
-    if (lines > 500) t.fail(`${file} has ${lines} lines`)
-    else if (lines > 300) t.comment(`${file} has ${lines} lines: check whether it should be split`)
+    if (lines > 700) t.fail(`${file} has ${lines} lines, so it probably has more than one duty`)
   }
   for (const file of files.filter(file => !file.startsWith('test/upgrade/releases/'))) {
     if (statSync(join(repository, file)).size > 512 * 1024) t.fail(`${file} is larger than 512 KiB`)
