@@ -88,7 +88,7 @@ for (const { kind, project, version, events } of CASES)
       await application.printed(`projected ${updates.at(-1)}`, 1, DEADLINE_MS)
       t.match(await command.signal('SIGINT'), {
         exitCode: 0,
-        stdout: /The copy is complete/
+        output: /The copy is complete/
       })
       t.equal(await copy.head(), events + updates.length)
 
