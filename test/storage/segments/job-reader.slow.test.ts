@@ -184,9 +184,12 @@ t.test(
       await segments.jobs.range(ENCODING, 0, 1000)
       replayed++
     }
+    const follow = () => segments.jobs.range(ENCODING, segments.nextToken - 400, EVENTS)!
+    // Open the segment and load its index first. Otherwise, replays would overtake the reader while it waits for the disk.
+    await follow()
     const finish = await hold(() => Promise.all(Array.from({ length: 100 }, replay)))
     const reading = points(range(0, 100))!.then(() => replayed)
-    const following = segments.jobs.range(ENCODING, segments.nextToken - 400, EVENTS)!.then(() => replayed)
+    const following = follow().then(() => replayed)
     await finish()
     for (const before of [await reading, await following]) t.ok(before < 10, `${before} replays came first`)
   }
