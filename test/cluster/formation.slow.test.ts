@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { aggregateFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import type { MemoryNode } from './memory/memory-node.js'
@@ -256,6 +257,8 @@ t.test('a node that lost its disk rejoins in its old roles, with new ids', async
   )
   t.equal(rolesOf(leader.administration, 'default')[lost.name], 'PRIMARY')
   t.not(leader.cluster.admin.metadata.nodes.find(({ name }) => name === lost.name)!.member, before)
+  const { membership } = leader.consensus.status(ADMIN_GROUP)!
+  t.ok(membership.removed?.includes(before!), 'votes under the old id no longer count')
 })
 
 t.test('after each role change, a member has the events only if its role stores them', async t => {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import type { MemoryDisk, MemoryNode } from './memory/memory-node.js'
 import { checkpointed, createNodes, join, until, withoutJournal } from './memory/memory-nodes.js'
 
@@ -32,6 +33,8 @@ t.test('members that lose their journals one after another rejoin, and never use
     const ids = new Set(sent.flatMap(({ messages }) => messages.map(({ message }) => message.from)))
     t.ok(ids.has(node.cluster.admin.ownId!))
     t.notOk(ids.has(oldId))
+    const { membership } = node.consensus.status(ADMIN_GROUP)!
+    t.ok(membership.removed?.includes(oldId), 'votes under the old id no longer count')
   }
   await hasEvent(await nodes.restart('a'), await nodes.append())
   t.same(nodes.fatals, [])

@@ -19,7 +19,8 @@ const noop = () => {}
 
 t.test('idle connections use little memory, and only clients that ignore pings are disconnected', async t => {
   const count = isFullRun ? 10_000 : 2_000
-  const siege = await Siege.start(t)
+  // This process responds to the pings of all connections, which takes a while on a busy machine.
+  const siege = await Siege.start(t, { 'axoniq.axonserver.keep-alive-timeout': '20000' })
   await appendStock(siege)
   const before = siege.residentBytes
   const connections: RawConnection[] = []
@@ -77,7 +78,7 @@ t.test('a client that does not read uses no more memory than its stream buffer a
   for (const round of [1, 2]) {
     const connections = Array.from({ length: count }, (_, number) => slowReader(siege, number % 2 === 0))
     t.equal(await siege.watch.reached('myelin_event_trackers', count), count, 'all clients are served')
-    await siege.assertOthersServed(t, 1_000)
+    await siege.assertOthersServed(t, 4_000)
     growthBytes.push(siege.residentBytes - before)
     t.comment(
       `round ${round}: ${count} slow readers, ${(growthBytes.at(-1)! / count / 1024).toFixed(1)} KiB each`

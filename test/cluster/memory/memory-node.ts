@@ -53,7 +53,7 @@ export class MemoryNode extends VirtualNode {
         clock,
         random: () => nodes.random.next(),
         transport: nodes.network.transport(name),
-        timing: TIMING
+        timing: { ...TIMING, ...(!nodes.balancesLeaders && { balanceMs: 0 }) }
       },
       events: {
         directory: '/events',

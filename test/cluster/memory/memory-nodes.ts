@@ -32,6 +32,8 @@ export class MemoryNodes {
   /** Applies to nodes that start after it is set. */
   secondaryTimeoutMs = 60_000
   extentBytes: number | undefined
+  /** Turn it off if a test does not retry, because balancing may move a leader in the middle of a request. */
+  balancesLeaders = true
   #ids = 0
 
   constructor(private readonly log?: Logger) {

@@ -87,8 +87,9 @@ t.test('clients of all nodes keep appending while the leader is stopped or kille
   await nodes.formed(NAMES)
   const killed = await loseLeader('SIGKILL', ['AXONIQ-10003', 'AXONIQ-2000'])
 
-  const reader = new EventCalls(nodes.server(NAMES.find(name => name !== killed)!).address)
+  const reader = new EventCalls((await nodes.start(killed)).address)
   t.teardown(() => reader.close())
+  await nodes.formed(NAMES)
   const events = await reader.stream(0, (await reader.lastToken(DEADLINE_MS)) + 1, DEADLINE_MS)
   for (const { node, aggregate, acknowledged } of clients)
     t.same(

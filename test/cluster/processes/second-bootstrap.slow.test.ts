@@ -10,7 +10,7 @@ const [FIRST, SECOND, THIRD] = ['node-1', 'node-2', 'node-3'] as const
 const OTHERS = [SECOND, THIRD]
 const NAMES = [FIRST, ...OTHERS]
 
-// The tests share one cluster with three events. Until the split brain, each leaves it complete.
+// The tests share one cluster with three events. Until the split brain, each leaves it complete. The last test needs that split.
 const nodes = new ClusterProcesses()
 t.teardown(() => nodes.remove())
 const autocluster = await nodes.autocluster(FIRST)

@@ -28,6 +28,7 @@ const NOTHING = Buffer.alloc(0)
 /** A client of a cluster of two nodes. */
 async function start(t: Test) {
   const nodes = createNodes(t)
+  nodes.balancesLeaders = false
   await nodes.form('node-1', 'node-2')
   const { administration } = nodes.node('node-1')
   const services = [contextAdminService(administration), groupAdminService(administration)]

@@ -10,6 +10,7 @@ import { inject, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 /** Serves the HTTP routes of nodes that can reach each other. `call` returns once the request has taken effect. */
 async function serveNodes(t: Test, ...names: string[]) {
   const cluster = createNodes(t)
+  cluster.balancesLeaders = false
   const nodes = []
   for (const name of names) {
     const { administration } = await cluster.start(name)
