@@ -24,7 +24,7 @@ export interface BindingChoice {
 
 /** npm installs only the engines that suit the Node version that it runs on. */
 const REINSTALL_ADVICE =
-  'reinstall Myelin with this Node version: run "npm ci" in a clone, or "npm install -g myelin-*.tgz" for the package'
+  'If the Node version has changed, reinstall Myelin: run "npm ci" in a clone, or "npm install -g myelin-*.tgz" for the package'
 
 /**
  * Returns the first binding that is installed, is compatible with the directory, and works on this machine. The binding that wrote the
@@ -39,7 +39,7 @@ export async function chooseBinding(options: ChooseBindingOptions): Promise<Bind
   for (const binding of candidates(options)) {
     if (binding.family === 'leveldb' && options.marker === undefined && isRocksDbPossible) {
       throw new Error(
-        `RocksDB is not available on ${describeRuntime(options.runtime)} (${skipped.join('; ')}), so no state store was created in ${options.directory}. If a package is not installed, ${REINSTALL_ADVICE}. To use LevelDB instead, which cannot be converted to RocksDB later, set myelin.storage.engine=classic-level`
+        `RocksDB is not available. ${REINSTALL_ADVICE}. To use LevelDB instead, which cannot be converted to RocksDB later, set myelin.storage.engine=classic-level. No state store was created in ${options.directory}, with ${describeRuntime(options.runtime)} (${skipped.join('; ')})`
       )
     }
     const installed = options.find(binding)
@@ -100,10 +100,10 @@ function noBindingMessage(options: ChooseBindingOptions, skipped: readonly strin
   const runtime = describeRuntime(options.runtime)
   const reasons = skipped.join('; ')
   if (marker !== undefined) {
-    return `${directory} was written by ${marker.binding} ${marker.bindingVersion}. No storage engine can open it on ${runtime} (${reasons}). If the Node version has changed since Myelin was installed, ${REINSTALL_ADVICE}. On Node 22.18 or later, Myelin can open directories written by any earlier engine. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
+    return `No storage engine can open ${directory}. ${REINSTALL_ADVICE}. The directory was written by ${marker.binding} ${marker.bindingVersion}, and this is ${runtime} (${reasons}). On Node 22.18 or later, Myelin can open directories written by any earlier engine. Otherwise, run a Node version that ${marker.binding} supports, with myelin.storage.engine=auto. ${REPLACE_NODE_ADVICE}`
   }
   if (setting !== 'auto') {
     return `myelin.storage.engine=${setting} does not work with ${runtime} (${reasons}). Set myelin.storage.engine=auto, or run a Node version that this engine supports`
   }
-  return `No storage engine works with ${runtime} (${reasons}). Install Node 24, and ${REINSTALL_ADVICE}`
+  return `No storage engine works with ${runtime} (${reasons}). Install Node 24. ${REINSTALL_ADVICE}`
 }

@@ -6,13 +6,14 @@ import {
   Logger,
   MetricsSource,
   provide,
+  reasonOf,
   Settings
 } from '../../src/kernel/index.js'
-import { FileSystem, KeyValueStore } from '../../src/storage/index.js'
+import { FileSystem, KeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { EngineStore } from './engine-store.js'
 import { stateStoreHealth } from './health.js'
 import { stateStoreMetrics } from './metrics.js'
-import { createStateStore } from './open-state-store.js'
+import { checkStateStore, createStateStore } from './open-state-store.js'
 
 const VERSION = '1.0.0'
 
@@ -24,8 +25,7 @@ export default definePlugin({
   services: [
     provide(EngineStore, { settings: Settings, fs: FileSystem, log: Logger }, ({ settings, fs, log }) =>
       createStateStore({
-        directory: join(settings.string('axoniq.axonserver.controldb-path')!, 'state'),
-        engine: settings.string('myelin.storage.engine') ?? 'auto',
+        ...readOptions(settings),
         createdBy: `myelin, plugin rocksdb ${VERSION}`,
         fs,
         log: log.child({ logger: 'io.axoniq.axonserver.localstorage.state' })
@@ -36,5 +36,19 @@ export default definePlugin({
     contribute(MetricsSource, EngineStore, stateStoreMetrics)
   ],
   inject: EngineStore,
-  stop: store => store.close()
+  stop: store => store.close(),
+  async check(settings) {
+    const problems = await checkStateStore({ ...readOptions(settings), fs: new NodeFileSystem() }).then(
+      () => [],
+      (error: unknown) => [reasonOf(error)]
+    )
+    return { problems, warnings: [], notes: [] }
+  }
 })
+
+function readOptions(settings: Settings) {
+  return {
+    directory: join(settings.string('axoniq.axonserver.controldb-path')!, 'state'),
+    engine: settings.string('myelin.storage.engine') ?? 'auto'
+  }
+}

@@ -14,7 +14,7 @@ import {
 import { probeBinding } from './probe.js'
 import { currentRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
-import { type CachedProber, ProbeCache, verifyBinding } from './verify-binding.js'
+import { type CachedProber, knownResult, ProbeCache, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {
   readonly directory: string
@@ -36,6 +36,23 @@ export function createStateStore(options: StateStoreOptions): EngineStore {
     log,
     openEngine: () => openEngine(options),
     freeBytes: () => fs.freeBytes(directory)
+  })
+}
+
+/** Rejects if no installed binding could open the store. Changes nothing, and so assumes that a binding which needs a probe would pass it. */
+export async function checkStateStore({
+  directory,
+  engine,
+  fs
+}: Pick<StateStoreOptions, 'directory' | 'engine' | 'fs'>): Promise<void> {
+  const runtime = currentRuntime()
+  await chooseBinding({
+    directory,
+    setting: engine,
+    marker: await readMarker(fs, directory),
+    runtime,
+    find: findInstalledBinding,
+    verify: async installed => knownResult(installed, runtime) ?? { works: true, isFinal: false }
   })
 }
 

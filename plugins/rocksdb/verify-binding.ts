@@ -33,7 +33,7 @@ export async function verifyBinding(
  * work on Node 20: it uses only baseline x86-64 instructions, and every test run loads it. On Node 22 and 24 it always aborts, and each
  * probe would leave a core dump.
  */
-function knownResult(
+export function knownResult(
   { binding, version, isPrebuilt }: InstalledBinding,
   runtime: Runtime
 ): ProbeResult | undefined {

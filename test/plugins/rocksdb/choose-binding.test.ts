@@ -107,9 +107,11 @@ t.test('one of the installed bindings is chosen', async t => {
   await t.test('a LevelDB store is not created where RocksDB could run', async t => {
     const broken = { rocksdb: 'it aborts' }
     await t.rejects(choose({ broken, missing: ['harperfast'] }), {
-      message: /rocksdb-js is not installed\), so no state store was created.*"npm ci".*engine=classic-level$/
+      message: /"npm ci".*engine=classic-level\. No state store was created.*rocksdb-js is not installed\)$/
     })
-    await t.rejects(choose({ broken, failing: ['harperfast'] }), { message: /the probe timed out\), so no/ })
+    await t.rejects(choose({ broken, failing: ['harperfast'] }), {
+      message: /No state store.*probe timed out/
+    })
     await t.rejects(choose({ runtime: NODE_20, missing: ['rocksdb', 'harperfast'] }), {
       message: /the package rocksdb is not installed/
     })
@@ -137,7 +139,7 @@ t.test('one of the installed bindings is chosen', async t => {
       t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
       await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
         message:
-          /^\/data\/state was written by harperfast 2\.15\.0\. No storage engine can open it on Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
+          /^No storage engine can open \/data\/state\. .*written by harperfast 2\.15\.0, and this is Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) would destroy data written by harperfast/
       })
       await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
         message:

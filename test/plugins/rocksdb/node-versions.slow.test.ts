@@ -30,7 +30,10 @@ t.test('an installation that lacks the RocksDB binding stops instead of using Le
   const server = ServerProcess.launch({ checkout })
   t.teardown(() => server.remove())
   await t.rejects(server.waitFor(/Started AxonServer/, 60_000), /exited with 1/)
-  t.match(server.output, /@harperfast\/rocksdb-js is not installed.*run "npm ci" in a clone/)
+  const advice = /run "npm ci" in a clone.*@harperfast\/rocksdb-js is not installed/
+  t.match(server.output, advice)
+  const check = await run([join(checkout, 'bin', 'myelin.cjs'), 'config', 'check'], { cwd: server.directory })
+  t.match(check, { code: 1, output: advice }, 'config check reports it too')
   t.same(readdirSync(join(server.directory, 'data', 'state')), [])
 })
 
@@ -39,12 +42,13 @@ t.test(
   { skip: skip || (node20 === undefined && 'set MYELIN_TEST_NODE_20 to a Node 20 executable') },
   async t => {
     const directory = await temporaryDirectory(t)
-    await run([openChild, directory, 'rocksdb', 'write'], node20)
-    t.equal((await run([corruptionChild, 'write-batches', directory, 'rocksdb'], node20)).signal, 'SIGKILL')
+    const onNode20 = { executable: node20! }
+    await run([openChild, directory, 'rocksdb', 'write'], onNode20)
+    t.equal((await run([corruptionChild, 'write-batches', directory, 'rocksdb'], onNode20)).signal, 'SIGKILL')
     t.match((await run([openChild, directory, 'auto'])).output, /^opened @harperfast.* 1000 rows/)
     const findings: unknown = JSON.parse((await run([corruptionChild, 'read', directory, 'auto'])).output)
     t.has(findings, { rows: BATCHES, checkpoint: BATCHES, wrongValues: 0, corruptionReports: 0 })
-    const back = await run([openChild, directory, 'rocksdb'], node20)
+    const back = await run([openChild, directory, 'rocksdb'], onNode20)
     t.match(back.output, /^refused: .*is older than the RocksDB 11/)
   }
 )
@@ -55,9 +59,12 @@ interface Outcome {
   readonly output: string
 }
 
-function run(args: readonly string[], executable = process.execPath): Promise<Outcome> {
+function run(
+  args: readonly string[],
+  { executable = process.execPath, cwd = repository } = {}
+): Promise<Outcome> {
   return new Promise((resolve, reject) => {
-    const child = spawn(executable, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(executable, args, { cwd, stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding('utf8').on('data', (text: string) => {
