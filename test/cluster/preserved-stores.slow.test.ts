@@ -58,7 +58,7 @@ t.test('a store whose last transaction is unreadable does not become part of the
   await leave(a, b)
   b.disk.fs.flipBit(`/events/default/${FIRST}`, 25_000, 1)
   await addBackup(a)
-  const { directory } = await untilKept(b, /the context that the files belonged to is unknown/)
+  const { directory } = await untilKept(b, /its history cannot be identified/)
   await until('b has all events', () => lastToken(b) === 1)
   await a.administration.deleteContext('default')
   await until('the status names the entry', () =>

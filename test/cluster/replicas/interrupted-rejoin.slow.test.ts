@@ -139,7 +139,11 @@ t.test('a store behind a symbolic link is not moved, and the status says what to
   await tiered.nodes.restart('b')
   await create(tiered, 'a')
   await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
-  await untilFound(tiered, 'is a symbolic link')
+  await until('the status names the link instead of a verification', () =>
+    tiered.admin
+      .health()
+      .findings.some(({ kind, meaning }) => kind === 'storeHeld' && meaning.includes('is a symbolic link'))
+  )
   t.ok(await b.disk.fs.exists(`${link}/preserved/manifest`))
   await b.disk.fs.rename(link, '/elsewhere')
   await tiered.untilEvent(24, 'b')

@@ -69,9 +69,14 @@ export class PreservedStoreVerifier {
       const check = this.#checkOf(group, store, isInitialMember)
       if (check.state === 'due') void this.#run(check, record)
       if (check.state !== 'fits' && check.state !== 'unidentified') return false
-      await (isInitialMember
-        ? this.#initialiseFrom(store!, record, member)
-        : this.#setAside(check, record, member))
+      try {
+        await (isInitialMember
+          ? this.#initialiseFrom(store!, record, member)
+          : this.#setAside(check, record, member))
+      } catch (error) {
+        check.report = { ...check.report, reason: reasonOf(error), remedy: 'Fix this. The node keeps trying' }
+        throw error
+      }
     }
     this.#checks.delete(group)
     return true

@@ -229,7 +229,7 @@ export class QuarantineManager {
     const { contextId, member } = entry
     if (!entry.isComplete) return UNFINISHED
     if (entry.cluster === undefined || contextId === undefined)
-      return 'the context that the files belonged to is unknown'
+      return 'its history cannot be identified, for example because its newest file is corrupt'
     const order = this.#dispositionOf(entry)
     if (order !== undefined) return order === 'erase' ? this.#purge(state, { kind: 'ordered' }) : PRESERVED
     if (entry.reason === 'superseded') return 'it may hold data that was lost in a quorum-loss recovery'
