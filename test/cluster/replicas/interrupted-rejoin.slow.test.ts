@@ -6,7 +6,7 @@ import { Gate } from '../memory/gate.js'
 import type { MemoryNode } from '../memory/memory-node.js'
 import { until } from '../memory/memory-nodes.js'
 import { write } from '../repair/corruption.js'
-import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
+import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 const KEEP = { preserveEventStore: true }
 const BACKUP = { node: 'b', role: 'PASSIVE_BACKUP' }
@@ -200,4 +200,33 @@ t.test('a compaction waits for the store with which a member rejoined before a r
   t.notOk(isFinished(store), `${entry!.id} still holds the original event`)
   await b.cluster.quarantine.purge(entry!.id)
   await until('the compaction has ended', () => isFinished(store))
+})
+
+t.test('a compaction that waits for the quarantine does not hold up later transformations', async t => {
+  const { tiered, b } = await withLeftoverEntry(t)
+  const { admin } = tiered
+  const progressOf = (node: string) => tiered.store(node).feature(transformationFeature).progress
+  const transform = async (text: string) => {
+    await eventually(() => beginApplying(tiered.store('a'), new Map([[3, event('long', 3, 1003, text)]])))
+    await until('the transformation is applied', () => isFinished(tiered.store('a')))
+  }
+  const untilWaiting = () =>
+    until('b waits for its quarantine', () => progressOf('b').obstacle?.includes('quarantine') === true)
+  await eventually(() => admin.setMember(CONTEXT, { node: 'a', role: 'PRIMARY' }))
+  await eventually(() => admin.setMember(CONTEXT, { node: 'b', role: 'SECONDARY' }))
+  await tiered.untilEvent(24, 'a')
+  await transform('first')
+  await tiered.store('a').feature(transformationFeature).compact()
+  await untilWaiting()
+
+  await transform('second')
+  // Offloading requires the SECONDARY to have the same version of the segment.
+  await admin.updateContext(CONTEXT, AT_ONCE)
+  await until('a has offloaded the segment', () => tiered.files('a').startsWith('-'))
+
+  await untilWaiting()
+  const [entry] = await b.cluster.quarantine.list()
+  await b.cluster.quarantine.purge(entry!.id)
+  await until('the compaction has ended', () => isFinished(tiered.store('b')))
+  t.pass()
 })

@@ -115,7 +115,7 @@ export class TransformationWorker {
     const { state, store } = this.#environment
     const { compactions } = state.saved
     await this.#checkpoint()
-    await eraseOldContent(this.#environment)
+    if (!(await eraseOldContent(this.#environment, state.backlog))) return
     await state.stored.putErased(compactions)
     state.finishedCompactions = compactions
     store.options.log.info(
@@ -139,29 +139,46 @@ export class TransformationWorker {
 /**
  * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until the
  * quarantine holds no old content.
+ *
+ * Returns false if it stopped waiting because the backlog has new work, and must be run again afterwards. A wait can last until an operator
+ * acts, and other members depend on the rewritten files, for example to offload theirs.
  */
-async function eraseOldContent(environment: TransformationWorkerDeps): Promise<void> {
+async function eraseOldContent(
+  environment: TransformationWorkerDeps,
+  backlog: TransformationBacklog
+): Promise<boolean> {
   const { context, waiter, checkpointer, isCopying, discardReceived, hasQuarantinedFiles } = environment
   const { keySpace, options, segments } = context
+  const waitFor = async (reason: string, attempt: () => boolean | Promise<boolean>) => {
+    let isMet = false
+    await waiter.until(reason, async () => {
+      isMet = await attempt()
+      return isMet || backlog.items.length > 0
+    })
+    return isMet
+  }
   const isErased = await options.sequencer.beginErasure?.(options.group)
-  await waiter.until(
-    'the journal still holds older entries for the context, for example because of a state transfer',
-    async () => {
-      await checkpointer.releaseLog()
-      return isErased?.() ?? true
-    }
-  )
-  // The open iterators of a backup or a state transfer would pin old values in the state store.
-  await waiter.until("a backup or state transfer is copying this node's state", () => !isCopying())
-  await waiter.until(
-    'retention has not yet removed the files of deleted events',
-    () => !segments.retention.hasDeleted
-  )
+  const isReady =
+    (await waitFor(
+      'the journal still holds older entries for the context, for example because of a state transfer',
+      async () => {
+        await checkpointer.releaseLog()
+        return isErased?.() ?? true
+      }
+    )) &&
+    // The open iterators of a backup or a state transfer would pin old values in the state store.
+    (await waitFor("a backup or state transfer is copying this node's state", () => !isCopying())) &&
+    (await waitFor(
+      'retention has not yet removed the files of deleted events',
+      () => !segments.retention.hasDeleted
+    ))
+  if (!isReady) return false
   await discardReceived()
-  await waiter.until(
+  const isQuarantineClear = await waitFor(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
     async () => !(await hasQuarantinedFiles())
   )
+  if (!isQuarantineClear) return false
   // The state store retains deleted and overwritten values until it compacts their keys.
   for (const kind of options.schema.eventKeyKinds) {
     for (const space of [keySpace, alternateKeySpace(keySpace)]) {
@@ -169,4 +186,5 @@ async function eraseOldContent(environment: TransformationWorkerDeps): Promise<v
       await options.store.compact(bucketRange(kind, space))
     }
   }
+  return true
 }
