@@ -246,6 +246,30 @@ t.test('a dead active backup can be removed or replaced while entries wait for i
   t.equal(cluster.b.status.gateRequired, 1, 'commits require the new backup immediately')
 })
 
+for (const change of [
+  { kind: 'remove', id: 2 },
+  { kind: 'role', id: 2, role: 'PASSIVE_BACKUP' }
+] as const) {
+  t.test(
+    `a leader that lost the commit of a backup's departure does not wait for it (${change.kind})`,
+    async t => {
+      const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP'] })
+      const { a, b } = cluster
+      const changed = a.consensus.proposeMembership(GROUP, [change])
+      await cluster.settle()
+      await changed
+      cluster.crash(b)
+      cluster.crash(a)
+      await cluster.restart(a)
+      await cluster.until(() => a.status.role === 'leader')
+      t.same(a.status.membership.gate, [2], 'the commit index was not durable')
+      await cluster.until(() => a.status.membership.gate === undefined)
+      await cluster.propose(a, 'x')
+      t.same(a.machine.applied, ['x'])
+    }
+  )
+}
+
 t.test('a membership change waits until an earlier metadata update is applied', async t => {
   const cluster = await TestCluster.start()
   await cluster.addNode('d', 4)

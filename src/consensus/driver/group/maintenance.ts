@@ -8,6 +8,7 @@ export function runMaintenance(group: Group, nowMs: number, shared: SharedResour
   const { replica, gate, disks, snapshots, notices, leadership, preferredLeader, membershipChange } = group
   if (replica.failure !== undefined) return
   gate.checkRelaxed(nowMs)
+  gate.relaxForPendingChange(nowMs)
   notices.repeatMembers(nowMs)
   snapshots.expireOffers(nowMs)
   replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))

@@ -1,8 +1,9 @@
-import type { GateRule, MemberId } from '../../core/index.js'
+import { decodeConfChange, type GateRule, type MemberId } from '../../core/index.js'
+import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
-import { memberName } from './membership.js'
+import { decodeMemberTable, memberName } from './membership.js'
 
 /** A temporary reduction in the number of active backups required for a commit. */
 export interface GateRelaxation {
@@ -15,6 +16,8 @@ export interface GateRelaxation {
 /** Configures which active backups must store an entry before the core commits it (`core/gate.ts`). */
 export class CommitGate {
   #relaxed: GateRelaxation | undefined
+  /** When the leader or the membership last changed. */
+  #changedMs = 0
 
   constructor(
     private readonly replica: Replica,
@@ -69,6 +72,21 @@ export class CommitGate {
     return true
   }
 
+  /**
+   * On the leader, relaxes the gate for a membership change that is in the log but not applied. An earlier leader may have completed that
+   * change without the commit index reaching this node's disk. The backups that it removed are then gone, and nobody proposes it again.
+   */
+  relaxForPendingChange(nowMs: number): void {
+    const { isLeader, membership } = this.replica
+    // A new leader needs time to find out which backups respond.
+    if (!isLeader || this.required === 0 || nowMs - this.#changedMs < this.shared.timing.transferTimeoutMs)
+      return
+    const members = this.#latestMembers()
+    const stays = (id: MemberId) =>
+      members.some(member => member.id === id && member.role === 'ACTIVE_BACKUP')
+    this.relaxForUnresponsive(new Set(membership.gate?.filter(id => !stays(id))))
+  }
+
   checkRelaxed(nowMs: number): void {
     if (this.#relaxed === undefined || (this.replica.isLeader && nowMs < this.#relaxed.untilMs)) return
     this.#relaxed = undefined
@@ -78,6 +96,7 @@ export class CommitGate {
   membershipChanged(): void {
     const { isLeader, membership } = this.replica
     const { gate = [] } = membership
+    this.#changedMs = this.shared.now()
     // A relaxation also ends when this node loses leadership.
     const isOver = this.#relaxed?.dead?.every(id => !gate.includes(id)) ?? false
     if (isOver || !isLeader) this.#relaxed = undefined
@@ -101,6 +120,16 @@ export class CommitGate {
     return full.length === 0
       ? late
       : `${late}. Members with a full, nearly full or stalled disk: ${namesOf(full)}. Free up space on those nodes`
+  }
+
+  /** Returns the members as of the last configuration entry in the log, or the applied members while that entry is being loaded. */
+  #latestMembers(): readonly Member[] {
+    const { core, applied, membership } = this.replica
+    const { log } = core.raft
+    const index = log.confIndexes.at(-1) ?? 0
+    const entry = index > applied.index ? log.slice(index, index + 1, 0)?.[0] : undefined
+    const table = entry && decodeMemberTable(decodeConfChange(entry.data).context)
+    return (table ?? membership).members
   }
 
   #updateCore(): void {
