@@ -1,8 +1,9 @@
 import t from 'tap'
 import { readLabel, removeLabel, writeLabel } from '../../src/eventstore/replica/directory/replica-label.js'
 import { LabelCheckQueue } from '../../src/eventstore/replica/removal/label-check-queue.js'
-import { StorageFullError } from '../../src/storage/index.js'
-import { FaultyFileSystem } from '../../src/storage/testing.js'
+import { MemoryKeyValueStore, StorageFullError } from '../../src/storage/index.js'
+import { CrashedError, FaultyFileSystem } from '../../src/storage/testing.js'
+import { StoreFixture } from './store-fixture.js'
 
 const label = { cluster: 'one', contextId: 1, name: 'orders', directory: 'orders', member: 1 }
 
@@ -22,6 +23,23 @@ t.test('a replica keeps its old label if the new one cannot be written', async t
   await failToWrite(3)
   await removeLabel(location)
   t.notOk(await fs.exists(location.directory), 'no temporary file is left behind')
+})
+
+t.test("a new replica's label survives a power loss, even if a killed process wrote it", async t => {
+  const definition = { ...label, group: 1, dcb: false }
+  for (const killedAt of ['sync', 'syncDirectory'])
+    for (let seed = 1; seed <= 20; seed++) {
+      const fs = new FaultyFileSystem({ seed })
+      const start = () =>
+        StoreFixture.unopened({ fs: fs.attach(), store: new MemoryKeyValueStore(), directory: '/data' })
+      fs.injectFault(operation => (operation === killedAt ? new CrashedError('killed') : undefined))
+      await t.rejects(start().eventStore.files.labelIfEmpty(definition), CrashedError)
+      fs.endProcess()
+      await start().eventStore.files.labelIfEmpty(definition)
+      fs.crash()
+      const found = await readLabel({ fs, directory: '/data/events/orders' })
+      t.equal(found?.name, 'orders', `killed at ${killedAt}, seed ${seed}`)
+    }
 })
 
 t.test("runs tasks one at a time, except that a closing replica's task starts immediately", async t => {

@@ -38,10 +38,11 @@ export class MarkerFiles {
     return names.map(name => decodeURIComponent(name.slice(marker.length + 1)))
   }
 
-  /** Creates a marker durably. Does nothing if it already exists. */
+  /** Creates a marker durably. Idempotent. */
   async set(marker: Marker, cluster: string): Promise<void> {
-    if (await this.has(marker, cluster)) return
-    await withFile(this.fs, this.pathOf(marker, cluster), 'create', file => file.sync())
+    if (!(await this.has(marker, cluster)))
+      await withFile(this.fs, this.pathOf(marker, cluster), 'create', file => file.sync())
+    // Always fsync, because an earlier attempt may have crashed between creating the file and this fsync.
     await this.fs.syncDirectory(this.directory)
   }
 

@@ -19,7 +19,7 @@ import {
   restoreTarget
 } from '../directory/context-directories.js'
 import { BACKUP_CONTEXT_ID, PreservedState } from '../directory/preserved-state.js'
-import { labelReplica, removeLabel } from '../directory/replica-label.js'
+import { labelNewReplica, removeLabel } from '../directory/replica-label.js'
 import type { DetachedReader } from './detached-reader.js'
 import {
   type DetachedReplica,
@@ -139,7 +139,7 @@ export class Adoption {
     }
     // Always fsync, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
-    await labelReplica({ fs, directory: own }, definition, definition.membership?.self)
+    await labelNewReplica({ fs, directory: own }, definition)
     return own
   }
 

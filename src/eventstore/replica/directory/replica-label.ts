@@ -1,6 +1,6 @@
 import { basename, join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { FileSystem } from '../../../storage/index.js'
+import { type FileSystem, withFile } from '../../../storage/index.js'
 import type { ContextDefinition } from '../../core/event-store-options.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 
@@ -45,25 +45,37 @@ export async function readLabelIfIntact({ fs, directory }: Location): Promise<Re
   return checksum === labelChecksum(label) ? label : undefined
 }
 
+/** Durably labels the directory of a replica that has no state yet. Does nothing if the definition has no cluster id. */
+export async function labelNewReplica(location: Location, definition: ContextDefinition): Promise<void> {
+  if ((await labelReplica(location, definition, definition.membership?.self)) !== 'unchanged') return
+  // An earlier attempt may have crashed between writing the label and fsyncing it.
+  const { fs, directory } = location
+  await withFile(fs, join(directory, LABEL_FILE), 'write', file => file.sync())
+  await fs.syncDirectory(directory)
+}
+
 /** Labels a directory as this member's replica of a context. Does nothing if the definition has no cluster id. */
 export async function labelReplica(
   location: Location,
   { cluster, contextId, name, directory }: ContextDefinition,
   member: number | undefined
-): Promise<void> {
-  if (cluster !== undefined) await writeLabel(location, { cluster, contextId, name, directory, member })
+): Promise<'unchanged' | undefined> {
+  if (cluster === undefined) return undefined
+  return writeLabel(location, { cluster, contextId, name, directory, member })
 }
 
 /** Durably writes a label, unless it is unchanged. An existing label for the same context is replaced atomically. */
-export async function writeLabel(location: Location, label: ReplicaLabel): Promise<void> {
+export async function writeLabel(location: Location, label: ReplicaLabel): Promise<'unchanged' | undefined> {
   const found = await readLabel(location)
-  if (JSON.stringify(found) === JSON.stringify(label)) return
+  if (JSON.stringify(found) === JSON.stringify(label)) return 'unchanged'
   const { fs, directory } = location
   const stored = { ...label, checksum: labelChecksum(label) }
-  if (found?.contextId !== label.contextId) return writeJsonFile(fs, join(directory, LABEL_FILE), stored)
-  await writeJsonFile(fs, join(directory, NEXT_LABEL_FILE), stored)
-  await fs.rename(join(directory, NEXT_LABEL_FILE), join(directory, LABEL_FILE))
-  await fs.syncDirectory(directory)
+  if (found?.contextId === label.contextId) {
+    await writeJsonFile(fs, join(directory, NEXT_LABEL_FILE), stored)
+    await fs.rename(join(directory, NEXT_LABEL_FILE), join(directory, LABEL_FILE))
+    await fs.syncDirectory(directory)
+  } else await writeJsonFile(fs, join(directory, LABEL_FILE), stored)
+  return undefined
 }
 
 /** Durably removes the label, and then the directory if it is empty. */

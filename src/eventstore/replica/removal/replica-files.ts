@@ -28,7 +28,13 @@ import {
   SET_ASIDE_SUFFIX
 } from '../directory/context-directories.js'
 import { PRESERVED_DIRECTORY, PreservedState } from '../directory/preserved-state.js'
-import { LABEL_FILE, labelReplica, readLabel, removeLabel } from '../directory/replica-label.js'
+import {
+  LABEL_FILE,
+  labelNewReplica,
+  labelReplica,
+  readLabel,
+  removeLabel
+} from '../directory/replica-label.js'
 import { hasReceivedData, missingDirectoryMessage } from '../recovery/directory-checks.js'
 import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelCheckQueue } from './label-check-queue.js'
@@ -93,7 +99,7 @@ export class ReplicaFiles {
     const { directory } = await directories.inspect(definition.directory)
     if ((await fs.list(directory)).some(file => file !== LABEL_FILE)) return
     await fs.createDirectory(directory)
-    await labelReplica({ fs, directory }, definition, definition.membership?.self)
+    await labelNewReplica({ fs, directory }, definition)
   }
 
   /** Labels the directory of a context that has just been opened. A failure is only logged, and the next startup retries. */
@@ -136,7 +142,7 @@ export class ReplicaFiles {
     // Without a label, the replica could choose a different directory, and would not find the store again.
     if ((await fs.list(replica.directory)).length === 0) {
       await fs.createDirectory(replica.directory)
-      await labelReplica(replica, definition, definition.membership?.self)
+      await labelNewReplica(replica, definition)
     }
     const restored = join(replica.directory + SET_ASIDE_SUFFIX, RESTORED_DIRECTORY)
     if (!(await fs.isDirectory(restored))) return
