@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
+import { StorageIoError } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { Gate } from '../cluster/memory/gate.js'
 import { AGGREGATES, contentOf, Member, receive, runWorkload, transferState } from './transfer-fixture.js'
@@ -74,6 +75,20 @@ t.test('entries that the state already includes are not applied again', async t 
   t.same(await contentOf(joined, AGGREGATES), before)
   await leader.close()
   await joined.close()
+})
+
+t.test('no entry is applied to the closed state that a failed install leaves', async t => {
+  const { history, leader, options } = await pair()
+  await runWorkload(leader, 30)
+  const behind = await Member.open(options)
+  await behind.sequencer.follow(10)
+  const fs = options.fs as FaultyFileSystem
+  fs.injectFault(operation => (operation === 'rename' ? new StorageIoError('EIO') : undefined))
+  await t.rejects(transferState(leader, behind), /EIO/)
+  await t.resolves(behind.sequencer.follow(history.lastIndex))
+  t.equal(behind.sequencer.position.index, 10)
+  await leader.close()
+  await behind.close()
 })
 
 t.test('no checkpoint is taken until the sequencer knows the position of the new state', async t => {

@@ -52,6 +52,7 @@ class HistorySequencer implements Sequencer {
   position: GroupPosition = { index: 0, term: 0 }
   machine: StateMachine | undefined
   #queue: Promise<unknown> = Promise.resolve()
+  #isHalted = false
 
   constructor(
     private readonly history: GroupHistory,
@@ -65,6 +66,7 @@ class HistorySequencer implements Sequencer {
 
   async start(_group: number, machine: StateMachine, applied: GroupPosition): Promise<void> {
     this.machine = machine
+    this.#isHalted = false
     this.position = applied
     machine.leaderChanged?.(this.isLeader)
     await this.follow(this.known())
@@ -88,6 +90,9 @@ class HistorySequencer implements Sequencer {
     return paused
   }
 
+  halt(): void {
+    this.#isHalted = true
+  }
   remove(): void {}
   checkpointed(): void {}
   applied(): GroupPosition {
@@ -99,7 +104,7 @@ class HistorySequencer implements Sequencer {
 
   async #apply(upTo: number): Promise<unknown> {
     let result: unknown
-    while (this.position.index < upTo) {
+    while (!this.#isHalted && this.position.index < upTo) {
       const entry = this.history.entries[this.position.index]!
       await this.machine!.prepare(entry.data)
       result = this.machine!.apply(entry)

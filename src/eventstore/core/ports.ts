@@ -32,7 +32,7 @@ export interface Sequencer {
   start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void>
   /** Proposes an entry, and resolves with the result of `apply`. Rejects if the entry was not stored, or if its outcome is unknown. */
   propose(group: number, data: Buffer): Promise<unknown>
-  /** Stops a group permanently. Its log stays readable until `remove`. */
+  /** Stops a group immediately. Its log stays readable until `remove`. */
   halt?(group: number): void
   /** Stops a group and deletes its log. */
   remove(group: number): void

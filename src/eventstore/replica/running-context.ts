@@ -169,6 +169,8 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.hold()
       replaced(old)
+      // The old state is closed, so it cannot take the committed entries that are still queued.
+      old.options.sequencer.halt?.(this.group)
       // Have the context reopened. That completes the install once there is free space, and triggers the repair of corrupt files.
       if ([StorageCorruptionError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
         this.state.options.onStorageFailure(error)
