@@ -74,7 +74,7 @@ export const CLUSTER_FINDING_KINDS = {
   },
   changeFailing: {
     meaning:
-      'A node keeps failing to complete work on a context: a replica or membership change, an erasure, retention or a transformation. A membership change is reported after three failed state transfers in a row, ten seconds of failed proposals, or a minute without progress (five while other members must first fetch old events), but never while a transfer makes progress. Retention is reported after three failed rounds in a row. A transformation is reported after two failures in a row, or a minute of waiting for anything but a backup or a state transfer.',
+      'A node keeps failing to complete work on a context: a replica or membership change, an erasure, retention or a transformation. A membership change is reported after three failed state transfers in a row, ten seconds of failed proposals, or a minute without progress (five while other members must first fetch old events), but never while a transfer makes progress. It is reported at once if it needs another PRIMARY. Retention is reported after three failed rounds in a row. A transformation is reported after two failures in a row, or a minute of waiting for anything but a backup or a state transfer.',
     remedy: 'Fix the cause that the finding names. The node keeps retrying.'
   },
   storageFailed: {

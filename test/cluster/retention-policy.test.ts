@@ -112,8 +112,27 @@ t.test('a member is needed until other members have its old events', async t => 
     ['a primary has the last copy', 'PRIMARY', [has(1, 30), has(9, 20)], true],
     ['a dead primary is replaced', 'PRIMARY', [has(1, 30)], false]
   ]
-  for (const [name, role, holdings, expected] of cases)
-    t.equal(mayHoldLastCopy(member(9, role), { desired, revision: 5, inventories: holdings }), expected, name)
+  for (const [name, role, inventories, expected] of cases) {
+    const membership = { self: 1, members: [...desired, member(9, role)] }
+    t.equal(
+      mayHoldLastCopy(member(9, role), { desired, revision: 5, membership, inventories }),
+      expected,
+      name
+    )
+  }
+
+  const old = [member(1, 'PRIMARY'), member(2, 'PRIMARY')]
+  const successors = old.map(one => ({ ...one, id: one.id + 10 }))
+  const mustStay = (desired: typeof old, inventories = [has(1, 0), has(2, 0)]) =>
+    old
+      .filter(one =>
+        mayHoldLastCopy(one, { desired, revision: 5, membership: { self: 1, members: old }, inventories })
+      )
+      .map(({ id }) => id)
+  t.same(mustStay(successors), [1], 'if all primaries are replaced, the leader keeps the events')
+  t.same(mustStay(successors, [has(1, 30), has(2, 0)]), [2], 'unless it lacks them')
+  t.same(mustStay(successors.slice(0, 1)), [2], 'if only the leader is replaced, the other keeps them')
+  t.same(mustStay([...successors, member(3, 'PRIMARY')]), [1, 2], 'both wait for a primary that can join')
 })
 
 t.test('the properties of a context have a total size limit, and larger ones can still shrink', async t => {

@@ -14,8 +14,8 @@ export interface LeaderView {
 /** The reconciler's next action for a Raft group. */
 export type MembershipStep =
   | { readonly kind: 'change'; readonly changes: readonly MemberChange[] }
-  /** No change is possible yet. `for` describes what the reconciler is waiting for. */
-  | { readonly kind: 'wait'; readonly for: string }
+  /** No change is possible yet. `for` describes what the reconciler is waiting for. `remedy` is set if only an operator can end the wait. */
+  | { readonly kind: 'wait'; readonly for: string; readonly remedy?: string }
   /** The actual members match the desired members. */
   | { readonly kind: 'settled' }
 
@@ -77,6 +77,14 @@ export function nextStepKeepingMembers(
     ({ id, node }) => !retained.some(member => member.id === id || member.node === node)
   )
   const step = nextMembershipStep([...others, ...retained], view)
+  const [primary, ...more] = desired.filter(({ role }) => role === 'PRIMARY')
+  if (step.kind !== 'change' && primary && more.length === 0 && lacksInterimLeader(primary, membership)) {
+    return {
+      kind: 'wait',
+      for: describeProgress(primary, view),
+      remedy: `Make a node other than ${primary.node} a PRIMARY with "myelin add-node-to-context". You can remove it again once the change is complete`
+    }
+  }
   if (step.kind !== 'settled' || needed.length === 0) return step
   return {
     kind: 'wait',
@@ -180,6 +188,12 @@ function mustLeadMeanwhile(member: Member, desired: readonly Member[], membershi
   return others.length > 0 && others.every(({ id, node }) => node === next.node && id !== next.id)
 }
 
+/** Returns whether a desired primary cannot join, because the old member on its node is the group's only primary. */
+function lacksInterimLeader({ id, node, role }: Member, { members }: Membership): boolean {
+  const primaries = members.filter(member => member.role === 'PRIMARY')
+  return role === 'PRIMARY' && primaries.every(member => member.node === node && member.id !== id)
+}
+
 /** Returns whether the group would still have a quorum without this member: a majority of the other primaries must be responding. */
 function hasQuorumWithout({ membership, peers, sinceMs }: LeaderView, { id, role }: Member): boolean {
   if (role !== 'PRIMARY' && roleOf(membership, { id }) !== 'PRIMARY') return true
@@ -225,9 +239,9 @@ function roleOf({ members }: Membership, { id }: Pick<Member, 'id'>): Member['ro
   return members.find(member => member.id === id)?.role
 }
 
-function describeProgress({ id, node, role }: Member, { membership, peers, last }: LeaderView): string {
-  const primaries = membership.members.filter(member => member.role === 'PRIMARY')
-  if (role === 'PRIMARY' && primaries.every(member => member.node === node && member.id !== id))
+function describeProgress(member: Member, { membership, peers, last }: LeaderView): string {
+  const { id, node, role } = member
+  if (lacksInterimLeader(member, membership))
     return `another PRIMARY: ${node} was removed and added again, so another node must lead while its replica is rebuilt`
   const peer = peers.find(other => other.id === id)
   if (peer === undefined) return `${node} to become ${role}`

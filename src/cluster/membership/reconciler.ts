@@ -41,6 +41,8 @@ const CHANGES_MAX = 256
 export interface StallCheckInput extends Omit<LeaderView, 'sinceMs'> {
   /** Describes what the change is waiting for. */
   readonly waitsFor: string
+  /** What an operator must do, if the wait cannot end otherwise. */
+  readonly remedy?: string | undefined
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
   readonly lastCopyHolders: readonly Member[]
   /** A counter that increases while other members fetch the old events from the `needed` members. */
@@ -143,6 +145,7 @@ export class MembershipReconciler {
       ...status,
       lastCopyHolders,
       waitsFor: step.kind === 'wait' ? step.for : otherwise,
+      remedy: step.kind === 'wait' ? step.remedy : undefined,
       oldEventsHeld: this.options.oldEventsHeld(context),
       proposalFailure: change.proposalFailure
     })
@@ -236,7 +239,8 @@ export function trackProgress(
 
 /** Returns why the change is stuck and what to do, or undefined if it is not stuck. `idleMs` is the time since it last made progress. */
 export function detectStall(facts: StallCheckInput, idleMs: number): MembershipStallReason | undefined {
-  const { peers, lastCopyHolders, proposalFailure, waitsFor } = facts
+  const { peers, lastCopyHolders, proposalFailure, waitsFor, remedy } = facts
+  if (remedy !== undefined) return { reason: `the membership change is waiting for ${waitsFor}`, remedy }
   for (const { node, state, transferFailures } of peers) {
     if (state === 'replicate' || (transferFailures?.count ?? 0) < TRANSFER_FAILURES_TO_REPORT) continue
     return {

@@ -1,4 +1,4 @@
-import type { Member } from '../../consensus/index.js'
+import type { Member, Membership } from '../../consensus/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import { storesEvents } from '../metadata/records.js'
 
@@ -19,6 +19,8 @@ export interface ReplicaInventory {
 export interface LastCopyCheckInput {
   readonly desired: readonly Member[]
   readonly revision: number
+  /** The actual members, as the leader sees them. */
+  readonly membership: Pick<Membership, 'members' | 'self'>
   /** The inventories of the members that responded, including the leader. */
   readonly inventories: readonly ReplicaInventory[]
 }
@@ -40,13 +42,11 @@ export function countOldEvents(inventories: readonly ReplicaInventory[]): number
 
 /**
  * Returns whether a departing member may hold the last copy of old events. An event is safe if it is on a remaining SECONDARY, or on all
- * remaining primaries that responded. A departing member that is unreachable is assumed to hold all events. The exception is a member that
- * must be removed before the group can commit appends again.
+ * remaining primaries that responded, or on one of the `interimHolders`. A departing member that is unreachable is assumed to hold all
+ * events. The exception is a member that must be removed before the group can commit appends again.
  */
-export function mayHoldLastCopy(
-  departing: Member,
-  { desired, revision, inventories }: LastCopyCheckInput
-): boolean {
+export function mayHoldLastCopy(departing: Member, facts: LastCopyCheckInput): boolean {
+  const { desired, revision, inventories } = facts
   const from = Math.max(...inventories.map(({ firstToken }) => firstToken))
   const to = Math.max(...inventories.map(({ expiredBefore }) => expiredBefore))
   // A member that has missed a transformation may need the departing member's rewritten files.
@@ -58,13 +58,32 @@ export function mayHoldLastCopy(
   const primaries = staying('PRIMARY')
   // A primary that has not seen the membership change may be about to offload more events.
   if (primaries.some(primary => primary.revision !== revision)) return true
+  const holders = [...staying('SECONDARY'), ...interimHolders(departing, facts)]
   const isSafe = ([start, end]: TokenRange) => {
     const has = (inventory: ReplicaInventory) =>
       inventory.revision === revision &&
       inventory.transformations === transformations &&
       inventory.ranges.some(range => range[0] <= start && end <= range[1])
-    return start >= end || staying('SECONDARY').some(has) || (primaries.length > 0 && primaries.every(has))
+    return start >= end || holders.some(has) || (primaries.length > 0 && primaries.every(has))
   }
   const ranges: readonly TokenRange[] = own?.ranges ?? [[from, to]]
   return !ranges.every(([start, end]) => isSafe([Math.max(start, from), Math.min(end, to)]))
+}
+
+/**
+ * Returns the inventories of the members that can keep the old events while `departing` makes way for a new primary on its node. A node has
+ * one member per group, so if all desired primaries replace an old member, none can fetch anything until one of those has left. Of the
+ * replaced members, only the leader counts, so that two of them never leave on the strength of each other's copy.
+ */
+function interimHolders(
+  departing: Member,
+  { desired, membership: { members, self }, inventories }: LastCopyCheckInput
+): ReplicaInventory[] {
+  const primaries = desired.filter(({ role }) => role === 'PRIMARY')
+  const replaced = members
+    .filter(({ id, node }) => primaries.some(primary => primary.node === node && primary.id !== id))
+    .map(({ id }) => id)
+  if (replaced.length < primaries.length || !replaced.includes(departing.id)) return []
+  const holders = members.filter(({ id }) => id !== departing.id && (id === self || !replaced.includes(id)))
+  return inventories.filter(({ member }) => holders.some(({ id }) => id === member))
 }

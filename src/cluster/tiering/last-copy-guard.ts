@@ -88,7 +88,8 @@ export class LastCopyGuard {
       replica.hasLostLog({ id, node }) &&
       replica.desired.members.some(member => member.node === node && storesEvents(member.role)) &&
       !inventories.some(({ member }) => member === id)
-    const facts = { desired: replica.desired.members, revision: replica.desired.revision, inventories }
+    const { members: desired, revision } = replica.desired
+    const facts = { desired, revision, membership: replica.membership, inventories }
     return leaving.filter(member => isReplaced(member) || !mayHoldLastCopy(member, facts)).map(({ id }) => id)
   }
 }

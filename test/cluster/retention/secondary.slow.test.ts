@@ -124,6 +124,28 @@ t.test('the last SECONDARY, if dead, is removed only after it has returned its e
   t.same(await tiered.read('a'), ALL)
 })
 
+t.test('the only primary, removed and added again, is rebuilt once another node can lead', async t => {
+  const tiered = await offloaded(t)
+  const { nodes, admin } = tiered
+  await admin.setMember(CONTEXT, { node: 's', role: 'PASSIVE_BACKUP' })
+  await tiered.untilFiles({ a: 'EEEE' })
+  await nodes.settled()
+  const disk = nodes.crash('s')
+  await admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
+  await admin.removeMember(CONTEXT, 'a')
+  await admin.setMember(CONTEXT, { node: 'a', role: 'PRIMARY' })
+  await admin.removeMember(CONTEXT, 's')
+  await until('the status asks for another primary', () =>
+    admin.health().findings.some(({ remedy }) => /Make a node other than a a PRIMARY/.test(remedy))
+  )
+  // Both nodes now have an old member with old events, which is in the way of their new member.
+  await admin.setMember(CONTEXT, { node: 's', role: 'PRIMARY' })
+  await nodes.start('s', disk)
+  await nodes.settled()
+  await tiered.untilFiles({ a: 'EEEE', s: 'EEEE' })
+  t.same(await tiered.read('a'), ALL)
+})
+
 t.test(
   'a SECONDARY that is removed and added again keeps its files while a primary has no space for them',
   async t => {

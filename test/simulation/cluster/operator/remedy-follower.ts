@@ -80,6 +80,8 @@ export class RemedyFollower {
         administration.setMember(group, { node: node!, role: role! })
       )
     }
+    const [, replaced] = /Make a node other than (\w+) a PRIMARY/.exec(remedy) ?? []
+    if (replaced !== undefined) return this.#addPrimary(finding, replaced)
     const [, active] = /set-node-role -n (\w+) -r PASSIVE_BACKUP/.exec(remedy) ?? []
     if (active !== undefined)
       return console.send(`give ${active} the role PASSIVE_BACKUP`, ({ administration }) =>
@@ -111,6 +113,19 @@ export class RemedyFollower {
     if (refused !== undefined) return this.#moveOut(named[0]!, refused)
     if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!, finding)
     if (finding.kind === 'copyStopped') return this.#readLog(named[0]!)
+  }
+
+  /** Makes a node other than `replaced` a primary of one of the finding's contexts. */
+  async #addPrimary({ contexts }: Finding, replaced: string): Promise<void> {
+    const { console } = this
+    const metadata = await console.currentMetadata()
+    const group = metadata.find(pick(console.random, contexts))?.replicationGroup
+    const others = metadata.nodes.filter(({ name }) => name !== replaced)
+    if (group === undefined || others.length === 0) return
+    const node = pick(console.random, others).name
+    await console.send(`make ${node} PRIMARY of ${group}`, ({ administration }) =>
+      administration.setMember(group, { node, role: 'PRIMARY' })
+    )
   }
 
   /** Whether a finding has persisted long enough in the absence of background faults. */
