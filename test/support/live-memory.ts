@@ -6,7 +6,8 @@ import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
 // What a buffer pins must be the same as in a server.
 limitBufferPool()
 setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as () => void
+/** Runs a full garbage collection. */
+export const collectGarbage = runInNewContext('gc') as () => void
 
 /** Returns the size of this process's heap and buffers, after collecting the garbage. */
 export async function liveBytes(): Promise<number> {

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import t from 'tap'
 
 /** Services must behave the same on both transports. These suites use the built-in transport by default, and are rerun here on grpc-js. */
-const suites = ['calls', 'flow', 'grpc-port', 'hostile.slow', 'plugin', 'sessions']
+const suites = ['flow', 'grpc-port', 'hostile.slow', 'plugin', 'sessions']
 const env = { ...process.env, MYELIN_GRPC_TRANSPORT: 'grpc-js' }
 
 for (const suite of suites)

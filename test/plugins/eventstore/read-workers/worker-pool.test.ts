@@ -5,6 +5,7 @@ import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import {
+  BatchCollector,
   COLLECTED_BYTES,
   IDLE_CHECK_MS,
   RESTART_DELAY_MS
@@ -17,6 +18,7 @@ import {
   type ReadWorkers
 } from '../../../../src/storage/index.js'
 import { until } from '../../../support/cluster-processes.js'
+import { collectGarbage } from '../../../support/live-memory.js'
 import { testDirectory } from '../../../support/test-directory.js'
 import { testPool, WORKER_BYTES } from './test-pool.js'
 import { type Step, sharedNumber, stepTask } from './test-tasks.js'
@@ -211,5 +213,11 @@ t.test('the buffers that workers hand over are freed by collections of the young
   const job = { task: stepTask, input: { readBytes: CONTENT.length }, files: [await openFile(t)] }
   for (let bytes = 0; bytes < 2.5 * COLLECTED_BYTES; bytes += CONTENT.length) await pool.run(job, 'bulk', 0)
   await until('the collections are reported', () => forcedKinds.length >= 2)
-  t.same(forcedKinds, [constants.NODE_PERFORMANCE_GC_MINOR, constants.NODE_PERFORMANCE_GC_MINOR])
+  t.equal(forcedKinds.splice(0).length, 2)
+
+  // V8 turns a request into a full collection if it has been marking the heap, so check the kind when it cannot have been.
+  collectGarbage()
+  new BatchCollector().received(COLLECTED_BYTES)
+  await until('these two are reported', () => forcedKinds.length >= 2)
+  t.same(forcedKinds, [constants.NODE_PERFORMANCE_GC_MAJOR, constants.NODE_PERFORMANCE_GC_MINOR])
 })
