@@ -16,6 +16,7 @@ export class Sandbox {
       'dist/test',
       'dist/plugins',
       'package.json',
+      'src/consensus/core',
       'test/scenarios',
       'test/simulation'
     ])
