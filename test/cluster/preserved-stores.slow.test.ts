@@ -1,6 +1,10 @@
 import t from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { InitialStoreSelector } from '../../src/cluster/replicas/preserved/initial-store-selector.js'
+import {
+  PreservedStoreHandler,
+  type PreservedStoreHandlerOptions
+} from '../../src/cluster/replicas/preserved/store-handler.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
@@ -128,6 +132,30 @@ t.test(
     )
   }
 )
+
+t.test('a history lookup gives a proper response if its segment is removed during the scan', async t => {
+  const [a] = await createNodes(t).form('a')
+  const { eventStore, administration } = a!
+  await fill(a!, 7)
+  await checkpointed(a!, 1)
+  const { segments } = eventStore.get('default').state
+  const handler = new PreservedStoreHandler({ eventStore, sequencer: {} } as PreservedStoreHandlerOptions)
+  const scan = segments.scan.bind(segments)
+  const lookUpDuring = (token: number, remove: () => Promise<void>) => {
+    segments.scan = (...details) => remove().then(() => scan(...details))
+    return handler.history({ name: 'default', group: 1, token })
+  }
+  const expire = () => {
+    segments.retention.deleteBefore(3)
+    return segments.retention.removeBefore(3)
+  }
+  t.strictSame(await lookUpDuring(0, expire), { nextToken: 7, stamp: undefined })
+  const deleteContext = async () => {
+    await administration.deleteContext('default')
+    await until('the replica is closed', () => !eventStore.has('default'))
+  }
+  await t.rejects(lookUpDuring(3, deleteContext), { code: 'AXONIQ-6000' })
+})
 
 for (const when of ['before', 'after'])
   t.test(`stores that are all corrupted ${when} the deletion repair each other`, async t => {

@@ -263,12 +263,25 @@ export class EventSegments {
     return this.#points.eventsAt(token, positions.slice(from, to), bytesMax)
   }
 
-  /** Reads and verifies a sealed segment, and visits each record. */
+  /** Reads and verifies a sealed segment, and visits each record once. If a new version replaces the file, the scan continues in that. */
   async scan(segment: number, visit: TransactionVisitor): Promise<void> {
-    const found = this.#find(segment)
-    assert(found.sealed, 'only a sealed segment can be scanned')
-    if (found.written < found.fileLength) await this.flush()
-    await scanSealedSegment(found, this.#blocks, visit)
+    let lastVisited = -1
+    const visitOnce: TransactionVisitor = (record, at) => {
+      if (record.firstToken <= lastVisited) return
+      lastVisited = record.firstToken
+      visit(record, at)
+    }
+    for (;;) {
+      const found = this.#find(segment)
+      assert(found.sealed, 'only a sealed segment can be scanned')
+      if (found.written < found.fileLength) await this.flush()
+      try {
+        return await scanSealedSegment(found, this.#blocks, visitOnce)
+      } catch (error) {
+        if (found.replacement === undefined) throw error
+        await found.replacement
+      }
+    }
   }
 
   /** Aborts the reads that are waiting for another node, so that they do not delay closing the segments. */

@@ -32,6 +32,23 @@ t.test('a file that is truncated while it is open is reported as corrupt', async
   )
 })
 
+t.test(
+  'a scan continues in the new version of a file that is replaced, and visits each record once',
+  async t => {
+    const { segments } = await filled()
+    const rewrite = { version: 1, path: `${DIRECTORY}/next`, replacements: async () => new Map() }
+    const replace = await segments.versions.rewrite(0, rewrite)
+    const visited: number[] = []
+    let replacing: Promise<void> | undefined
+    await segments.scan(0, ({ firstToken }) => {
+      visited.push(firstToken)
+      replacing ??= replace()
+    })
+    await replacing
+    t.same(visited, [0, 1, 2])
+  }
+)
+
 t.test('an unreadable sector in the active segment makes recovery request a repair', async t => {
   const { disk, segments, at } = await filled()
   await segments.close()

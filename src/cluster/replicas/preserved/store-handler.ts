@@ -1,4 +1,4 @@
-import { BACKUP_CONTEXT_ID, pluginsOfCheckpoint } from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID, type ContextStore, pluginsOfCheckpoint } from '../../../eventstore/index.js'
 import {
   findTransactionHeader,
   OfflineSegments,
@@ -48,23 +48,31 @@ export class PreservedStoreHandler {
   async history({ name, group, token }: TransactionLookupRequest): Promise<TransactionLookupResponse> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)
-    const { segments, options } = eventStore.get(name).state
-    const { firstToken, nextToken } = segments
-    if (token < firstToken || token >= nextToken) return { nextToken }
-    const active = segments.summaries().at(-1)!
-    await segments.flush()
-    const stamp = await findTransactionHeader(token, visit =>
-      token >= active.segment
-        ? new OfflineSegments(options).scan(active, visit)
-        : segments.scan(segments.segmentOf(token).firstToken, visit)
-    ).catch(async (error: unknown) => {
-      // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
-      // or --accept-loss may need the caller to take part.
-      if (!(error instanceof StorageCorruptionError)) throw error
-      const found = await readTransactionHeader(segments.integrity.source, segments.segmentOf(token), token)
-      if (found === undefined) throw error
-      return found
-    })
-    return { nextToken, stamp }
+    return eventStore.get(name).read(state => lookUpTransaction(state, token))
   }
+}
+
+async function lookUpTransaction(
+  { segments, options }: ContextStore['state'],
+  token: number
+): Promise<TransactionLookupResponse> {
+  const { firstToken, nextToken } = segments
+  if (token < firstToken || token >= nextToken) return { nextToken }
+  const active = segments.summaries().at(-1)!
+  await segments.flush()
+  const stamp = await findTransactionHeader(token, visit =>
+    token >= active.segment
+      ? new OfflineSegments(options).scan(active, visit)
+      : segments.scan(segments.segmentOf(token).firstToken, visit)
+  ).catch(async (error: unknown) => {
+    // Retention has deleted the event during the scan.
+    if (token < segments.firstToken) return undefined
+    // If the record is corrupt, fall back to its header. Failing here could cause a deadlock: the caller could not rejoin, but the repair
+    // or --accept-loss may need the caller to take part.
+    if (!(error instanceof StorageCorruptionError)) throw error
+    const found = await readTransactionHeader(segments.integrity.source, segments.segmentOf(token), token)
+    if (found === undefined) throw new ServerError('AXONIQ-9000', error.message, { cause: error })
+    return found
+  })
+  return { nextToken, stamp }
 }
