@@ -19,6 +19,7 @@ t.test('a checkpoint written before the configuration arrives records that the n
     add: (added: CheckpointParticipant) => {
       participant = added
     },
+    newest: () => written,
     replace: async (_: number, checkpoint: GroupCheckpoint) => {
       written = checkpoint
     }

@@ -67,7 +67,8 @@ export class AdminGroup {
   /** The position of the last checkpoint. Set only while the log is corrupt or lost. */
   #corruptAt: GroupPosition | undefined
   #isJournalLost = false
-  #checkpointedIndex = 0
+  /** Whether the `leaving` state is being written. No other checkpoint of this group may be queued behind that write. */
+  #isStartingToLeave = false
   #featureVersion = 1
   #isRunning = false
   #isOpen = false
@@ -159,7 +160,6 @@ export class AdminGroup {
     if (restored !== undefined) this.#metadata = new ClusterMetadata(state)
     this.#reportDeleted({ cluster: this.#metadata.cluster, contexts: removed })
     const position = restored?.position ?? START
-    this.#checkpointedIndex = position.index
     if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
     else if (opened?.corruption !== undefined) this.#markCorrupt(opened.corruption, restored)
     else if (isJournalLost && here?.kind !== 'leaving') {
@@ -221,7 +221,12 @@ export class AdminGroup {
     const cluster = this.#metadata.cluster ?? this.#membershipState?.cluster
     if (this.#membershipState?.kind !== 'leaving') {
       const here: JoinLeaveState = { kind: 'leaving', cluster, ...(asNew && { asNew }) }
-      await this.#write(sequencer.applied(ADMIN_GROUP), { ...this.#metadata.snapshot(), here })
+      this.#isStartingToLeave = true
+      try {
+        await this.#write(sequencer.applied(ADMIN_GROUP), { ...this.#metadata.snapshot(), here })
+      } finally {
+        this.#isStartingToLeave = false
+      }
     }
     this.#isRunning = false
     await removeEverything()
@@ -269,8 +274,8 @@ export class AdminGroup {
       transfer: new PayloadTransfer({
         group: ADMIN_GROUP,
         checkpointer: this.options.eventStore.checkpointer,
-        refuse: () => (this.#isOpen ? undefined : 'this node is still starting'),
-        installed: (payload, position) => this.#replace(payload as AdminCheckpointPayload, position)
+        refuse: () => this.#transferRefusal(),
+        installed: payload => this.#replace(payload as AdminCheckpointPayload)
       }),
       // A revoked token must stay revoked and a deleted context must stay deleted, even if the node restarts without a leader.
       needsDurableCommit: true,
@@ -298,12 +303,18 @@ export class AdminGroup {
     return this.#isOpen ? this.#reconcile().then(() => index) : index
   }
 
+  #transferRefusal(): string | undefined {
+    if (!this.#isOpen) return 'this node is still starting'
+    // The Raft group runs until the replicas are removed. A state installed in that time would make this node a member again.
+    if (this.#isStartingToLeave || !this.#isRunning) return 'this node is leaving its cluster'
+    return undefined
+  }
+
   /** Replaces the metadata with a snapshot received from a peer. */
-  #replace({ removed: _, ...payload }: AdminCheckpointPayload, { index }: GroupPosition): void {
+  #replace({ removed: _, ...payload }: AdminCheckpointPayload): void {
     const before = this.#metadata
     this.#metadata = new ClusterMetadata(payload)
     this.#membershipState = undefined
-    this.#checkpointedIndex = index
     this.#notifyAccess()
     this.#reportDeleted(before)
     void this.#reconcile()
@@ -330,10 +341,12 @@ export class AdminGroup {
 
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
-    const isSame = position.index <= this.#checkpointedIndex
+    // Ask the checkpointer, because it can take a cut right after it has written a received state, before this group has installed it.
+    const checkpointed = this.options.eventStore.checkpointer.newest(ADMIN_GROUP)?.position ?? START
+    const isCovered = position.index <= checkpointed.index
     // Never checkpoint an uninitialised node. Startup removes its empty log, which would leave a checkpoint without a log.
     const isEmpty = !this.#metadata.initialised && this.#membershipState === undefined
-    if (!this.#isRunning || isSame || isEmpty) return undefined
+    if (!this.#isRunning || this.#isStartingToLeave || isCovered || isEmpty) return undefined
     return {
       position,
       payload: {
@@ -342,15 +355,12 @@ export class AdminGroup {
       },
       sync: () => Promise.resolve(),
       changes: () => [],
-      done: () => {
-        this.#checkpointedIndex = position.index
-      }
+      done: () => {}
     }
   }
 
   async #write(position: GroupPosition, payload: AdminCheckpointPayload): Promise<void> {
     await this.options.eventStore.checkpointer.replace(ADMIN_GROUP, { position, payload })
-    this.#checkpointedIndex = position.index
     this.#membershipState = payload.here
   }
 }

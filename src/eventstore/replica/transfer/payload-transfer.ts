@@ -6,10 +6,10 @@ import type { Checkpointer } from '../../core/checkpointer.js'
 export interface PayloadTransferOptions {
   readonly group: number
   readonly checkpointer: Checkpointer
-  /** Returns the reason why a state cannot be received now, or undefined if it can. */
+  /** Returns the reason why a state cannot be received now, or undefined if it can. Called again just before the state is written. */
   readonly refuse: () => string | undefined
   /** Called once the payload is durable. Must replace the in-memory state synchronously. */
-  readonly installed: (payload: unknown, position: GroupPosition) => void
+  readonly installed: (payload: unknown) => void
 }
 
 interface PayloadManifest {
@@ -56,11 +56,7 @@ export class PayloadTransfer implements StateTransfer {
 
   async openSink(): Promise<StateSink> {
     const refusal = this.#isReceiving ? 'another transfer is in progress' : this.options.refuse()
-    if (refusal !== undefined)
-      throw new ServerError(
-        'AXONIQ-1900',
-        `group ${this.options.group} cannot receive a state transfer: ${refusal}`
-      )
+    if (refusal !== undefined) throw refusalError(this.options.group, refusal)
     this.#isReceiving = true
     return new PayloadSink(this.options, () => {
       this.#isReceiving = false
@@ -102,8 +98,10 @@ class PayloadSink implements StateSink {
       throw incompleteStateError()
     const payload: unknown = JSON.parse(bytes.toString('utf8'))
     const { checkpointer, group } = this.options
+    const refusal = this.options.refuse()
+    if (refusal !== undefined) throw refusalError(group, refusal)
     await checkpointer.replace(group, { position, payload })
-    this.options.installed(payload, position)
+    this.options.installed(payload)
     this.onEnd()
   }
 
@@ -111,6 +109,10 @@ class PayloadSink implements StateSink {
     this.#chunks = []
     this.onEnd()
   }
+}
+
+function refusalError(group: number, reason: string): ServerError {
+  return new ServerError('AXONIQ-1900', `group ${group} cannot receive a state transfer: ${reason}`)
 }
 
 function incompleteStateError(): ServerError {
