@@ -66,6 +66,7 @@ export { findInvalidKeys, StateImport } from './replica/backup/state-import.js'
 export type { DetachedEvents, DetachedRange } from './replica/detached/detached-reader.js'
 export {
   type DetachedReplica,
+  type Note,
   type QuarantineReason,
   writeNote
 } from './replica/detached/detached-replicas.js'

@@ -56,21 +56,30 @@ async function recreateFromB(t: Test, tiered: TieredNodes): Promise<void> {
   t.same(await tiered.nodes.node('b').cluster.quarantine.list(), [])
 }
 
-/** Lets `b` rejoin, and recreates the context on `b` before the store with which it rejoined is purged. */
-async function withLeftoverEntry(t: Test) {
+/** Lets `b` rejoin, and keeps it from purging the store with which it rejoined by itself, until `allowPurge` is called. */
+async function withRejoinedMember(t: Test) {
   const { tiered, b } = await withPreservedStore(t)
   const { detached } = b.eventStore
   const purge = detached.purge.bind(detached)
-  detached.purge = () => Promise.reject(new Error('not yet'))
+  detached.purge = (entry, evidence) =>
+    evidence.kind === 'attested' ? Promise.reject(new Error('not yet')) : purge(entry, evidence)
+  const allowPurge = () => {
+    detached.purge = purge
+  }
   await create(tiered, 'a')
   await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
   await tiered.untilEvent(24, 'b')
   await until('the members have settled', () => tiered.nodes.isSettled)
+  return { tiered, b, allowPurge }
+}
+
+/** Lets `b` rejoin, and recreates the context on `b` before the store with which it rejoined is purged. */
+async function withLeftoverEntry(t: Test) {
+  const { tiered, b, allowPurge } = await withRejoinedMember(t)
   await tiered.admin.deleteContext(CONTEXT, KEEP)
   await create(tiered, 'b')
   await until('the context is open', () => tiered.has('b'))
-  detached.purge = purge
-  return { tiered, b }
+  return { tiered, b, allowPurge }
 }
 
 t.test('a store stays preserved if its context is preserved before the member has rejoined', async t => {
@@ -188,7 +197,7 @@ t.test('the status names an entry from before a recreation once the context is d
 })
 
 t.test('a compaction waits for the store with which a member rejoined before a recreation', async t => {
-  const { tiered, b } = await withLeftoverEntry(t)
+  const { tiered, b, allowPurge } = await withLeftoverEntry(t)
   const store = tiered.store('b')
   await eventually(() => beginApplying(store, new Map([[3, event('long', 3, 1003, 'erased')]])))
   await until('the transformation is applied', () => isFinished(store))
@@ -198,8 +207,44 @@ t.test('a compaction waits for the store with which a member rejoined before a r
   await until('the compaction has ended or is waiting', () => isFinished(store) || isWaiting())
   const [entry] = await b.cluster.quarantine.list()
   t.notOk(isFinished(store), `${entry!.id} still holds the original event`)
-  await b.cluster.quarantine.purge(entry!.id)
+  allowPurge()
   await until('the compaction has ended', () => isFinished(store))
+  t.same(await b.cluster.quarantine.list(), [], 'the recreated context has attested the entry')
+})
+
+t.test('a store with a file beyond its manifest is purged once its member has rejoined', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: BACKUP.role })
+  const [a, b] = [tiered.nodes.node('a'), tiered.nodes.node('b')]
+  const { detached } = b.eventStore
+  await tiered.fill(5)
+  await tiered.untilEvent(4, 'b')
+  await eventually(() => tiered.admin.removeMember(CONTEXT, 'b', KEEP))
+  await until('b has preserved its store', () => b.disk.fs.exists(`/events/${CONTEXT}/note.json`))
+  await tiered.fill(25)
+  await until('the members have settled', () => tiered.nodes.isSettled)
+  // A crash can lose the end of one file, but keep the next one.
+  const later = (await a.eventStore.detached.eventFiles(`/events/${CONTEXT}`))[1]!
+  await tiered.store('a').state.segments.flush()
+  await write(b.disk.fs, later, a.disk.fs.contentOf(later))
+
+  await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
+  await tiered.untilEvent(24, 'b')
+  await until('b has purged its store', async () => (await detached.list(CONTEXT)).length === 0)
+  t.pass()
+})
+
+t.test('the store with which a member rejoined is retained until that member is added again', async t => {
+  const { tiered, b, allowPurge } = await withRejoinedMember(t)
+  const { quarantine } = b.cluster
+  await eventually(() => tiered.admin.removeMember(CONTEXT, 'b', KEEP))
+  allowPurge()
+  await until('b retains the entry', async () =>
+    (await quarantine.list()).some(({ keptBecause }) => keptBecause.includes('be preserved'))
+  )
+  await eventually(() => tiered.admin.setMember(CONTEXT, BACKUP))
+  await tiered.untilEvent(24, 'b')
+  await until('b has purged the entry', async () => (await quarantine.list()).length === 0)
+  t.pass()
 })
 
 t.test('a compaction that waits for the quarantine does not hold up later transformations', async t => {

@@ -140,7 +140,14 @@ export class PreservedStoreVerifier {
     const { segments } = await detachedReader.manifest(store)
     const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
     check.events ??= await detachedReader.findEvents(store)
-    const last = check.events.ranges.at(-1)?.to === token + 1 ? check.events.last : undefined
+    const newestToken = (check.events.ranges.at(-1)?.to ?? 0) - 1
+    // The files go beyond the manifest if a crash left a gap in the events after the checkpoint. The manifest ends at that gap.
+    if (newestToken > token) {
+      const response = await queryLeaderHistory(record, newestToken, this.options)
+      if (compareWithLeader(response, newestToken, check.events.last) === 'contained')
+        return this.#accept(check, 'fits')
+    }
+    const last = newestToken === token ? check.events.last : undefined
     const response = await queryLeaderHistory(record, token, this.options)
     const relation = compareWithLeader(response, token, last)
     if (relation === 'contained') return this.#accept(check, 'fits')

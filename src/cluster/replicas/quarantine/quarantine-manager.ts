@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
-import type { DetachedEvents, DetachedRange, DetachedReplica } from '../../../eventstore/index.js'
+import type { DetachedEvents, DetachedRange, DetachedReplica, Note } from '../../../eventstore/index.js'
 import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
@@ -226,31 +226,34 @@ export class QuarantineManager {
   /** Purges the entry if there is evidence that this is safe. Otherwise resolves with the reason for retaining it. */
   async #expire(state: EntryState): Promise<string | undefined> {
     const { entry } = state
-    const { contextId, member } = entry
     if (!entry.isComplete) return UNFINISHED
-    if (entry.cluster === undefined || contextId === undefined)
+    if (entry.cluster === undefined || entry.contextId === undefined)
       return 'its history cannot be identified, for example because its newest file is corrupt'
     const order = this.#dispositionOf(entry)
-    if (order !== undefined) return order === 'erase' ? this.#purge(state, { kind: 'ordered' }) : PRESERVED
+    if (order === 'erase') return this.#purge(state, { kind: 'ordered' })
+    const successor = order === 'preserve' ? this.#successorOf(entry) : undefined
+    if (order === 'preserve' && successor === undefined) return PRESERVED
     if (entry.reason === 'superseded') return 'it may hold data that was lost in a quorum-loss recovery'
 
     const events = await this.#eventsOf(state)
     const { ranges, last, corruptFile } = events
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
     if (ranges.length === 0) return this.#purge(state, { kind: 'empty' })
-    const { cluster, nodes } = this.#attesters(entry)
+    const owner = successor ?? entry
+    const { cluster, nodes } = this.#attesters(owner)
     const isDoubtful = (range: DetachedRange) => Number(range === state.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
       const outcome = await this.#collect(entry, nodes, {
         cluster,
-        contextId,
-        member,
+        contextId: owner.contextId!,
+        member: owner.member,
         ...range,
         last: range === ranges.at(-1) ? last : undefined
       })
-      if (outcome === 'erase') return this.#purge(state, { kind: 'ordered' })
-      if (outcome === 'preserve') return PRESERVED
+      // Deleting the successor says nothing about these files, which may not even share its history.
+      if (outcome === 'erase' && successor === undefined) return this.#purge(state, { kind: 'ordered' })
+      if (outcome === 'erase' || outcome === 'preserve') return PRESERVED
       if ('missing' in outcome) {
         state.doubtful = range
         return `too few members have an intact copy of tokens ${range.from} to ${range.to - 1} (${outcome.missing})`
@@ -271,10 +274,26 @@ export class QuarantineManager {
   }
 
   /**
+   * Returns the context that can attest the files that a transfer replaced in a replica that was later preserved. They are retained for
+   * the sake of the preserved store, but only until this node has a replica with that name again, whose compactions wait for them.
+   */
+  #successorOf({ reason, context, cluster }: DetachedReplica): Note | undefined {
+    const { metadata, eventStore, node: self } = this.options
+    const record = metadata().find(context)
+    if (reason !== 'replaced' || record === undefined || eventStore.find(record) === undefined)
+      return undefined
+    // A member that is being removed still has its replica.
+    const own = metadata()
+      .membersOf(record)
+      .find(({ node }) => node === self)
+    return own && { reason, context, cluster, contextId: record.contextId, member: own.id }
+  }
+
+  /**
    * Returns the nodes that can attest an entry, and their current cluster id. That id may differ from the entry's, because quorum-loss
    * recovery assigns a new cluster id but retains the contexts.
    */
-  #attesters(entry: DetachedReplica): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
+  #attesters(entry: Note): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
     const record = metadata.findById(entry.contextId!)
     const isOurs =
