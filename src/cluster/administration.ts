@@ -384,6 +384,9 @@ export class ClusterAdministration {
         change.kind === 'updateContext' ? this.#cluster.admin.metadata.find(change.name) : undefined
       checkProperties(change.metaData, stored?.metaData)
     }
+    if (change.kind === 'deleteContext' && change.preserve) this.#requireHandedOver('name', change.name)
+    if (change.kind === 'deleteGroup' && change.preserve)
+      this.#requireHandedOver('replicationGroup', change.name)
     await this.#cluster.changes.send(change)
     const context = change.kind.endsWith('Context') && 'name' in change ? change.name : undefined
     const failure = this.#cluster.reports
@@ -394,6 +397,25 @@ export class ClusterAdministration {
         'AXONIQ-7000',
         `The change is committed, so do not repeat it. However, ${this.node} has failed to apply it and keeps retrying: ${failure.reason}`
       )
+  }
+
+  /**
+   * Throws AXONIQ-2107 if a running node that is being unregistered is still a member of one of these contexts. It would take its preserved
+   * store out of the cluster, and the context could be recreated without those events. A node that is down has been given up.
+   */
+  #requireHandedOver(field: 'name' | 'replicationGroup', value: string): void {
+    const { contexts, nodes } = this.#cluster.admin.metadata
+    const running = [this.node, ...this.#cluster.connected()]
+    for (const { name, contextId, settled } of contexts.filter(context => context[field] === value)) {
+      const holder = nodes.find(
+        node => running.includes(node.name) && settled < (node.leaving?.[contextId] ?? 0)
+      )
+      if (holder !== undefined)
+        throw new ServerError(
+          'AXONIQ-2107',
+          `${holder.name} is being unregistered, and may still have the only copy of events of ${name}. Nothing was changed: try again when "myelin contexts" shows no pending change`
+        )
+    }
   }
 
   #requireAdminNode(): void {

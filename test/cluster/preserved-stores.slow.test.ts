@@ -38,6 +38,24 @@ t.test(
   }
 )
 
+t.test('a context is not preserved while a node that is leaving the cluster has its only copy', async t => {
+  const nodes = createNodes(t)
+  const [a, b] = await nodes.form('a', 'b')
+  const { administration } = a!
+  await administration.createContext({ context: 'orders', roles: [{ node: 'b', role: 'PRIMARY' }] })
+  await nodes.settled()
+  nodes.network.streamFilter = () => false
+  await administration.setMember('orders', { node: 'a', role: 'PRIMARY' })
+  await administration.removeNode(b!.name)
+  const refusal = { code: 'AXONIQ-2107', message: /^b is being unregistered, .* of orders/ }
+  await t.rejects(administration.deleteContext('orders', KEEP), refusal)
+  await t.rejects(administration.deleteGroup('orders', KEEP), refusal)
+
+  nodes.network.streamFilter = () => true
+  await until('b has left', () => a!.cluster.admin.metadata.nodes.length === 1)
+  await t.resolves(eventually(() => administration.deleteContext('orders', KEEP)))
+})
+
 t.test('the store of a returning node is kept while no member has an intact copy of its events', async t => {
   const [a, b] = await withBackup(createNodes(t))
   await fill(a, 20)
