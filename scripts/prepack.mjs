@@ -8,7 +8,8 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('../', import.meta.url))
 
 if (!existsSync(join(root, 'node_modules/typescript'))) run('npm ci --include=dev --no-dry-run')
-run('tsc -b')
+// Checking the types would double the time, and is left to `npm run verify`.
+run('tsc -b --noCheck')
 run('node scripts/remove-stale.mjs')
 run('node scripts/bundle.mjs')
 
