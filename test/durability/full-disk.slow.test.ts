@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { fillDisk, mountSmallDisk, unmount } from '../support/small-disk.js'
@@ -39,10 +40,20 @@ t.test(
     t.ok(stored > 20, `${stored} transactions fit on the disk`)
     t.equal((await client.read(stored * 10)).length, stored * 10, 'reads still work')
 
+    let accepted = 0
     await t.test('reads still work when another program fills the rest of the disk', async t => {
       const ballast = join(disk!, 'ballast')
-      fillFreeSpace(ballast)
-      await t.rejects(client.append('more', 0, 1))
+      // If a checkpoint has just freed some space, the node accepts appends until it measures the free space again.
+      await until('an append is rejected', async () => {
+        fillFreeSpace(ballast)
+        try {
+          await client.append('more', accepted, 1)
+          accepted++
+          return false
+        } catch {
+          return true
+        }
+      })
       t.equal((await client.read(10)).length, 10)
       rmSync(ballast)
     })
@@ -59,7 +70,7 @@ t.test(
       }
     }
     const last = await client.lastToken()
-    t.equal(last, stored * 10)
+    t.equal(last, stored * 10 + accepted)
     client.close()
     t.equal(await server.stop(), 0)
     const second = await ServerProcess.start({ directory: disk!, properties })
@@ -72,7 +83,7 @@ t.test(
 )
 
 function fillFreeSpace(path: string): void {
-  const file = openSync(path, 'w')
+  const file = openSync(path, 'a')
   const chunk = Buffer.alloc(64 * 1024, 1)
   try {
     for (;;) writeSync(file, chunk)
