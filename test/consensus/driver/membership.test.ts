@@ -342,3 +342,18 @@ for (const change of [
       t.strictSame(cluster.a.status.membership.conf.voters, [1])
     }
   )
+
+t.test("a leader that lost the commit of a backup's departure still waits for one that stays", async t => {
+  const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP', 'ACTIVE_BACKUP'] })
+  const { a, b, c } = cluster
+  const changed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 2 }])
+  await cluster.settle()
+  await changed
+  for (const node of [b, c, a]) cluster.crash(node)
+  await cluster.restart(a)
+  await cluster.until(() => a.status.role === 'leader')
+  await cluster.advance(10_000)
+  t.same(a.status.membership.gate, [2, 3], 'nothing is committed without a backup')
+  await cluster.restart(c)
+  await cluster.until(() => a.status.membership.gate?.length === 1)
+})

@@ -84,7 +84,11 @@ export class CommitGate {
     const members = this.#latestMembers()
     const stays = (id: MemberId) =>
       members.some(member => member.id === id && member.role === 'ACTIVE_BACKUP')
-    this.relaxForUnresponsive(new Set(membership.gate?.filter(id => !stays(id))))
+    const { gate = [] } = membership
+    // No operator has asked for this relaxation, so it must not go below what the new membership requires.
+    const staying = gate.filter(stays)
+    if (staying.filter(id => this.peers.isActive(id)).length < Math.min(this.required, staying.length)) return
+    this.relaxForUnresponsive(new Set(gate.filter(id => !stays(id))))
   }
 
   checkRelaxed(nowMs: number): void {
