@@ -56,7 +56,7 @@ const CONTEXT_PROPERTIES = [
     [STORAGE_QUOTA_PROPERTY]:
       'The storage that the context may use on each replica, for example 20GB. At the quota, appends are rejected.',
     [FAILURE_TOLERANCE_PROPERTY]:
-      'How many node failures the context must survive for the status to be OK. By default, as many as the cluster could offer. 0 accepts a single replica.',
+      'How many node failures the context must survive for the status to be OK. By default, as many as the cluster could offer, up to 2. 0 accepts a single replica.',
     'snapshot.retention-time': `How long primaries retain snapshots. ${NO_EFFECT}`
   }).map(([key, description]) => ({ key, description, updatable: true }))
 ]

@@ -23,6 +23,8 @@ export interface Lapse extends FindingText {
 type Check = (context: ContextObservation) => Omit<Lapse, 'context'> | undefined
 
 const MIN_ACTIVE_BACKUPS = 'axoniq.axonserver.replication.min-active-backups'
+/** By default, no context needs to survive more. That takes five primaries, and each further one slows down appends. */
+const EXPECTED_FAILURES_MAX = 2
 
 /** Compares what protects each context with what the operator has configured, or with what the cluster could offer. */
 export function findLapses(facts: ClusterObservation): Lapse[] {
@@ -70,7 +72,7 @@ function checkReplicas(facts: ContextObservation, candidates: readonly string[])
   const spare = candidates.filter(node => !primaries.includes(node))
   const survives = toleranceOf(primaries.length)
   const configured = failureTolerance(properties)
-  const expected = configured ?? toleranceOf(primaries.length + spare.length)
+  const expected = configured ?? expectedOf(primaries.length + spare.length)
   // Every node replicates `_admin`.
   const isOnlyCopy =
     context !== ADMIN_CONTEXT &&
@@ -113,7 +115,7 @@ function checkOffloadedReplicas(facts: ContextObservation, candidates: readonly 
   if (holders.length === 0) return undefined
   const survives = holders.length - 1
   const primaries = new Set([...candidates, ...nodesAs('PRIMARY', facts)])
-  if (survives >= (failureTolerance(properties) ?? toleranceOf(primaries.size))) return undefined
+  if (survives >= (failureTolerance(properties) ?? expectedOf(primaries.size))) return undefined
   return {
     kind: 'redundancyLow',
     title: 'The redundancy of offloaded events is low',
@@ -214,6 +216,11 @@ function acceptance(
 /** Returns how many of these primaries may fail without the loss of the quorum. */
 function toleranceOf(primaries: number): number {
   return Math.max(0, Math.floor((primaries - 1) / 2))
+}
+
+/** Returns how many failures a context should survive if this many nodes could be its primaries. */
+function expectedOf(candidates: number): number {
+  return Math.min(toleranceOf(candidates), EXPECTED_FAILURES_MAX)
 }
 
 function formatFailures(count: number): string {

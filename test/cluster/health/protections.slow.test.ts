@@ -1,5 +1,6 @@
 import t from 'tap'
 import { findDependenciesOn } from '../../../src/cluster/health/node-check.js'
+import { findLapses } from '../../../src/cluster/health/protections.js'
 import { FAILURE_TOLERANCE_PROPERTY, type Finding, readTemplate } from '../../../src/cluster/index.js'
 import { retentionFeature } from '../../../src/eventstore/index.js'
 import { SegmentRetention } from '../../../src/storage/segments/lifecycle/segment-retention.js'
@@ -9,6 +10,12 @@ import { AT_ONCE, CONTEXT, DELETING, eventually, HOUR_MS, TieredNodes } from '..
 import { observe } from './situations.js'
 
 const tolerate = (failures: number | string) => ({ [FAILURE_TOLERANCE_PROPERTY]: String(failures) })
+const addressOf = (name: string) => ({
+  hostName: name,
+  internalHostName: name,
+  grpcInternalPort: 2,
+  httpPort: 1
+})
 const primaries = (...names: string[]) => names.map(node => ({ node, role: 'PRIMARY' }))
 
 /** Waits until a node reports exactly these findings, each written as `kind contexts`, and returns them. */
@@ -110,6 +117,19 @@ t.test(
     await untilFindings(nodes, 'b')
   }
 )
+
+t.test('a large cluster calls for no more than five primaries, unless an operator does', async t => {
+  const names = [...'abcdefghi']
+  const lapses = (count: number, properties = {}) => {
+    const members = primaries(...names.slice(0, count)).map(one => ({ ...one, state: 'healthy' as const }))
+    const facts = observe({ context: { members, properties } }, addressOf)
+    const nodes = names.map(name => ({ ...facts.nodes[0]!, name }))
+    return findLapses({ ...facts, nodes }).map(({ meaning }) => meaning)
+  }
+  t.match(lapses(3), [/enough nodes for 5 replicas/])
+  t.same(lapses(5), [])
+  t.match(lapses(5, tolerate(3)), [/calls for 7 primaries/])
+})
 
 t.test('a node that was renamed to a name in the template is not to be unregistered', async t => {
   const nodes = createNodes(t)
@@ -251,7 +271,7 @@ t.test('a primary that only the leader can reach is not a copy of offloaded even
       members: { a: { offloadedBefore: 10 }, c: { role: 'SECONDARY' } },
       nodes: { b: { connected: false } }
     },
-    name => ({ hostName: name, internalHostName: name, grpcInternalPort: 2, httpPort: 1 })
+    addressOf
   )
   t.match(findDependenciesOn('c', facts), [/events 0-9 of x/])
 })
