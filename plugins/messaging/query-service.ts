@@ -57,7 +57,9 @@ export function queryService(
         operation: 'HANDLE_QUERIES',
         open: call => {
           const stream = queries.openHandlerStream(call.context, call)
-          stream.permits.isJava = call.metadata.get('user-agent')?.includes('grpc-java') === true
+          // Any other `user-agent` may be that of a proxy.
+          const library = /grpc-(java|node|dotnet|csharp)/.exec(call.metadata.get('user-agent') ?? '')?.[1]
+          if (library !== undefined) stream.permits.isJava = library === 'java'
           return serveHandler(call, stream, PROTOCOL, options)
         }
       },

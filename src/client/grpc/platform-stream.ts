@@ -13,8 +13,11 @@ const MISSED_HEARTBEATS_MAX = 3
 /** How long calls may take to finish on a node that the client is leaving. */
 const RETIRE_TIMEOUT_MS = 30_000
 const GOODBYE_TIMEOUT_MS = 1_000
-/** The protocol level that the Java connector reports. The server sends heartbeats only to clients that report one. */
-const PROTOCOL_VERSION = '4.6'
+/**
+ * The server sends heartbeats only to clients that report a protocol level. This is the Java connector's, with a third number that tells
+ * the server not to limit this client's queries in progress as it does the connector's.
+ */
+const PROTOCOL_VERSION = '4.6.0'
 
 export function identify({ client, tags }: ConnectionOptions): ClientIdentification {
   return { clientId: client.clientId, componentName: client.name, tags, version: PROTOCOL_VERSION }

@@ -20,6 +20,11 @@ export function supportsQueryFlowControl(version: string): boolean {
   return matchesAny(version, QUERY_FLOW_CONTROL_VERSIONS)
 }
 
+/** Returns whether this may be a Java connector that streams queries. It reports two numbers, such as 4.6, and `myelin/client` three. */
+export function mayBeJavaConnector(version: string): boolean {
+  return supportsQueryFlowControl(version) && /^\d+\.\d+$/.test(version)
+}
+
 /** Returns whether a version meets any requirement. Only the last number is a minimum: 4.2.1 matches 4.2.5 but not 4.3.0. */
 function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)

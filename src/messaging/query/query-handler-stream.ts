@@ -9,7 +9,7 @@ import {
   HandlerStream,
   type StreamOwner
 } from '../handlers/handler-stream.js'
-import { supportsQueryFlowControl } from '../platform/client-version.js'
+import { mayBeJavaConnector, supportsQueryFlowControl } from '../platform/client-version.js'
 import { SubscriptionFeed } from '../subscription/subscription-feed.js'
 import type { AssignedQuery, QueryHandler, QueuedInstruction } from './query-handler.js'
 import { INSTRUCTION_PRIORITY, QueryPermits } from './query-permits.js'
@@ -66,9 +66,7 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
 
   /** A client that knows flow control may wait for it whatever the query says, as `myelin/client` 0.4 does. */
   get expectsFlowControl(): boolean {
-    this.#expectsFlowControl ??= [...this.owner.shared.clients.streams(this)].some(({ version }) =>
-      supportsQueryFlowControl(version)
-    )
+    this.#expectsFlowControl ??= this.#reportsVersion(supportsQueryFlowControl)
     return this.#expectsFlowControl
   }
 
@@ -125,7 +123,12 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     super.resume()
   }
 
+  #reportsVersion(matches: (version: string) => boolean): boolean {
+    return [...this.owner.shared.clients.streams(this)].some(({ version }) => matches(version))
+  }
+
   #deliver(instruction: QueuedInstruction): boolean {
+    this.permits.isJava ??= this.#reportsVersion(mayBeJavaConnector)
     const isWritable = this.#output.write(instruction.toMessage())
     instruction.sent()
     return isWritable

@@ -19,8 +19,9 @@ export class QueryPermits extends PermitCounter {
   /**
    * Whether the handler uses the Java connector. That keeps a permit until its query has ended, returns permits in quarters of its first
    * grant, and stops reading when it has none left. With too many streams in progress, it would never see their flow control again.
+   * Undefined until the `user-agent` or the client's version has settled it.
    */
-  isJava = false
+  isJava: boolean | undefined
   #largestGrant = 0
   #inProgress = 0
   /** The messages that were not queries, which only the strict count charges. */
