@@ -100,7 +100,7 @@ export class PeerNetwork implements PeerConnectivity {
       options.addressOf ?? ((node: string) => this.#members.get(node) ?? this.#learned.peek(node))
     const onChange = (node: string) => this.#update(node)
     const shared = { ...this.#options, identity: this.#identity, addressOf, onChange }
-    this.transport = new PeerTransport(shared)
+    this.transport = new PeerTransport({ ...shared, reaches: node => this.#connected.has(node) })
     this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts() })
     const receiver = () => this.transport.receiver
     const onRaftLaneClosed = (node: string) => this.transport.inboundClosed(node)

@@ -198,6 +198,8 @@ export interface Transport {
    * reported as unreachable.
    */
   send(node: string, messages: readonly GroupMessage[]): void
+  /** Returns whether this node can currently connect to `node`. Without it, a leader that has lost its active backups keeps leading. */
+  reaches?(node: string): boolean
   /** Opens a stream with backpressure to a node, for a state transfer. */
   openStream(node: string, header: Buffer): PeerStream
   close(): Promise<void>

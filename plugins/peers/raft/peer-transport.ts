@@ -7,6 +7,8 @@ import { TransferOpener } from './transfer-stream.js'
 export interface PeerTransportOptions extends OutboundOptions {
   /** Maximum bytes queued for one peer. Beyond that, appends are dropped and Raft is notified. */
   readonly queueBytesMax: number
+  /** Answers `Transport.reaches`. It also considers the call connections, which notice a silent peer sooner. */
+  readonly reaches: (node: string) => boolean
 }
 
 export type PeerStats = ReturnType<typeof statsOf>
@@ -37,6 +39,10 @@ export class PeerTransport implements Transport {
   /** Returns whether the node is connected, or undefined if nothing has been sent to it yet. */
   isConnected(node: string): boolean | undefined {
     return this.#peers.get(node)?.isConnected
+  }
+
+  reaches(node: string): boolean {
+    return this.options.reaches(node)
   }
 
   receive(receiver: TransportReceiver): void {

@@ -30,6 +30,7 @@ export class MemoryNetwork {
       send: (to, messages) => {
         if (isAlive()) this.#send(node, to, messages)
       },
+      reaches: to => this.#receivers.has(to) && !this.#cut.has(`${node}>${to}`),
       openStream: (to, header) => this.#openStream(node, to, header),
       close: async () => {}
     }

@@ -107,7 +107,15 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     this.disks.appended(initialState.confEntries)
     this.snapshots = new SnapshotSender(initialState.position, replica, peers, shared)
     this.quiescence = new Quiescence(replica, peers, shared)
-    this.#sender = new RaftSender(replica, peers, this.quiescence, this.disks, this.snapshots, shared)
+    this.#sender = new RaftSender(
+      replica,
+      peers,
+      this.gate,
+      this.quiescence,
+      this.disks,
+      this.snapshots,
+      shared
+    )
     this.notices = new Notices(replica, peers, this.disks, this.#sender)
     this.forkGuard = new ForkGuard(replica, peers, this.#sender, shared)
     this.succession = new Succession(replica, shared)

@@ -14,13 +14,15 @@ export function runMaintenance(group: Group, nowMs: number, shared: SharedResour
   replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))
   notices.sendStateDigest(nowMs)
   const better = preferredLeader.find(nowMs)
+  const unblocked = gate.findBetterLeader(nowMs)
   if (!replica.isLeader || !replica.isRunning) return
   proposeFeatureVersion(group, shared)
   // Once the reported disk identities are in the log, every member enforces them.
   if (disks.shouldPropose) replica.proposeMetadata({ disks: disks.known })
   preferredLeader.proposePin()
+  if (unblocked !== undefined) leadership.startTransfer(unblocked)
   // A transfer would abort the membership change, which may be about to remove the preferred member.
-  if (better !== undefined && !membershipChange.isRunning) leadership.startTransfer(better)
+  else if (better !== undefined && !membershipChange.isRunning) leadership.startTransfer(better)
   // A leader that is low on disk space would reject every append, so let another member lead. That member may have free space.
   else if (replica.machine.cannotWrite === true) leadership.transferIfQuorumRemains()
 }

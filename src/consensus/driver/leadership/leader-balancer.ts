@@ -87,7 +87,7 @@ function findTransfers(group: Group, applyLagMax: number): Transfer[] {
       const progress = tracker.progress.get(id)
       const keepsUp =
         progress?.state === ProgressState.replicate && progress.match + applyLagMax >= log.committed
-      return isVoter && priority >= own && keepsUp && group.peers.isStable(id)
+      return isVoter && priority >= own && keepsUp && group.peers.isStable(id) && group.peers.isFitToLead(id)
     })
     .map(({ node }) => ({ group, node }))
 }

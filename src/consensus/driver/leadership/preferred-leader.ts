@@ -110,7 +110,7 @@ export class PreferredLeader {
     let best: { readonly node: string; readonly priority: number } | undefined
     for (const { id, node, priority } of replica.membership.members) {
       const match = tracker.progress.get(id)?.match ?? 0
-      const keepsUp = match > 0 && match >= committedBefore && peers.canTakeOver(id)
+      const keepsUp = match > 0 && match >= committedBefore && peers.isFitToLead(id)
       if (!tracker.config.voters.has(id) || !keepsUp) continue
       if (id === pinned) return node
       if (priority > (best?.priority ?? own)) best = { node, priority }

@@ -1,9 +1,13 @@
 import { decodeConfChange, type GateRule, type MemberId } from '../../core/index.js'
+import { ProgressState } from '../../core/progress.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
 import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
 import { decodeMemberTable, memberName } from './membership.js'
+
+/** How long a former leader does not offer to lead again, if the active backups did not respond although it could connect to them. */
+const UNANSWERED_PAUSE_MS = 600_000
 
 /** A temporary reduction in the number of active backups required for a commit. */
 export interface GateRelaxation {
@@ -18,6 +22,9 @@ export class CommitGate {
   #relaxed: GateRelaxation | undefined
   /** When the leader or the membership last changed. */
   #changedMs = 0
+  /** Since when this leader has lacked the active backups that another voter reaches. */
+  #blockedMs: number | undefined
+  #unansweredUntilMs = 0
 
   constructor(
     private readonly replica: Replica,
@@ -43,6 +50,39 @@ export class CommitGate {
   /** Whether this node commits by itself: it is the sole voter, and no active backup is required. */
   get commitsLocally(): boolean {
     return this.replica.isSoleVoter && this.required === 0
+  }
+
+  /** Whether this node reaches the required active backups and a quorum, as it must to lead. Undefined if no backup is required. */
+  get reachesBackups(): boolean | undefined {
+    const { transport, now } = this.shared
+    if (this.required === 0 || transport?.reaches === undefined) return undefined
+    const { gate = [], conf, self } = this.replica.membership
+    const count = (ids: readonly MemberId[]) =>
+      ids.filter(id => id === self || transport.reaches!(this.peers.nodeOf(id) ?? '')).length
+    const hasQuorum = 2 * count(conf.voters) > conf.voters.length
+    return hasQuorum && count(gate) >= this.required && now() >= this.#unansweredUntilMs
+  }
+
+  /**
+   * Returns the node that should take over, because it reaches the active backups and this leader does not. That must have been so for an
+   * election timeout, because the nodes do not notice a backup's stop or start at the same moment. Called once a second.
+   */
+  findBetterLeader(nowMs: number): string | undefined {
+    const { replica, peers } = this
+    const { gate = [], conf } = replica.membership
+    // A backup is silent while it installs a state, and a new leader would have to send that again.
+    const responds = (id: MemberId) =>
+      peers.isActive(id) || replica.core.raft.tracker.progress.get(id)?.state === ProgressState.snapshot
+    const isBlocked = replica.isLeader && gate.filter(responds).length < this.required
+    const isBetter = (id: MemberId) =>
+      id !== replica.membership.self && peers.canTakeOver(id) && peers.reportOf(id)?.reachesBackups
+    const better = isBlocked ? conf.voters.find(isBetter) : undefined
+    this.#blockedMs = better === undefined ? undefined : (this.#blockedMs ?? nowMs)
+    if (better === undefined || nowMs - this.#blockedMs! < this.shared.timing.maxElectionMs) return undefined
+    this.#blockedMs = undefined
+    // The link works in one direction only, or the backup responds to nobody. Leadership would otherwise come back, again and again.
+    if (this.reachesBackups) this.#unansweredUntilMs = nowMs + UNANSWERED_PAUSE_MS
+    return peers.nodeOf(better)
   }
 
   relax(relaxation: GateRelaxation): void {

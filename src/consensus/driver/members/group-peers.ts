@@ -67,7 +67,7 @@ export class GroupPeers {
 
   noteReport(
     id: MemberId,
-    { applied, featureVersionMax, isDiskStalled, ledGroups }: HeartbeatReport,
+    { applied, featureVersionMax, isDiskStalled, ledGroups, reachesBackups }: HeartbeatReport,
     isQuiescent = false
   ): void {
     if (isDiskStalled) this.#healthySinceMs.delete(id)
@@ -78,6 +78,7 @@ export class GroupPeers {
       featureVersionMax,
       isDiskStalled,
       ledGroups,
+      reachesBackups,
       isQuiescent,
       lastContactMs: this.shared.now()
     })
@@ -100,6 +101,11 @@ export class GroupPeers {
   /** Returns whether the member can take over as leader. A member with a stalled disk cannot, because it could not store its own vote. */
   canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true
+  }
+
+  /** Returns whether it is worth replacing a working leader with this member: it can take over, and does not lack the active backups. */
+  isFitToLead(id: MemberId): boolean {
+    return this.canTakeOver(id) && this.#reports.get(id)?.reachesBackups !== false
   }
 
   /** Returns whether the member has been able to take over, without interruption, for at least `preferPauseMs`. */

@@ -29,6 +29,7 @@ import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
  * | state digest   | stateDigest                           | index: applied; hint: start index; context: digest value        |
  * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
  * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads             |
+ * | backup reach   | heartbeatResponse                     | voteCommit: 1 no, 2 yes; 0: unknown, or no backup is required   |
  * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
@@ -44,6 +45,8 @@ export interface HeartbeatReport {
   readonly isDiskStalled: boolean
   /** The number of groups that the member's node leads, as counted for balancing. */
   readonly ledGroups: number
+  /** See `CommitGate.reachesBackups`. Release 0.4 does not report it. */
+  readonly reachesBackups?: boolean | undefined
 }
 
 /** Notifies a member that it has been excluded from the group. */
@@ -172,23 +175,25 @@ export function decodeStateDigest({ type, index, hint, context }: Message): Dige
 
 export function attachHeartbeatReport(
   response: Message,
-  { applied, featureVersionMax, isDiskStalled, ledGroups }: HeartbeatReport
+  { applied, featureVersionMax, isDiskStalled, ledGroups, reachesBackups }: HeartbeatReport
 ): void {
   response.index = applied
   response.context = featureVersionMax
   response.hint = isDiskStalled ? 1 : 0
   response.commit = ledGroups + 1
+  if (reachesBackups !== undefined) response.voteCommit = reachesBackups ? 2 : 1
 }
 
-export function readHeartbeatReport({
-  type,
-  index,
-  context,
-  hint,
-  commit
-}: Message): HeartbeatReport | undefined {
+export function readHeartbeatReport(message: Message): HeartbeatReport | undefined {
+  const { type, index, context, hint, commit, voteCommit } = message
   if (type !== MessageType.heartbeatResponse) return undefined
-  return { applied: index, featureVersionMax: context, isDiskStalled: hint !== 0, ledGroups: commit - 1 }
+  const report = {
+    applied: index,
+    featureVersionMax: context,
+    isDiskStalled: hint !== 0,
+    ledGroups: commit - 1
+  }
+  return voteCommit === 0 ? report : { ...report, reachesBackups: voteCommit === 2 }
 }
 
 export function setQuiesceFlag(message: Message): void {

@@ -1,5 +1,6 @@
 import { type Message, MessageType } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
+import type { CommitGate } from '../members/commit-gate.js'
 import type { DiskIdentities } from '../members/disk-identities.js'
 import type { GroupPeers } from '../members/group-peers.js'
 import type { Quiescence } from '../scheduling/quiescence.js'
@@ -18,6 +19,7 @@ export class RaftSender {
   constructor(
     private readonly replica: Replica,
     private readonly peers: GroupPeers,
+    private readonly gate: CommitGate,
     private readonly quiescence: Quiescence,
     private readonly disks: DiskIdentities,
     private readonly snapshots: SnapshotSender,
@@ -46,7 +48,8 @@ export class RaftSender {
       applied: replica.applied.index,
       featureVersionMax: replica.machine.featureVersionMax ?? 1,
       isDiskStalled: this.shared.watchdog.isStalled || replica.machine.cannotWrite === true,
-      ledGroups: this.shared.metrics.ledGroups
+      ledGroups: this.shared.metrics.ledGroups,
+      reachesBackups: this.gate.reachesBackups
     }
   }
 }

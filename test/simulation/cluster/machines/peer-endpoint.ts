@@ -83,6 +83,10 @@ export class PeerEndpoint implements PeerConnectivity, Transport, NodeCalls {
     return [...this.#peers].map(([node, { open }]) => ({ node, isConnected: open !== undefined }))
   }
 
+  reaches(node: string): boolean {
+    return this.#peers.get(node)?.open !== undefined
+  }
+
   onHandshake(listener: (handshake: PeerHandshake) => void): void {
     this.#handshakeListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
