@@ -2,9 +2,9 @@ import type { PlatformInfo } from '../../wire/generated/control.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import { Call } from '../calls/call.js'
 import { isTransient } from '../calls/retry.js'
-import { abortable, within } from '../calls/waiting.js'
+import { abortable, sleep, within } from '../calls/waiting.js'
 import type { Channel, ChannelCall, ChannelListener } from '../channel.js'
-import { ClosedError, ConnectionError, reasonOf } from '../errors.js'
+import { ClosedError, ConnectionError, hasCode, reasonOf } from '../errors.js'
 import { type ConnectionOptions, NodeConnection } from './node-connection.js'
 import { identify, PlatformStream } from './platform-stream.js'
 
@@ -12,6 +12,10 @@ import { identify, PlatformStream } from './platform-stream.js'
 const NODE_TIMEOUT_MS = 5_000
 /** How long the search waits for one server before it also asks the next. */
 const HEAD_START_MS = 500
+/** A node that has no leader refuses a client this often, so that it tries the other nodes first. */
+const REFUSALS_MAX = 3
+/** How long the search waits before it asks such a node again, if other servers have yet to respond. */
+const REFUSAL_PAUSE_MS = 1_000
 /** After all servers have failed, calls fail at once for this long, so that many retrying calls do not cause a flood of connections. */
 const SEARCH_INTERVAL_MS = 200
 
@@ -38,7 +42,7 @@ export class ClusterChannel implements Channel {
     return (this.#current?.isUsable ? this.#current : await this.connection()).open(path, listener)
   }
 
-  /** Finds a node. Concurrent callers share one search, which tries each server once. */
+  /** Finds a node. Concurrent callers share one search, which tries each server. */
   connection(): Promise<NodeConnection> {
     const { clock } = this.options.client
     if (this.#search !== undefined && clock.monotonicMs() < this.#searchExpiresMs) return this.#search
@@ -71,14 +75,15 @@ export class ClusterChannel implements Channel {
     }))
     const errors: unknown[] = []
     const waiting = ranked.sort((one, other) => one.rank - other.rank).map(({ address }) => address)
-    const asking = new Set<Promise<Answer>>()
+    const asking = new Map<Promise<Answer>, string>()
+    let repeats = REFUSALS_MAX * this.servers.length
     const searching = new AbortController()
     try {
       while (waiting.length + asking.size > 0) {
         const address = waiting.shift()
-        if (address !== undefined) asking.add(this.#ask(address, searching.signal))
+        if (address !== undefined) asking.set(this.#ask(address, searching.signal), address)
         const first = Promise.race(
-          Array.from(asking, answer =>
+          Array.from(asking.keys(), answer =>
             answer.then(
               () => ({ answer }),
               () => ({ answer })
@@ -87,16 +92,24 @@ export class ClusterChannel implements Channel {
         )
         const { answer } = (await (waiting.length > 0 ? within(clock, HEAD_START_MS, first) : first)) ?? {}
         if (answer === undefined) continue
+        const server = asking.get(answer)!
         asking.delete(answer)
         try {
           return await this.#joinThrough(await answer)
         } catch (error) {
-          errors.push(error)
+          if (isRefusedForNow(error) && repeats-- > 0) {
+            const pauseMs = waiting.length + asking.size > 0 ? REFUSAL_PAUSE_MS : 0
+            const paused = sleep(clock, pauseMs, [searching.signal, this.#closed.signal])
+            asking.set(
+              paused.then(() => this.#ask(server, searching.signal)),
+              server
+            )
+          } else errors.push(error)
         }
       }
     } finally {
       searching.abort()
-      for (const answer of asking)
+      for (const answer of asking.keys())
         answer.then(
           ({ asked }) => asked.close(),
           () => {}
@@ -154,4 +167,9 @@ export class ClusterChannel implements Channel {
       throw error
     }
   }
+}
+
+/** Returns whether the node will accept this client if it keeps asking (docs/concepts/network-partitions.md). */
+function isRefusedForNow(error: unknown): boolean {
+  return hasCode(error, 'AXONIQ-1400') && error.message.includes('cannot reach the leader')
 }

@@ -60,7 +60,11 @@ export class ClientPlacement {
       const message = `${node} cannot reach any node that serves clients of context ${context}. Connect to another node, or retry later.`
       throw new ServerError('AXONIQ-1400', message)
     }
-    if (!this.#hasLeader(best.name, context) && cutOff.refuses(context, client.clientId)) {
+    if (
+      !this.#hasLeader(best.name, context) &&
+      cutOff.refuses(context, client.clientId, client.componentName)
+    ) {
+      // `myelin/client` recognizes this refusal by its text.
       const message = `${node} cannot reach the leader of context ${context}. Connect to another node, or retry if there is none.`
       throw new ServerError('AXONIQ-1400', message)
     }

@@ -53,11 +53,12 @@ export class CutOffMonitor {
     return this.#periods.get(context)?.isCutOff === true
   }
 
-  /** Returns whether to refuse a client that asks for a node, and counts the refusal. Throws AXONIQ-2001 if its id is too long. */
-  refuses(context: string, clientId: string): boolean {
+  /** Returns whether to refuse a client that asks for a node, and counts the refusal. Throws AXONIQ-2001 if a name is too long. */
+  refuses(context: string, clientId: string, component: string): boolean {
     if (!this.isCutOff(context)) return false
     checkName('client id', clientId)
-    return this.#periods.get(context)!.refuses(clientId, this.deps.clock.monotonicMs())
+    checkName('component name', component)
+    return this.#periods.get(context)!.refuses(clientId, this.deps.clock.monotonicMs(), component)
   }
 
   /**

@@ -1,11 +1,13 @@
 /** Decides what a node does with the clients of a context whose leader it cannot reach (ADR 54). Nothing here reads the time or sends. */
 
-/** How long a change must last to alter the verdict, because the nodes do not lose or find a leader at the same moment. */
+/** How long a change must last to alter the conclusion, because the nodes do not lose or find a leader at the same moment. */
 const SETTLE_MS = 1_000
 /** A client that keeps asking is accepted after this many refusals. Behind a load balancer, each refusal is another chance to get away. */
 const REFUSALS_MAX = 3
 /** A client is also accepted once it has searched for this long, so that it does not wait for each dead machine several times. */
 const SEARCH_MS = 3_000
+/** Instances of a component that start within this time are all refused. Later ones may be restarts of one that was. */
+const RESTART_MS = 6_000
 /** A client that has found nothing better is back within this time. It may first wait 5 s for each machine that does not respond. */
 const RETURN_MS = 20_000
 /** How long the old connection of a client may stay open after it has moved. The Java connector closes it within 5 s. */
@@ -30,7 +32,7 @@ export interface OtherNode {
 /** Whether the context has a leader, as far as a node that reaches none can tell. */
 export type LeaderElsewhere = 'yes' | 'maybe' | 'no'
 
-/** Judges from the other nodes' answers. A leader needs a majority of the primaries, so it can hide only behind a silent majority. */
+/** Concludes from the other nodes' answers. A leader needs a majority of the primaries, so it can hide only behind a silent majority. */
 export function findLeaderElsewhere(isPrimary: boolean, others: readonly OtherNode[]): LeaderElsewhere {
   if (others.some(({ hasLeader }) => hasLeader === true)) return 'yes'
   const primaries = others.filter(other => other.isPrimary)
@@ -53,7 +55,9 @@ interface DismissedClient {
 /** One period in which this node reaches no leader of a context. Times are monotonic. */
 export class LeaderlessPeriod {
   readonly #clients = new Map<string, DismissedClient>()
-  #verdict: LeaderElsewhere | undefined
+  /** How many unknown clients of each component have asked for a node, and when the first did. */
+  readonly #components = new Map<string, { count: number; readonly firstMs: number }>()
+  #conclusion: LeaderElsewhere | undefined
   #ageMs = 0
   /** The latest observation, and how long it has held. */
   #observed: LeaderElsewhere | undefined
@@ -66,23 +70,23 @@ export class LeaderlessPeriod {
 
   /** Whether the clients may be better off on another node. */
   get isCutOff(): boolean {
-    return this.#verdict === 'yes' || this.#verdict === 'maybe'
+    return this.#conclusion === 'yes' || this.#conclusion === 'maybe'
   }
 
   /** Whether another node is known to reach the leader. */
   get isCertain(): boolean {
-    return this.#verdict === 'yes'
+    return this.#conclusion === 'yes'
   }
 
-  /** Records an observation that stands for `elapsedMs`. The first verdict waits for the grace period. */
+  /** Records an observation that stands for `elapsedMs`. The first conclusion waits for the grace period. */
   observe(elsewhere: LeaderElsewhere, elapsedMs: number, nowMs: number): void {
     for (const [id, { firstMs, pausedMs, seenMs }] of this.#clients)
       if (nowMs - seenMs > (pausedMs > firstMs ? REMEMBER_MS : ABSENT_MS)) this.#clients.delete(id)
     this.#ageMs += elapsedMs
     this.#observedMs = elapsedMs + (elsewhere === this.#observed ? this.#observedMs : 0)
     this.#observed = elsewhere
-    if (elsewhere === this.#verdict || this.#ageMs < this.graceMs || this.#observedMs < SETTLE_MS) return
-    this.#verdict = elsewhere
+    if (elsewhere === this.#conclusion || this.#ageMs < this.graceMs || this.#observedMs < SETTLE_MS) return
+    this.#conclusion = elsewhere
     // The clients that have found nothing better would find it now.
     if (elsewhere === 'yes') this.#clients.clear()
   }
@@ -105,8 +109,9 @@ export class LeaderlessPeriod {
   }
 
   /** Returns whether to refuse a client that asks for a node, so that it tries its other addresses first. */
-  refuses(clientId: string, nowMs: number): boolean {
+  refuses(clientId: string, nowMs: number, component = ''): boolean {
     if (!this.isCutOff) return false
+    if (!this.#clients.has(clientId) && this.#mayBeRestart(component, nowMs)) return false
     const client = this.#clients.get(clientId) ?? this.#add(clientId, nowMs)
     if (client === undefined) return false
     if (nowMs - client.seenMs > ABSENT_MS) client.refusals = 0
@@ -132,6 +137,16 @@ export class LeaderlessPeriod {
   isServedElsewhere(nowMs: number): boolean {
     const absentMs = nowMs - (this.#dismissedMs ?? nowMs)
     return this.isCertain || (this.isCutOff && absentMs >= RETURN_MS && absentMs < PAUSE_MS_MAX)
+  }
+
+  /**
+   * Counts an unknown client, and returns whether it may be one that exits when it is refused, and restarts under a new id. It may as well
+   * be a further instance that has not tried its other addresses, so it is not recorded as accepted, and is sent away once it has connected.
+   */
+  #mayBeRestart(component: string, nowMs: number): boolean {
+    const asked = this.#components.get(component) ?? { count: 0, firstMs: nowMs }
+    if (this.#components.size < CLIENTS_MAX) this.#components.set(component, asked)
+    return ++asked.count > REFUSALS_MAX && nowMs - asked.firstMs >= RESTART_MS
   }
 
   #add(clientId: string, nowMs: number): DismissedClient | undefined {

@@ -43,7 +43,7 @@ export function noRouteError(context: string, route: CallRoute): ServerError {
   return route === 'leader'
     ? new ServerError(
         'AXONIQ-2100',
-        `Context ${context} currently has no leader. An election requires a majority of the primaries to be running with their replicas intact. Retry. If the problem persists, run "myelin cluster" to see the cause and the remedy`
+        `Context ${context} currently has no leader. An election requires a majority of the primaries to be running with their replicas intact. Retry, on another node if this one may be cut off. If the problem persists, run "myelin cluster" to see the cause and the remedy`
       )
     : new ServerError('AXONIQ-1400', `No node that stores context ${context} is reachable from this node`)
 }

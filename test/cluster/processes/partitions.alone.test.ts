@@ -177,7 +177,7 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
       await statusOf(victim),
       new RegExp(`If the unreachable nodes are running.*${clients} clients are still connected`)
     )
-    await (await connect({ servers })).close()
+    await (await connect({ servers, connectTimeoutMs: 0 })).close()
   })
 })
 

@@ -143,6 +143,29 @@ t.test('a node that reaches nobody accepts the clients that find nothing better'
   t.same([requests(out), c.cutOff.isIsolated], [1, false])
 })
 
+t.test(
+  'a client that restarts under a new id after each refusal gets in, but is still asked to leave',
+  async t => {
+    const { cluster, pass, c } = await start()
+    cluster.leaderless.add('c')
+    for (const node of ['a', 'b']) cluster.silence(node)
+    await pass(3000)
+    const ask = (clientId: string, componentName = 'shop') =>
+      c.placement.assignNode('default', { clientId, componentName, tags: new Map() })?.name
+    const refused = { code: 'AXONIQ-1400' }
+    for (const id of 'vwxyz') t.throws(() => ask(id), refused, 'instances that start together are refused')
+    t.throws(() => ask('first', 'rare'), refused)
+    await pass(6000)
+    t.throws(() => ask('second', 'rare'), refused)
+    t.equal(ask('restarted'), 'c')
+    const { out } = connect(c, { clientId: 'restarted' })
+    await pass(250)
+    t.equal(requests(out), 1)
+    t.throws(() => ask('restarted'), refused, 'so that it tries its other addresses')
+    t.throws(() => ask('other', 'x'.repeat(2000)), { code: 'AXONIQ-2001' })
+  }
+)
+
 t.test('the other contexts of a client, and of the node, are not affected', async t => {
   const { cluster, pass, c, out } = await start()
   cluster.addContext('other')
