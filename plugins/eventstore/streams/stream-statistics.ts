@@ -112,7 +112,8 @@ export function streamHealth(eventStore: EventStore): HealthCheck {
               isClusterWide: true,
               title: `A persistent stream of ${store.name} is in error: ${id}`,
               meaning: `Its projections may be out of date. The client of segment ${segment} reports: ${error}`,
-              remedy: 'Fix the cause in the application, or reset the stream on the dashboard'
+              remedy:
+                'Fix the cause in the application, or skip events by resetting the stream (see docs/how-to/use-persistent-streams.md)'
             })
           )
       )

@@ -24,7 +24,7 @@ function describeDependency(
   if (own === undefined && !isChanging) return undefined
   const others = replicas.filter(member => member !== own)
   if (others.length === 0)
-    return `${context} has its only replica on ${node}. Add other nodes to it with "myelin add-node-to-context"`
+    return `${context} has its only replica on ${node}. While ${node} is running with its data, add other nodes with "myelin add-node-to-context"`
   const voters = others.filter(member => member.role === 'PRIMARY' && isRunning(member))
   if (own === undefined && voters.length < quorumSize(primaries))
     return `${context} may still depend on ${node}. Wait until "myelin contexts" shows no pending change`

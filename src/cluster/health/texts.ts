@@ -275,7 +275,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         return closedReplicas(subject, facts)
       return {
         why: `${names} ${unreachable}, and the remaining primaries do not form a quorum`,
-        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
+        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, ${lastResort(subject, facts)}`
       }
     case 'backupMissing': {
       const context = contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT
@@ -314,6 +314,20 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         remedy: `Wait. If this lasts longer than a minute, check the log of ${formatList(nodes, 'or')} for the cause`
       }
   }
+}
+
+/** Returns what to do if the unreachable nodes never come back. Recovery needs a replica on another node, and every node has `_admin`. */
+function lastResort({ nodes, contexts }: FindingDraft, facts: ClusterObservation): string {
+  const recoverable = findContexts(contexts, facts)
+    .filter(
+      ({ context, members }) =>
+        context === ADMIN_CONTEXT ||
+        members.some(({ node, role }) => role !== 'MESSAGING_ONLY' && !nodes.includes(node))
+    )
+    .map(({ context }) => context)
+  return recoverable.length === 0
+    ? 'restore a backup, because no other node has these events (see docs/how-to/restore.md)'
+    : `recover from the quorum loss on a surviving node ${recoveryCommand(recoverable, facts)}`
 }
 
 /** Returns whether ACTIVE_BACKUP is a node's own role and its only one, so that changing the node's role overrides no other choice. */

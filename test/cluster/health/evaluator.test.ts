@@ -164,6 +164,13 @@ t.test(
   }
 )
 
+t.test('proposes a backup instead of recovery if no other node has a replica', async t => {
+  const { findings } = evaluate(context('_admin', 'a', p('a')), context('x', null, p('b', 'unreachable')))
+  const { remedy } = findings.find(({ kind }) => kind === 'noMajority')!
+  t.match(remedy, /^Start b again\. If it is permanently lost, restore a backup/)
+  t.notMatch(remedy, /continue-alone/)
+})
+
 t.test('proposes a survivor that has the offloaded events', async t => {
   const secondary: MemberObservation = { node: 's', role: 'SECONDARY', state: 'healthy' }
   const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'unreachable'), secondary)
