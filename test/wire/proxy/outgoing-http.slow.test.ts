@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
-import { createHttpAgent } from '../../../src/wire/index.js'
+import { proxyGlobalFetch } from '../../../src/wire/proxy/global-fetch.js'
+import { createProxyAgent } from '../../../src/wire/proxy/http-agent.js'
 import { KEY, TestReceiver } from '../../plugins/webhook/receiver-fixture.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { until } from '../../support/cluster-processes.js'
@@ -39,35 +40,70 @@ async function listenSecurely(t: Test, listener: RequestListener): Promise<numbe
   return (server.address() as AddressInfo).port
 }
 
-t.test(
-  "the agent verifies the target's certificate, and tells a proxy's failure from a response",
-  async t => {
-    const proxy = await ForwardProxy.start(t)
-    const port = await listenSecurely(t, ({ headers }, response) => response.end(Object.keys(headers).join()))
-    const fetchFrom = (host: string, options: object = { ca }) =>
-      new Promise<string>(resolve =>
-        get(`https://${host}:${port}`, { agent: createHttpAgent('https:'), ...options }, response =>
-          resolve(text(response))
-        ).on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
-      )
-    process.env.HTTPS_PROXY = proxy.url()
-    t.equal(await fetchFrom('outside.test'), 'host,connection', 'the target gets no credentials')
-    t.equal(await fetchFrom('192.0.2.1'), 'host,connection')
-    for (const host of ['other.test', '192.0.2.2'])
-      t.equal(await fetchFrom(host), 'ERR_TLS_CERT_ALTNAME_INVALID')
-    t.match(await fetchFrom('outside.test', {}), /^UNABLE_TO/)
+/** Resolves with the body of a response through the agent, or with the code or the message of the error. */
+function getThrough(proxy: string, url: string, options: object = { ca }): Promise<string> {
+  const agent = createProxyAgent(new URL(proxy), 'https:')
+  return new Promise(resolve =>
+    get(url, { agent, ...options }, response => resolve(text(response))).on('error', error =>
+      resolve(reasonOf(error))
+    )
+  )
+}
 
-    const failed = (reason: string) => `the proxy ${proxy.origin} failed: ${reason}`
-    proxy.fault = socket => socket.end('HTTP/1.1 204 No Content\r\n\r\n')
-    t.equal(await fetchFrom('outside.test'), failed('status 204'))
+/** Like `getThrough`, with `fetch`. It reads the variable before it returns. */
+function fetchThrough(proxy: string, url: string): Promise<string> {
+  process.env.HTTPS_PROXY = proxy
+  const response = fetch(url)
+  delete process.env.HTTPS_PROXY
+  return response.then(
+    response => response.text(),
+    ({ cause }) => reasonOf(cause)
+  )
+}
+
+const reasonOf = ({ code, message }: NodeJS.ErrnoException) => code ?? message
+const failed = ({ origin }: ForwardProxy, reason: string) =>
+  `no connection through the proxy ${origin}: ${reason}`
+
+proxyGlobalFetch()
+
+// These requests wait for their timeout while the other tests run.
+const silent = await ForwardProxy.start(t)
+silent.fault = () => {}
+const unanswered = [getThrough, fetchThrough].map(send => send(silent.url(), 'https://outside.test'))
+
+t.test("the agent verifies the target's certificate", async t => {
+  const proxy = await ForwardProxy.start(t)
+  const port = await listenSecurely(t, ({ headers }, response) => response.end(Object.keys(headers).join()))
+  const getFrom = (host: string, options?: object) =>
+    getThrough(proxy.url(), `https://${host}:${port}`, options)
+  t.equal(await getFrom('outside.test'), 'host,connection', 'the target gets no credentials')
+  t.equal(await getFrom('192.0.2.1'), 'host,connection')
+  for (const host of ['other.test', '192.0.2.2']) t.equal(await getFrom(host), 'ERR_TLS_CERT_ALTNAME_INVALID')
+  t.match(await getFrom('outside.test', {}), /^UNABLE_TO/)
+})
+
+t.test("a proxy's failure is not taken for a response, and that proxy never gets the request", async t => {
+  for (const send of [getThrough, fetchThrough]) {
+    const proxy = await ForwardProxy.start(t)
+    const url = 'https://outside.test'
+    for (const status of [204, 403]) {
+      const received = new Promise(resolve => {
+        proxy.fault = socket => {
+          socket.write(`HTTP/1.1 ${status} No\r\nContent-Length: 0\r\n\r\n`)
+          resolve(text(socket))
+        }
+      })
+      t.match(await send(proxy.url(), url), new RegExp(`^${failed(proxy, `.*${status}`)}`))
+      t.equal(await received, '')
+    }
     proxy.fault = socket => socket.destroy()
-    t.equal(await fetchFrom('outside.test'), failed('ECONNRESET'))
-    proxy.fault = () => {}
-    t.equal(await fetchFrom('outside.test'), failed('no response within 10000 ms'))
-    process.env.HTTPS_PROXY = proxy.url('wrong')
-    t.equal(await fetchFrom('outside.test'), failed('status 407'))
+    t.match(await send(proxy.url(), url), failed(proxy, ''))
+    const refused = await send(proxy.url('hunter2-wrong'), url)
+    t.match(refused, new RegExp(`^${failed(proxy, '.*407')}`))
+    t.notMatch(refused, SECRETS)
   }
-)
+})
 
 t.test('the client names a proxy that refuses a tunnel, but not its credentials', async t => {
   const proxy = await ForwardProxy.start(t)
@@ -147,7 +183,7 @@ t.test(
     t.notOk(paths.includes('/redirected'))
     secure.fault = socket => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')
     await sendTo('https://other.test')
-    await reports(`cannot be reached (the proxy ${secure.origin} failed: status 400)`)
+    await reports(`cannot be reached (${failed(secure, 'Proxy response (400)')}`)
 
     await t.test('the command line uses them for a remote server, over HTTP and gRPC', async t => {
       process.env.HTTP_PROXY = plain.url()
@@ -182,3 +218,10 @@ t.test(
     })
   }
 )
+
+t.test('a proxy that does not respond is given up', async t => {
+  t.same(await Promise.all(unanswered), [
+    failed(silent, 'no response within 10000 ms'),
+    failed(silent, 'Headers Timeout Error')
+  ])
+})
