@@ -1,18 +1,12 @@
-import {
-  closeSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync
-} from 'node:fs'
+import { constants, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { isProcessRunning, type Logger } from '../kernel/index.js'
+import { isProcessRunning, type Logger, withOpenFile } from '../kernel/index.js'
 
 const FILE_NAME = 'AxonIQ.pid'
+/** Links are not followed, because in a shared directory, another user could place one that leads to any file. */
+const READ = constants.O_NOFOLLOW | constants.O_RDONLY
+const WRITE = constants.O_NOFOLLOW | constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC
 
 /** The server's PID file. Only scripts use it, so a failure to write the file does not stop the server. */
 export class PidFile {
@@ -62,22 +56,11 @@ export class PidFile {
 }
 
 function read(file: string): string {
-  return withoutLink(file, constants.O_RDONLY, descriptor => readFileSync(descriptor, 'utf8').trim())
+  return withOpenFile(file, descriptor => readFileSync(descriptor, 'utf8').trim(), READ)
 }
 
 function write(file: string, content: string): void {
-  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC
-  withoutLink(file, flags, descriptor => writeFileSync(descriptor, `${content}\n`))
-}
-
-/** In a shared directory, another user could place a link to any file, or a FIFO that blocks the startup. */
-function withoutLink<T>(file: string, flags: number, use: (descriptor: number) => T): T {
-  const descriptor = openSync(file, flags | constants.O_NOFOLLOW | constants.O_NONBLOCK)
-  try {
-    return use(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
+  withOpenFile(file, descriptor => writeFileSync(descriptor, `${content}\n`), WRITE)
 }
 
 function isRunning(content: string): boolean {

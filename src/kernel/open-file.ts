@@ -2,10 +2,14 @@ import { closeSync, constants, fstatSync, openSync, type Stats } from 'node:fs'
 
 /**
  * Opens a file that someone else may have placed, and passes it to `use`. Checks of `stats` hold for what is read from `descriptor`,
- * whereas a name may lead to another file at any moment. Opening a FIFO does not block.
+ * whereas a name may lead to another file at any moment. Opening a FIFO does not block. `flags` are those of open(2).
  */
-export function withOpenFile<T>(path: string, use: (descriptor: number, stats: Stats) => T): T {
-  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
+export function withOpenFile<T>(
+  path: string,
+  use: (descriptor: number, stats: Stats) => T,
+  flags = constants.O_RDONLY
+): T {
+  const descriptor = openSync(path, flags | constants.O_NONBLOCK | constants.O_NOCTTY)
   try {
     return use(descriptor, fstatSync(descriptor))
   } finally {
