@@ -68,6 +68,7 @@ export {
   type DetachedReplica,
   type Note,
   type QuarantineReason,
+  UNIQUE_DATA,
   writeNote
 } from './replica/detached/detached-replicas.js'
 export {

@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
-import type { DetachedEvents, DetachedRange, DetachedReplica, Note } from '../../../eventstore/index.js'
+import {
+  type DetachedEvents,
+  type DetachedRange,
+  type DetachedReplica,
+  type Note,
+  UNIQUE_DATA
+} from '../../../eventstore/index.js'
 import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
 import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
@@ -36,12 +42,6 @@ const ENTRIES_PER_POLL = 50
 const BACKOFF_MS_MAX = 10 * 60_000
 const UNFINISHED = 'its files are still being moved, or its note file is missing'
 const PRESERVED = 'an operator has requested that these files be preserved'
-/** Why an entry with one of these reasons is never purged on attestations, which do not cover its snapshots, schedules and keys. */
-const UNIQUE_DATA: Partial<Record<Note['reason'], string>> = {
-  superseded: 'it may hold data that was lost in a quorum-loss recovery',
-  absent: 'its context no longer exists, but no deletion of it is recorded',
-  unverified: "its history could not be compared with the leader's"
-}
 
 /**
  * Manages this node's quarantine. An entry is purged on an operator's command, when its context is deleted, or once enough members have
@@ -229,6 +229,7 @@ export class QuarantineManager {
     if (order === 'erase') return this.#purge(state, { kind: 'ordered' })
     const successor = order === 'preserve' ? this.#successorOf(entry) : undefined
     if (order === 'preserve' && successor === undefined) return PRESERVED
+    // Attestations cover only events, and not snapshots, schedules or keys.
     const keptBecause = UNIQUE_DATA[entry.reason]
     if (keptBecause !== undefined) return keptBecause
 

@@ -11,7 +11,7 @@ import {
 } from '../directory/context-directories.js'
 import { readJsonFile, writeJsonFile } from '../directory/json-file.js'
 import { PreservedState } from '../directory/preserved-state.js'
-import { LABEL_FILE, readLabel, readLabelIfIntact } from '../directory/replica-label.js'
+import { LABEL_FILE, type ReplicaLabel, readLabel, readLabelIfIntact } from '../directory/replica-label.js'
 
 /** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
@@ -43,9 +43,16 @@ export type QuarantineReason =
   /** The files were found without their corresponding state, or their history could not be identified. */
   | 'unclaimed'
 
-/** Returns whether a replica may have events, schedules or keys that no member has. Only an operator can decide to purge such a replica. */
+/** The reasons for which a replica may have events, schedules or keys that no member has, each with an explanation for the operator. */
+export const UNIQUE_DATA: Partial<Record<Note['reason'], string>> = {
+  superseded: 'it may hold data that was lost in a quorum-loss recovery',
+  absent: 'its context no longer exists, but no deletion of it is recorded',
+  unverified: "its history could not be compared with the leader's"
+}
+
+/** Returns whether a replica may have data that no member has. Only an operator can decide to purge such a replica. */
 export function mayHoldUniqueData(reason: Note['reason']): boolean {
-  return reason === 'superseded' || reason === 'absent' || reason === 'unverified'
+  return reason in UNIQUE_DATA
 }
 
 /** Records why a replica is detached, and whose it was. Stored as JSON, together with `atMs`. */
@@ -310,15 +317,7 @@ export class DetachedReplicas {
   async #readSibling(name: string, id: string): Promise<DetachedReplica> {
     const directory = join(this.storage.directory, name)
     const label = await readLabelIfIntact({ ...this.storage, directory })
-    const { cluster, contextId, uid, member, name: context = contextNameOf(id) } = label ?? {}
-    const note = {
-      reason: id.split('.').at(-1) as QuarantineReason,
-      context,
-      cluster,
-      contextId,
-      uid,
-      member
-    }
+    const note = noteOf(label, id.split('.').at(-1) as QuarantineReason, id)
     return { ...note, id, directory, atMs: 0, isPurgeable: true, isComplete: true }
   }
 
@@ -347,15 +346,13 @@ export function detachedBeside(replica: StorageLocation): DetachedReplicas {
 
 /** Returns a note for files from a replica's directory. The directory's label determines which context is recorded as their owner. */
 export async function noteFromLabel(replica: StorageLocation, reason: QuarantineReason): Promise<Note> {
-  const { cluster, contextId, uid, member, name } = (await readLabel(replica)) ?? {}
-  return {
-    reason,
-    context: name ?? contextNameOf(basename(replica.directory)),
-    cluster,
-    contextId,
-    uid,
-    member
-  }
+  return noteOf(await readLabel(replica), reason, basename(replica.directory))
+}
+
+/** Without a label, the name of the directory tells the context. */
+function noteOf(label: ReplicaLabel | undefined, reason: QuarantineReason, directoryName: string): Note {
+  const { cluster, contextId, uid, member, name: context = contextNameOf(directoryName) } = label ?? {}
+  return { reason, context, cluster, contextId, uid, member }
 }
 
 /** Moves files from a replica's directory to the quarantine. */
