@@ -1,6 +1,7 @@
 import type { FindingKind } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { isBackupRole } from '../metadata/records.js'
+import type { ContextFailure } from '../rpc/protocol.js'
 import { countIntactReplicas } from './corruption.js'
 import { findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, MemberObservation, MemberState } from './observation.js'
@@ -39,11 +40,9 @@ export function findProblems(facts: ClusterObservation): HealthProblem[] {
     ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.disputedNodes } as const] : []),
     ...nodes.flatMap(({ name, failing = [] }) =>
       failing.flatMap(({ context, work }) => {
-        if (work === 'storage') return storageFailure(name, context, contexts)
-        if (work === 'quarantine') return { ...degraded('dataQuarantined', name), context }
-        if (work === 'unclaimed') return { ...degraded('dataUnclaimed', name), context }
-        // An `open` failure needs no finding of its own: the finding about the member's state already includes the reason.
-        return work === 'open' ? [] : { ...degraded('changeFailing', name), context }
+        const kind = kindOfFailure(work)
+        if (kind === 'storageFailed') return storageFailure(name, context, contexts)
+        return kind === undefined ? [] : { ...degraded(kind, name), context }
       })
     ),
     ...missing.map(({ name, isEmpty }) => degraded(isEmpty ? 'nodeEmpty' : 'nodeSilent', name)),
@@ -61,6 +60,15 @@ export function findProblems(facts: ClusterObservation): HealthProblem[] {
     ...contexts.flatMap(suspendedDeletion),
     ...findLapses(facts).map(lapseProblem)
   ]
+}
+
+/** Returns the kind of the finding that reports a node's failure at this work, if there is one. */
+export function kindOfFailure(work: ContextFailure['work']): FindingKind | undefined {
+  if (work === 'storage') return 'storageFailed'
+  if (work === 'quarantine') return 'dataQuarantined'
+  if (work === 'unclaimed') return 'dataUnclaimed'
+  // An `open` failure needs no finding of its own: the finding about the member's state already includes the reason.
+  return work === 'open' ? undefined : 'changeFailing'
 }
 
 function lapseProblem(lapse: Lapse): HealthProblem {

@@ -1,5 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
+import type { ContextFailure } from '../rpc/protocol.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
@@ -16,7 +17,7 @@ import {
   outageTitle,
   withVerification
 } from './phrases.js'
-import { hasLostQuorum, isCorruption } from './problems.js'
+import { hasLostQuorum, isCorruption, kindOfFailure } from './problems.js'
 
 const LOST_NODES = 'see docs/how-to/handle-node-failures.md'
 const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
@@ -90,7 +91,13 @@ function describeSplitBrain(facts: ClusterObservation): FindingText {
   }
 }
 
-const FAILING_WORK = {
+/** Returns the failures that a finding reports. */
+function failuresOf({ kind, contexts, nodes }: FindingDraft, facts: ClusterObservation): ContextFailure[] {
+  const { failing = [] } = findNode(nodes[0], facts)!
+  return failing.filter(({ context, work }) => kindOfFailure(work) === kind && contexts.includes(context))
+}
+
+const FAILING_WORK: Readonly<Record<string, string>> & { readonly replica: string } = {
   replica: 'a replica change',
   members: 'a membership change',
   retention: 'retention',
@@ -98,19 +105,11 @@ const FAILING_WORK = {
 }
 
 /** Describes a `changeFailing` finding. Shows only the first reason for each kind of work, because the failures usually share a cause. */
-function describeFailingWork({ contexts, nodes }: FindingDraft, facts: ClusterObservation): FindingText {
-  const { failing = [] } = findNode(nodes[0], facts)!
-  const firsts = failing
-    .flatMap(({ work, ...change }) =>
-      work !== 'storage' &&
-      work !== 'open' &&
-      work !== 'quarantine' &&
-      work !== 'unclaimed' &&
-      contexts.includes(change.context)
-        ? [{ ...change, work }]
-        : []
-    )
-    .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
+function describeFailingWork(subject: FindingDraft, facts: ClusterObservation): FindingText {
+  const { contexts, nodes } = subject
+  const firsts = failuresOf(subject, facts).filter(
+    ({ work }, i, all) => all.findIndex(other => other.work === work) === i
+  )
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
   const quarantine = firsts.some(({ reason }) => reason.includes('myelin quarantine'))
     ? `. To list its quarantine: ${formatCommand(['quarantine', 'list'], nodes[0], facts)}`
@@ -124,40 +123,32 @@ function describeFailingWork({ contexts, nodes }: FindingDraft, facts: ClusterOb
 }
 
 /** Describes a `dataQuarantined` finding. */
-function describeQuarantinedData(
-  { contexts, nodes: [node] }: FindingDraft,
-  facts: ClusterObservation
-): FindingText {
-  const { failing = [] } = findNode(node, facts)!
-  const entries = failing.filter(({ context, work }) => work === 'quarantine' && contexts.includes(context))
+function describeQuarantinedData(subject: FindingDraft, facts: ClusterObservation): FindingText {
+  const [node] = subject.nodes
+  const reasons = failuresOf(subject, facts).map(({ reason }) => reason)
   return {
-    title: `${node} keeps a quarantined copy of ${formatList([...new Set(contexts)])}`,
-    meaning: `On ${node}, ${entries.map(({ reason }) => reason).join('; ')}. Such a copy is not erased until you decide with "myelin quarantine"`,
+    title: `${node} keeps a quarantined copy of ${formatList([...new Set(subject.contexts)])}`,
+    meaning: `On ${node}, ${reasons.join('; ')}. Such a copy is not erased until you decide with "myelin quarantine"`,
     remedy: `Restore each entry as a new context to see what it holds. Purge it instead only if its context was deleted on purpose, or if you know that its data exists elsewhere (see docs/how-to/manage-the-quarantine.md). To list the entries: ${formatCommand(['quarantine', 'list'], node, facts)}`
   }
 }
 
 /** Describes a `dataUnclaimed` finding. */
-function describeUnclaimedData(
-  { contexts, nodes: [node] }: FindingDraft,
-  facts: ClusterObservation
-): FindingText {
-  const { failing = [] } = findNode(node, facts)!
-  const found = failing.filter(({ context, work }) => work === 'unclaimed' && contexts.includes(context))
+function describeUnclaimedData(subject: FindingDraft, facts: ClusterObservation): FindingText {
+  const [node] = subject.nodes
+  const reasons = failuresOf(subject, facts).map(({ reason }) => reason)
   return {
-    title: `${node} has events of ${formatList([...new Set(contexts)])} that the cluster does not know`,
-    meaning: `In the event storage of ${node}, ${found.map(({ reason }) => reason).join('; ')}. The cluster's configuration is older than these files, so they may be the only copy of their events`,
+    title: `${node} has events of ${formatList([...new Set(subject.contexts)])} that the cluster does not know`,
+    meaning: `In the event storage of ${node}, ${reasons.join('; ')}. The cluster's configuration is older than these files, so they may be the only copy of their events`,
     remedy: `Recover the events (see docs/how-to/recover-a-data-directory.md). Otherwise stop ${node}, move each directory out of the event storage and keep it, and start the node again`
   }
 }
 
 /** Describes a `storageFailed` finding. Only the first reason is shown, because the contexts usually share a volume. */
-function describeStorageFailure(
-  { contexts, nodes: [node], severity }: FindingDraft,
-  facts: ClusterObservation
-): FindingText {
-  const { failing = [] } = findNode(node, facts)!
-  const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
+function describeStorageFailure(subject: FindingDraft, facts: ClusterObservation): FindingText {
+  const { contexts, severity } = subject
+  const [node] = subject.nodes
+  const { reason } = failuresOf(subject, facts)[0]!
   const effect =
     severity === 'broken'
       ? `Until the storage is available again, ${formatBlockedOperations(contexts)} are blocked`
