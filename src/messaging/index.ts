@@ -19,6 +19,7 @@ export {
 } from './messaging.js'
 export type { PeerOptions } from './peers/peer-options.js'
 export type { ServingNodesProvider } from './peers/served-contexts.js'
+export type { CutOff } from './placement/node-loads.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instruction-tracker.js'
 export type { Platform } from './platform/platform.js'

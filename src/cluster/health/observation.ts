@@ -1,5 +1,5 @@
 import type { Fork } from '../../consensus/index.js'
-import type { CutOff } from '../metadata/cluster-deps.js'
+import type { CutOff } from '../../messaging/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { PlannedRole } from '../metadata/records.js'
 import type {

@@ -1,19 +1,12 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore, Sequencer } from '../../eventstore/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
+import type { CutOff } from '../../messaging/index.js'
 import type { PeerConnectivity, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from './admin-group.js'
 import type { ClusterMetadata } from './cluster-metadata.js'
 import type { MarkerFiles } from './marker-files.js'
 import type { NodeDescription } from './records.js'
-
-/** The state of a node that serves a context's clients, but has not reached its leader for longer than an election takes. */
-export interface CutOff {
-  /** Whether another node is known to reach the leader. Otherwise the context may have no leader at all. */
-  readonly isCertain: boolean
-  /** The number of the context's clients that are still connected to the node. */
-  readonly clients: number
-}
 
 /** The services and settings that the rest of the server provides to the cluster components. */
 export interface NodeServices {

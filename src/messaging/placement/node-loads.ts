@@ -10,14 +10,19 @@ export interface ClientCount {
   readonly clients: number
 }
 
+/** The state of a node that serves a context's clients, but has not reached its leader for longer than an election takes. */
+export interface CutOff {
+  /** Whether another node is known to reach the leader. Otherwise the context may have no leader at all. */
+  readonly isCertain: boolean
+  /** The number of the context's clients that are still connected to the node. */
+  readonly clients: number
+}
+
 /** A context that a node serves, but whose leader it cannot reach. */
 export interface LeaderlessContext {
   readonly context: string
-  /**
-   * Set once that has lasted longer than an election, unless no node has a leader. `isCertain` says that another node is known to have one,
-   * and `clients` is the number of clients that are still connected.
-   */
-  readonly cutOff?: { readonly isCertain: boolean; readonly clients: number }
+  /** Absent while an election may still be under way, and if the context is known to have no leader. */
+  readonly cutOff?: CutOff
 }
 
 /** A node's response to `NODE_LOAD_RPC`. */
