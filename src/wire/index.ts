@@ -10,7 +10,7 @@ export {
 } from './access/access-gate.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
-export { OPERATIONS, type Operation } from './access/operation.js'
+export { isReadOnly, OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { admit, clientOf, identityOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
@@ -75,7 +75,6 @@ export { checkHooks, type NamedHooks } from './intercept/interceptor-chain.js'
 export { InterceptorStats } from './intercept/interceptor-stats.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { createPortCheck } from './port-check.js'
-export { createHttpAgent } from './proxy/http-agent.js'
 export { proxyFor } from './proxy/proxy-variables.js'
 export { requestDecoder } from './request-decoder.js'
 export { retainableSlice } from './retainable-slice.js'
@@ -139,7 +138,7 @@ export {
   validateMessageWithLists
 } from './scan/validation.js'
 export { varintSize, writeBigVarint, writeVarint } from './scan/varint.js'
-export { ServerError } from './server-error.js'
+export { ServerError, unknownOutcomeError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
 export {
   findTlsEnablingProperty,
@@ -149,4 +148,3 @@ export {
   Tls,
   type TlsPort
 } from './tls.js'
-export { unknownOutcomeError } from './unknown-outcome.js'

@@ -1,3 +1,4 @@
+import { reasonOf } from '../kernel/index.js'
 import type { ErrorCode } from './error-codes.js'
 import type { GrpcStatus } from './grpc-status.js'
 
@@ -39,3 +40,12 @@ Object.defineProperty(ServerError, Symbol.hasInstance, {
     return typeof error === 'object' && error !== null && BRAND in error
   }
 })
+
+/**
+ * Creates the error for a write that has failed after it, or a part of it, may have taken effect (AXONIQ-10003). The code of `cause` would
+ * tell the client that nothing was changed.
+ */
+export function unknownOutcomeError(what: string, cause: unknown): ServerError {
+  const message = `Outcome unknown: ${what} (${reasonOf(cause)}). Check the result before you retry`
+  return new ServerError('AXONIQ-10003', message, { cause })
+}

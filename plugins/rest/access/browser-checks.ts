@@ -1,18 +1,18 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { stripIpv6Brackets } from '../../../src/kernel/index.js'
-import { BadRequest, type HttpRoute } from '../../../src/wire/index.js'
+import { BadRequest, type HttpRoute, isReadOnly, type Operation } from '../../../src/wire/index.js'
 import type { IncomingRequest } from '../incoming-request.js'
 
 export const CROSS_ORIGIN_MESSAGE =
   'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header or removed the Referer header. Configure the proxy to forward the host and port that the browser sends (docs/how-to/run-behind-a-proxy.md).'
 
-/**
- * The operations with which a GET route only reads. With any other, it needs the same protection as a POST. Listing backup files may create
- * a backup, and the timing of a search can leak event data.
- */
-const READING =
-  /(^|_)(GET|LIST|READ)_(?!BACKUP)|^(OPEN|AUTHENTICATED|ADMINISTER_NODE|DOWNLOAD_TEMPLATE|DISPATCH_QUERY)$/
+/** Reads that need the same protection as a POST. Listing backup files may create a backup, and the timing of a search can leak event data. */
+const PROTECTED_READS: readonly Operation[] = [
+  'LIST_BACKUP_FILENAMES',
+  'LIST_BACKUP_LOGFILES',
+  'SEARCH_EVENTS'
+]
 
 /**
  * Returns whether a request may come from a page of another origin (CSRF). Browsers attach the user's credentials no matter which page sends
@@ -35,8 +35,11 @@ export function mayBeCrossOrigin(method: string, headers: IncomingHttpHeaders): 
 
 /** Throws a `BadRequest` with status 403 if a mutating request may come from a page of another origin. */
 export function rejectCrossOriginMutation({ method, headers, route }: IncomingRequest): void {
-  const isReading = isGet(method) && READING.test(route?.operation ?? 'OPEN')
-  if (!isReading && mayBeCrossOrigin(method, headers)) throw new BadRequest(CROSS_ORIGIN_MESSAGE, 403)
+  const operation = route?.operation ?? 'OPEN'
+  // `ADMINISTER_NODE` covers both viewing and changing the node's setup, which only the method tells apart.
+  const isReading = isGet(method) && (isReadOnly(operation) || operation === 'ADMINISTER_NODE')
+  if ((!isReading || PROTECTED_READS.includes(operation)) && mayBeCrossOrigin(method, headers))
+    throw new BadRequest(CROSS_ORIGIN_MESSAGE, 403)
 }
 
 /**

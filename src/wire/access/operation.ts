@@ -105,7 +105,14 @@ export const OPERATIONS = {
 
 export type Operation = keyof typeof OPERATIONS
 
-/** A caller that may do any of these works in a context. Any other is an observer, which only sees it. */
+const READ_ONLY = /^((LOCAL_|RAFT_)?(GET|LIST|READ|SEARCH|DOWNLOAD)_.*|DISPATCH_QUERY|AUTHENTICATED|OPEN)$/
+
+/** Returns whether an operation changes nothing. One with an unfamiliar name is assumed to change something, which is the safe side. */
+export function isReadOnly(operation: Operation): boolean {
+  return READ_ONLY.test(operation)
+}
+
+/** A caller that is granted any of these operations participates in a context. Any other caller is an observer, which can only look at it. */
 export const PARTICIPATION: readonly Operation[] = [
   'APPEND_EVENT',
   'LIST_EVENTS',

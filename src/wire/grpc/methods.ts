@@ -1,4 +1,5 @@
 import { type Loan, systemScheduler } from '../../kernel/index.js'
+import { isReadOnly } from '../access/operation.js'
 import { overloadError } from '../admission.js'
 import type {
   GrpcMethod,
@@ -17,16 +18,13 @@ interface UnaryOptions extends MethodOptions {
   readonly readBytesMax?: number | undefined
 }
 
-/** The operations that change nothing. Any other is assumed to, so that a new one errs on the safe side. */
-const READ_ONLY = /^((LOCAL_|RAFT_)?(GET|LIST|READ|SEARCH|DOWNLOAD)_.*|DISPATCH_QUERY|AUTHENTICATED|OPEN)$/
-
 /**
  * Returns whether a method's request takes effect as a whole, so that its client needs to know whether it did. That excludes bidirectional
  * streams, which acknowledge their messages one by one.
  */
 export function isWrite({ kind, route, operation }: GrpcMethod): boolean {
   if (kind === 'bidiStream' || route === 'store') return false
-  return kind === 'clientStream' || (operation !== undefined && !READ_ONLY.test(operation))
+  return kind === 'clientStream' || (operation !== undefined && !isReadOnly(operation))
 }
 
 type UnaryHandler = (request: Buffer, call: UnaryCall) => Buffer | Promise<Buffer>
