@@ -1,11 +1,5 @@
 import { rightsOfRoles } from '../access/index.js'
-import {
-  type Channel,
-  type ChannelListener,
-  createClient,
-  type HeldMemory,
-  type Schema
-} from '../client/index.js'
+import { type Channel, createClient, type Schema } from '../client/index.js'
 import { type AdmissionControl, type Clock, type Logger, reasonOf } from '../kernel/index.js'
 import { ownerOf, pluginId } from '../wire/index.js'
 import type { Caller, Client, Clients, PluginClientOptions } from './clients.js'
@@ -32,7 +26,7 @@ export class LocalClients implements Clients {
   /** Does not keep the request, which may be large. A service may hold a cancelled call for minutes, without a charge. */
   for<S extends Schema>({ context, rights, memory, signal }: Caller): Client<S> {
     const { transport, clock } = this.deps
-    const channel = new LocalChannel(transport, { context, rights, memory })
+    const channel = localChannel(transport, { context, rights, memory })
     const client = createClient<S>(channel, {
       name: HTTP_CLIENT,
       clientId: HTTP_CLIENT,
@@ -54,7 +48,7 @@ export class LocalClients implements Clients {
       roles.map(role => `${role}@${context}`)
     )
     const memory = admission.memory.reserve(ownerOf(context, rights, caller))
-    const channel = new LocalChannel(transport, { context, rights, memory }, () => {
+    const channel = localChannel(transport, { context, rights, memory }, () => {
       memory.close()
       this.#open.delete(client)
     })
@@ -77,24 +71,12 @@ export class LocalClients implements Clients {
   }
 }
 
-/** The channel of one client. What the client holds is charged to the owner of its calls. */
-class LocalChannel implements Channel {
-  constructor(
-    private readonly transport: LocalTransport,
-    private readonly origin: CallOrigin,
-    private readonly onClosed = () => {}
-  ) {}
-
-  open(path: string, listener: ChannelListener) {
-    return this.transport.open(path, this.origin, listener)
-  }
-
-  reserve(): HeldMemory {
-    return this.origin.memory.fork()
-  }
-
-  async close(): Promise<void> {
-    this.onClosed()
+/** Returns the channel of one client. What the client holds is charged to the owner of its calls. */
+function localChannel(transport: LocalTransport, origin: CallOrigin, onClose = () => {}): Channel {
+  return {
+    open: (path, listener) => transport.open(path, origin, listener),
+    reserve: () => origin.memory.fork(),
+    close: async () => onClose()
   }
 }
 

@@ -44,9 +44,11 @@ export class Session {
     return this.channel.reserve?.()
   }
 
-  /** Charges a received message until the result is closed, if the channel counts memory. Throws AXONIQ-1900 if it does not fit. */
-  hold(bytes: number): HeldMemory | undefined {
-    const memory = this.reserve()
+  /**
+   * Charges a received message to an account, by default a new one, until that is closed. Returns undefined unless the channel counts memory.
+   * Closes the account and throws AXONIQ-1900 if the message does not fit.
+   */
+  hold(bytes: number, memory = this.reserve()): HeldMemory | undefined {
     if (memory === undefined || memory.tryCharge(bytes)) return memory
     const reason = memory.refuse(bytes)
     memory.close()

@@ -19,11 +19,6 @@ const REFUSAL_PAUSE_MS = 1_000
 /** After all servers have failed, calls fail at once for this long, so that many retrying calls do not cause a flood of connections. */
 const SEARCH_INTERVAL_MS = 200
 
-/** A server's choice of a node, with the connection to that server. */
-interface Answer extends PlatformInfo {
-  readonly asked: NodeConnection
-}
-
 /** Sends calls to the node that the cluster assigns to the client. When that node is lost, the next call finds another. */
 export class ClusterChannel implements Channel {
   readonly #closed = new AbortController()
@@ -75,45 +70,35 @@ export class ClusterChannel implements Channel {
     }))
     const errors: unknown[] = []
     const waiting = ranked.sort((one, other) => one.rank - other.rank).map(({ address }) => address)
-    const asking = new Map<Promise<Answer>, string>()
+    const answers = new Map<NodeConnection, Promise<PlatformInfo>>()
     let repeats = REFUSALS_MAX * this.servers.length
     const searching = new AbortController()
-    try {
-      while (waiting.length + asking.size > 0) {
-        const address = waiting.shift()
-        if (address !== undefined) asking.set(this.#ask(address, searching.signal), address)
-        const first = Promise.race(
-          Array.from(asking.keys(), answer =>
-            answer.then(
-              () => ({ answer }),
-              () => ({ answer })
-            )
-          )
-        )
-        const { answer } = (await (waiting.length > 0 ? within(clock, HEAD_START_MS, first) : first)) ?? {}
-        if (answer === undefined) continue
-        const server = asking.get(answer)!
-        asking.delete(answer)
-        try {
-          return await this.#joinThrough(await answer)
-        } catch (error) {
-          if (isRefusedForNow(error) && repeats-- > 0) {
-            const pauseMs = waiting.length + asking.size > 0 ? REFUSAL_PAUSE_MS : 0
-            const paused = sleep(clock, pauseMs, [searching.signal, this.#closed.signal])
-            asking.set(
-              paused.then(() => this.#ask(server, searching.signal)),
-              server
-            )
-          } else errors.push(error)
-        }
+    while (waiting.length + answers.size > 0) {
+      if (waiting.length > 0) {
+        const next = new NodeConnection(waiting.shift()!, this.options)
+        answers.set(next, this.#ask(next))
       }
-    } finally {
-      searching.abort()
-      for (const answer of asking.keys())
-        answer.then(
-          ({ asked }) => asked.close(),
-          () => {}
-        )
+      const first = firstSettled(answers)
+      const asked = await (waiting.length > 0 ? within(clock, HEAD_START_MS, first) : first)
+      if (asked === undefined) continue
+      try {
+        const joined = await this.#joinThrough(asked, await answers.get(asked)!)
+        searching.abort()
+        for (const other of answers.keys()) if (other !== asked) other.close()
+        return joined
+      } catch (error) {
+        answers.delete(asked)
+        asked.close()
+        if (isRefusedForNow(error) && repeats-- > 0) {
+          const pauseMs = waiting.length + answers.size > 0 ? REFUSAL_PAUSE_MS : 0
+          const again = new NodeConnection(asked.address, this.options)
+          const paused = sleep(clock, pauseMs, [searching.signal, this.#closed.signal])
+          answers.set(
+            again,
+            paused.then(() => this.#ask(again))
+          )
+        } else errors.push(error)
+      }
     }
     // A refusal, such as a wrong token, says more than a node that is down.
     throw (
@@ -125,17 +110,19 @@ export class ClusterChannel implements Channel {
   }
 
   /** Asks a server which node to use. */
-  async #ask(address: string, signal: AbortSignal): Promise<Answer> {
-    const asked = new NodeConnection(address, this.options)
+  #ask(asked: NodeConnection): Promise<PlatformInfo> {
     return this.#attempt(asked, async () => {
-      const call = await Call.open(asked, rpcs.PlatformService.GetPlatformServer, [signal])
+      const call = await Call.open(asked, rpcs.PlatformService.GetPlatformServer)
       call.write(identify(this.options))
-      return { ...(await call.response()), asked }
+      return call.response()
     })
   }
 
   /** Joins the assigned node. Stays with the server that was asked if that node is unreachable, as it is behind a port mapping. */
-  async #joinThrough({ asked, primary, sameConnection }: Answer): Promise<NodeConnection> {
+  async #joinThrough(
+    asked: NodeConnection,
+    { primary, sameConnection }: PlatformInfo
+  ): Promise<NodeConnection> {
     if (this.options.isDirect || sameConnection || primary === undefined) return this.#join(asked)
     const host = /^[^[].*:|^:/.test(primary.hostName) ? `[${primary.hostName}]` : primary.hostName
     try {
@@ -172,4 +159,9 @@ export class ClusterChannel implements Channel {
 /** Returns whether the node will accept this client if it keeps asking (docs/concepts/network-partitions.md). */
 function isRefusedForNow(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1400') && error.message.includes('cannot reach the leader')
+}
+
+/** Resolves with the key of the first promise that is fulfilled or rejected. */
+function firstSettled<Key>(promises: ReadonlyMap<Key, Promise<unknown>>): Promise<Key> {
+  return Promise.race(Array.from(promises, ([key, promise]) => Promise.allSettled([promise]).then(() => key)))
 }

@@ -15,12 +15,9 @@ import { errorIn } from './replies.js'
 
 /** The server does not buffer updates: it ends a subscription query whose permits have run out. */
 const UPDATE_PERMITS = 4096
-/** The most memory that the updates take which wait for the initial result. */
+/** The limit on the memory of the updates that are waiting for the initial result. */
 const PENDING_BYTES_MAX = 32 * 1024 * 1024
 const RESPONSE_TYPE = 'org.axonframework.messaging.responsetypes.InstanceResponseType'
-
-/** The memory of the updates that wait for the initial result. */
-type Held = (HeldMemory | undefined)[]
 
 /** Implements `Queries`, which documents the methods. */
 export class QueriesClient {
@@ -78,15 +75,9 @@ export class QueriesClient {
         const onResult = () => {
           hasResult = true
         }
-        const follow = (held: Held) => this.#follow(nextRequest(), signal, onResult, held)
-        return resuming(new EndlessRetry(this.session, signal, isRetryable), async function* () {
-          const held: Held = []
-          try {
-            yield* follow(held)
-          } finally {
-            release(held)
-          }
-        })
+        return resuming(new EndlessRetry(this.session, signal, isRetryable), () =>
+          this.#follow(nextRequest(), signal, onResult)
+        )
       }
     }
   }
@@ -99,8 +90,7 @@ export class QueriesClient {
   async *#follow(
     queryRequest: QueryRequest,
     signal: AbortSignal | undefined,
-    onResult: () => void,
-    held: Held
+    onResult: () => void
   ): AsyncGenerator<Update> {
     const call = failOnMove(await this.session.open(rpcs.QueryService.Subscription, signal))
     const subscription: SubscriptionQuery = {
@@ -124,37 +114,42 @@ export class QueriesClient {
     let hasInitial = false
     let isComplete = false
     let pendingBytes = 0
-    for await (const { response } of call) {
-      permits.received()
-      if (response?.$case === 'complete') isComplete = true
-      else if (response === undefined || (response.$case === 'initialResult' && hasInitial))
-        permits.processed()
-      else {
-        const error = errorIn(response.value)
-        if (error !== undefined) throw error
-        if (response.$case === 'completeExceptionally')
-          throw new HandlerError('The subscription query failed')
-        const update = Object.assign(toReply(response.value), {
-          isInitial: response.$case === 'initialResult'
-        })
-        if (update.isInitial) pending.unshift(update)
-        else pending.push(update)
-        hasInitial ||= update.isInitial
-        const bytes = hasInitial ? 0 : heldBytesOf(call.responseBytes, response.value)
-        pendingBytes += bytes
-        if (pendingBytes > PENDING_BYTES_MAX)
-          throw new MyelinError(
-            'AXONIQ-1900',
-            'More than 32 MiB of updates arrived before the initial result'
-          )
-        if (bytes > 0) held.push(this.session.hold(bytes))
+    let pendingMemory: HeldMemory | undefined
+    try {
+      for await (const { response } of call) {
+        permits.received()
+        if (response?.$case === 'complete') isComplete = true
+        else if (response === undefined || (response.$case === 'initialResult' && hasInitial))
+          permits.processed()
+        else {
+          const error = errorIn(response.value)
+          if (error !== undefined) throw error
+          if (response.$case === 'completeExceptionally')
+            throw new HandlerError('The subscription query failed')
+          const update = Object.assign(toReply(response.value), {
+            isInitial: response.$case === 'initialResult'
+          })
+          if (update.isInitial) pending.unshift(update)
+          else pending.push(update)
+          hasInitial ||= update.isInitial
+          const bytes = hasInitial ? 0 : heldBytesOf(call.responseBytes, response.value)
+          pendingBytes += bytes
+          if (pendingBytes > PENDING_BYTES_MAX)
+            throw new MyelinError(
+              'AXONIQ-1900',
+              'More than 32 MiB of updates arrived before the initial result'
+            )
+          if (bytes > 0) pendingMemory = this.session.hold(bytes, pendingMemory)
+        }
+        if (!hasInitial) continue
+        onResult()
+        permits.processed(pending.length)
+        yield* pending.splice(0)
+        pendingMemory?.close()
+        if (isComplete) return
       }
-      if (!hasInitial) continue
-      onResult()
-      permits.processed(pending.length)
-      yield* pending.splice(0)
-      release(held)
-      if (isComplete) return
+    } finally {
+      pendingMemory?.close()
     }
     throw new ConnectionError('The server ended the subscription query')
   }
@@ -186,10 +181,6 @@ export class QueriesClient {
     // The server may not have noticed yet that the previous attempt has ended, and would refuse its id as a duplicate.
     return () => (attempts++ === 0 ? request : { ...request, messageIdentifier: randomId() })
   }
-}
-
-function release(held: Held): void {
-  for (const memory of held.splice(0)) memory?.close()
 }
 
 /** AXONIQ-4001 means that the connection to the handler was lost. */

@@ -91,12 +91,8 @@ export class Connections {
 
   async #open(name: string, connecting: Promise<Client>, advice: string): Promise<Connection> {
     const client = await connecting.catch((cause: Error) => {
-      throw new Error(
-        `Cannot connect to ${name}: ${escapeLine(cause.message.replace(/\.?\s*$/, ''))}${advice}`,
-        {
-          cause
-        }
-      )
+      const reason = escapeLine(cause.message.replace(/\.?\s*$/, ''))
+      throw new Error(`Cannot connect to ${name}: ${reason}${advice}`, { cause })
     })
     this.#clients.push(client)
     return new Connection(name, client, {
