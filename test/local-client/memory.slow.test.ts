@@ -4,32 +4,23 @@ import { deliverTo } from '../../plugins/webhook/delivery.js'
 import { Receiver } from '../../plugins/webhook/receiver.js'
 import { connect } from '../../src/client/entry.js'
 import { type BatchHandler, type Client, rpcs } from '../../src/client/index.js'
-import { Admission, type SharedResource, systemClock } from '../../src/kernel/index.js'
-import { definePlugin } from '../../src/plugin-api.js'
+import { Admission, systemClock } from '../../src/kernel/index.js'
 import { collect, failure, gate, range, unique } from '../client/support/helpers.js'
 import { KEY, TestReceiver } from '../plugins/webhook/receiver-fixture.js'
 import { MIB } from '../support/admission.js'
 import { until } from '../support/cluster-processes.js'
-import { testServer } from '../support/test-server.js'
+import { probeOf, testServer } from '../support/test-server.js'
 
 const DENSE = Buffer.from(`[${'{},'.repeat(MIB / 4)}{}]`)
 const LARGE = Buffer.alloc(3 * MIB, 0xff)
 const LARGE_EVENTS = 20
 
-let memory!: SharedResource
-const plugin = definePlugin({
-  name: 'meter',
-  version: '1.0.0',
-  kernel: '*',
-  inject: Admission,
-  start(admission) {
-    memory = admission.memory
-  }
-})
+const probe = probeOf(Admission)
 const server = await testServer(t, {
-  plugins: [plugin],
+  plugins: [probe.plugin],
   properties: { 'myelin.admission.memory-max': '128MB', 'myelin.event.read-workers': 0 }
 })
+const { memory } = probe.service()
 const remote = await connect({ servers: [server.address] })
 t.teardown(() => remote.close())
 for (let i = 0; i < LARGE_EVENTS; i++) await remote.events.append([{ type: 'Large', data: LARGE }])

@@ -3,12 +3,12 @@ import t from 'tap'
 import type { SubjectKey } from '../../../plugins/encryption/ciphertext.js'
 import { type ForEach, KeyStore } from '../../../plugins/encryption/key-store.js'
 import { rpcs } from '../../../src/client/index.js'
-import { definePlugin, type PluginState, PluginStates } from '../../../src/plugin-api.js'
+import { PluginStates } from '../../../src/plugin-api.js'
 import { TransformationState } from '../../../src/wire/generated/event.js'
 import { collect, failure, range } from '../../client/support/helpers.js'
 import { until } from '../../support/cluster-processes.js'
 import { filesWith } from '../../support/files-with.js'
-import { testServer } from '../../support/test-server.js'
+import { probeOf, testServer } from '../../support/test-server.js'
 import { MASTER, OTHER_MASTER } from './fixtures.js'
 import { checkPaths, EMAIL, FIELDS, joined, json, MARKER, start, subscribed } from './server-fixture.js'
 
@@ -188,17 +188,9 @@ t.test('the master secret must be long, and cannot change once it has been used'
 })
 
 t.test('a node that is already running with another secret can neither write nor read keys', async t => {
-  let state!: PluginState
-  const probe = definePlugin({
-    name: 'probe',
-    version: '1.0.0',
-    kernel: '*',
-    inject: PluginStates,
-    start(states) {
-      state = states.open('encryption', 'default')
-    }
-  })
-  const { events } = await start(t, { plugins: ['encryption', probe] })
+  const probe = probeOf(PluginStates)
+  const { events } = await start(t, { plugins: ['encryption', probe.plugin] })
+  const state = probe.service().open('encryption', 'default')
   const other = new KeyStore(state, OTHER_MASTER)
   const forEach: ForEach = async (items, visit) => [...items].forEach(visit)
   const { id } = (await other.obtain(new Set(['7']), forEach)).get('7') as SubjectKey

@@ -4,9 +4,18 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { Webhook } from 'standardwebhooks'
 import type { Test } from 'tap'
+import { Receiver } from '../../../plugins/webhook/receiver.js'
+import { ManualClock } from '../../../src/kernel/index.js'
 import { becomes } from '../../support/retry.js'
 
 export const KEY = `whsec_${Buffer.alloc(32, 'first').toString('base64')}`
+export const TIMEOUT_MS = 12_345
+export const OPTIONS = {
+  url: new URL('http://localhost'),
+  signingKey: KEY,
+  authorization: undefined,
+  timeoutMs: TIMEOUT_MS
+}
 
 export interface SentEvent {
   readonly position: number
@@ -62,4 +71,18 @@ export class TestReceiver {
 
 export function verify(key: string, { body, headers }: Pick<Delivery, 'body' | 'headers'>) {
   return new Webhook(key).verify(body, headers as Record<string, string>) as { events: SentEvent[] }
+}
+
+/** Creates the plugin's `Receiver`. Each backoff is recorded in `waits` and passes at once, without moving the time in the signature. */
+export function receiverWithoutDelays(changes: Partial<ConstructorParameters<typeof Receiver>[0]>) {
+  const clock = new ManualClock(Math.floor(Date.now() / 1000) * 1000)
+  const waits: number[] = []
+  const after = clock.after.bind(clock)
+  clock.after = (delayMs, task) => {
+    if (delayMs === TIMEOUT_MS) return after(delayMs, task)
+    waits.push(delayMs)
+    const timer = setImmediate(task)
+    return { cancel: () => clearImmediate(timer) }
+  }
+  return { receiver: new Receiver({ ...OPTIONS, ...changes }, clock), clock, waits }
 }

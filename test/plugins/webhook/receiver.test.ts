@@ -3,33 +3,14 @@ import { Receiver } from '../../../plugins/webhook/receiver.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { until } from '../../support/cluster-processes.js'
 import { freePorts } from '../../support/free-ports.js'
-import { KEY, TestReceiver, verify } from './receiver-fixture.js'
+import { KEY, OPTIONS, receiverWithoutDelays, TestReceiver, TIMEOUT_MS, verify } from './receiver-fixture.js'
 
 const BODY = Buffer.from('{"events":[]}')
-const TIMEOUT_MS = 12_345
-const OPTIONS = {
-  url: new URL('http://localhost'),
-  signingKey: KEY,
-  authorization: undefined,
-  timeoutMs: TIMEOUT_MS
-}
 
 async function setUp(t: Test, changes: Partial<ConstructorParameters<typeof Receiver>[0]> = {}) {
   const remote = await TestReceiver.start(t)
-  const clock = new ManualClock(Math.floor(Date.now() / 1000) * 1000)
-  const waits: number[] = []
-  const after = clock.after.bind(clock)
-  // A backoff is recorded and passes at once, without moving the time that the signature contains.
-  clock.after = (delayMs, task) => {
-    if (delayMs === TIMEOUT_MS) return after(delayMs, task)
-    waits.push(delayMs)
-    const timer = setImmediate(task)
-    return { cancel: () => clearImmediate(timer) }
-  }
-  const receiver = new Receiver(
-    { ...OPTIONS, url: new URL(`${remote.url}/hook?key=hidden`), ...changes },
-    clock
-  )
+  const url = new URL(`${remote.url}/hook?key=hidden`)
+  const { receiver, clock, waits } = receiverWithoutDelays({ url, ...changes })
   const stop = new AbortController()
   return { remote, clock, waits, stop, post: () => receiver.post(BODY, stop.signal) }
 }

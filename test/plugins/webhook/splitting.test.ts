@@ -1,28 +1,15 @@
 import t, { type Test } from 'tap'
 import { deliverTo } from '../../../plugins/webhook/delivery.js'
-import { Receiver } from '../../../plugins/webhook/receiver.js'
-import { ManualClock } from '../../../src/kernel/index.js'
 import type { BatchHandler } from '../../../src/plugin-api.js'
 import { listen } from '../../support/http-servers.js'
-import { KEY, TestReceiver } from './receiver-fixture.js'
-
-const TIMEOUT_MS = 12_345
+import { receiverWithoutDelays, TestReceiver, TIMEOUT_MS } from './receiver-fixture.js'
 
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
 
 /** Returns a function that hands the events at some positions to the plugin's handler, as the client does. Delays pass at once. */
 function deliveryTo(url: string, { payloadBytes = 100, types = [] as string[] } = {}) {
-  const clock = new ManualClock(Date.now())
-  const waits: number[] = []
-  const after = clock.after.bind(clock)
-  clock.after = (delayMs, task) => {
-    if (delayMs === TIMEOUT_MS) return after(delayMs, task)
-    waits.push(delayMs)
-    const timer = setImmediate(task)
-    return { cancel: () => clearImmediate(timer) }
-  }
-  const options = { url: new URL(url), signingKey: KEY, authorization: undefined, timeoutMs: TIMEOUT_MS }
-  const handle = deliverTo(new Receiver(options, clock), 'default', { types, bodyBytesMax: 2 ** 24 })
+  const { receiver, clock, waits } = receiverWithoutDelays({ url: new URL(url) })
+  const handle = deliverTo(receiver, 'default', { types, bodyBytesMax: 2 ** 24 })
   const { signal } = new AbortController()
   const data = 'x'.repeat(payloadBytes)
   const bytes = Buffer.from(JSON.stringify(data))
