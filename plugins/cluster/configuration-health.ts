@@ -9,7 +9,7 @@ import {
 } from '../../src/kernel/index.js'
 
 const INSECURE = { kind: 'insecureConfiguration', severity: 'degraded' } as const
-/** A weakness that only the configuration reveals is shown only to those who see `_admin`. */
+/** These problems would tell an attacker about weak spots, so they are attributed to `_admin`, which hides them from other callers. */
 const FOR_ADMINISTRATORS = { ...INSECURE, context: ADMIN_CONTEXT }
 
 /** Creates the `configuration` component of /actuator/health, which is WARN if this node's settings defeat a configured protection. */
@@ -48,7 +48,7 @@ function missingRestrictions({ reports, options }: Cluster): Problem[] {
     }))
 }
 
-/** A node without the plugin `context-plugins` runs no plugin of any context, and lacks the component that would say so. */
+/** Reports the active plugins that cannot run because this node lacks `context-plugins`, which would normally report them itself. */
 function idlePlugins({ view: { node, metadata, reports } }: Cluster): Problem[] {
   if (reports.plugins.on(node) !== undefined) return []
   return metadata()

@@ -59,7 +59,7 @@ function requireBearerToken(claims: JWTPayload, dashboardId: string | undefined)
   const reject = (reason: string) => new ServerError('AXONIQ-1001', reason)
   const isFromLogin =
     'nonce' in claims && dashboardId !== undefined && [claims.aud].flat().includes(dashboardId)
-  // These are the marks of Cognito and Keycloak.
+  // Cognito marks its ID tokens with `token_use`, and Keycloak with `typ`.
   const isMarked = claims.token_use === 'id' || claims.typ === 'ID'
   if (isFromLogin || isMarked || 'at_hash' in claims || 'c_hash' in claims) throw reject('it is an ID token')
   if ('events' in claims) throw reject('it is a logout token or another security event')

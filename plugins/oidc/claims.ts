@@ -48,8 +48,8 @@ function valuesOf(claim: unknown, path: string): string[] {
 
 /** Many providers let users enter any address, and copy it or a part of it into other claims. */
 function isTrusted(claims: Claims, path: string, value: string): boolean {
-  const verdict = isVerified(claims, path)
-  if (verdict !== undefined) return verdict
+  const isClaimVerified = isVerified(claims, path)
+  if (isClaimVerified !== undefined) return isClaimVerified
   const email = typeof claims.email === 'string' ? claims.email : ''
   const isEmailVerified = isVerified(claims, 'email')
   if (isEmailVerified && value === email) return true
@@ -62,7 +62,8 @@ function isTrusted(claims: Claims, path: string, value: string): boolean {
     address.endsWith(`@${text}`) ||
     (path === 'nickname' && address.startsWith(`${text}@`))
   if (!isEmailVerified && (isCopy || EMAIL_CLAIM.test(path))) return false
-  // Users can change their address, or withhold it by narrowing the scope, so any other one is unverified too. But groups have addresses.
+  // Users can change their email address, or withhold it by narrowing the scope, so any other value that looks like one is unverified too.
+  // The exception is a list of groups, which are often named by their addresses.
   const isListOfGroups = typeof claimAt(claims, path) !== 'string' && !EMAIL_CLAIM.test(path)
   return isListOfGroups || !EMAIL_ADDRESS.test(value)
 }

@@ -42,7 +42,7 @@ export function codeFlow(options: LoginOptions, issuer: Issuer): LoginProvider {
     // `openid-client` has checked the claims, including the audience, but relies on TLS instead of the signature.
     const claims = await issuer.verify(idToken)
     let sources: Sources = [claims, await keycloakRoles(tokens.access_token, claims)]
-    // That of Entra ID is on another host, and has nothing that the ID token lacks.
+    // Entra ID's UserInfo endpoint is skipped: it is on another host than the issuer, and returns nothing that the ID token lacks.
     const hasUserInfo = config.serverMetadata().userinfo_endpoint !== undefined && !isFromEntraId(claims)
     if (hasUserInfo && !isComplete(sources, mapping))
       sources = [...sources, await client.fetchUserInfo(config, tokens.access_token, String(claims.sub))]

@@ -8,7 +8,10 @@ export interface ClaimMapping {
   readonly roles: ReadonlyMap<string, readonly string[]>
 }
 
-/** The claims of a token, and any others about its subject. They are never merged, so that none vouches for the address in another. */
+/**
+ * The claims of a token, followed by others about its subject, such as UserInfo. They are never merged, or the `email_verified` of one could
+ * vouch for the `email` of another.
+ */
 export type Sources = readonly [Claims, ...Claims[]]
 
 /** Distinguishes the caller from a registered user or application of the same name, in the audit log and in interceptors. */
@@ -47,11 +50,11 @@ function nameIn(sources: readonly Claims[], path: string): string | undefined {
   return withText(sources, path).flatMap(claims => trustedValues(claims, path))[0]
 }
 
-/** If the name is an address that the provider neither confirms nor denies, the provider's ID of the account takes its place. */
+/** Returns the provider's ID of the account, for a name claim with an email address that the provider neither confirms nor denies. */
 function substituteName(sources: Sources, nameClaim: string): string | undefined {
   const [token] = sources
   if (sources.some(claims => isVerified(claims, nameClaim) === false)) return undefined
-  // Its users need not have an address, and its `sub` is an alias that administrators cannot look up.
+  // Entra ID's users may have no email address at all. Its `sub` differs for each application, whereas administrators can look up `oid`.
   if (isFromEntraId(token)) return nameIn([token], 'oid') ?? nameIn([token], 'sub')
   const subject = withText(sources, nameClaim).length > 0 ? nameIn([token], 'sub') : undefined
   // A subject that is an address could collide with the name of that address's owner.

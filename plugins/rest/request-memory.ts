@@ -77,7 +77,7 @@ export function estimateParsedBytes(text: string): number {
   return 2 * text.length + values * JSON_VALUE_BYTES
 }
 
-/** Estimates the memory of a response that is yet to be encoded. Each list is judged by its first item, so this takes next to no time. */
+/** Estimates the memory of a response that is yet to be encoded. The first item of a list stands for all, so this takes next to no time. */
 export function estimateValueBytes(value: unknown, depth = 0): number {
   if (typeof value === 'string') return value.length
   if (typeof value !== 'object' || value === null || depth === ESTIMATE_DEPTH_MAX) return 0

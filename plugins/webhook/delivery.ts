@@ -49,7 +49,7 @@ export function deliverTo(
       acceptedInARow = 0
       if (!(error instanceof RefusedError)) throw error
       if (events.length === 1) {
-        // A receiver that refuses everything has told nothing about its limit.
+        // Even a single event was refused, so the earlier refusals say nothing about a limit on the size.
         bytesMax = bodyBytesMax
         const subject = error.mayBeOutage ? 'Unless every request fails, the event' : 'The event'
         throw new Error(

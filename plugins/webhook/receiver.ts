@@ -9,8 +9,8 @@ const RETRY_AFTER_MS_MAX = 60 * 60_000
 const GRACE_MS = 1000
 
 /**
- * The outcomes for which the body may be to blame. Those that an outage causes too count only once so many `attempts` in a row have
- * failed.
+ * The outcomes that the body of a request may have caused, so that splitting it can help. An outage causes some of them too, so an outcome
+ * counts as a refusal only after `attempts` failures in a row.
  */
 const REFUSALS: readonly {
   outcomes: readonly unknown[]

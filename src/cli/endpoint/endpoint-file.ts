@@ -54,7 +54,7 @@ export interface EndpointFile {
   readonly endpoint: NodeEndpoint
   /** Whether the node's process exists. */
   readonly isRunning: boolean
-  /** Whether a node of the current user or of root wrote this very file. Only then does it speak for the user. */
+  /** Whether a node of the current user or of root wrote this very file. Only then may it decide where the user's token goes. */
   readonly isOwn: boolean
   /**
    * Reads a file that the endpoint names. Returns undefined if the current user or the node's user may not read it, or if it is outside the

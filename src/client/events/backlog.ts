@@ -5,7 +5,7 @@ import type { HeldMemory } from '../channel.js'
 const BACKLOG_BYTES_MAX = 32 * 1024 * 1024
 /** A handler may parse all payloads of its batch at once, which multiplies their size. A batch has at least one event. */
 const BATCH_PAYLOAD_BYTES_MAX = 4 * 1024 * 1024
-/** How much of the expected size remains after each smaller event. */
+/** The factor by which the expected size shrinks with each event, so that one large event is forgotten in time. */
 const SIZE_DECAY = 0.95
 
 type Batch = Parameters<BatchHandler>[0]
@@ -17,7 +17,7 @@ interface HeldEvent {
   readonly memory: HeldMemory | undefined
 }
 
-/** What the backlogs of one subscription have in common. It outlives the calls. */
+/** The totals over the backlogs of all segments of one subscription. They are retained when its call is reopened. */
 export class BacklogTotals {
   bytes = 0
   segments = 0
@@ -38,7 +38,7 @@ export class Backlog {
   #bytes = 0
   /** The permits that the server has, or has spent on events that are still under way. */
   #granted: number
-  /** The length of the latest batch, until it is done. */
+  /** How many of the oldest events a handler is working on. They were returned by `nextBatch`, and are removed by `batchDone`. */
   #batchLength = 0
 
   constructor(
@@ -105,14 +105,17 @@ export class Backlog {
     this.totals.segments--
   }
 
-  /** Aims at half of the segment's part of the limit. Grants permits in batches, but always before the server runs out. */
+  /**
+   * Grants permits for as many events as would fill half of this segment's share of the limit, which leaves room for unexpectedly large ones.
+   * Permits are granted in batches, but always before the server runs out.
+   */
   #request(): void {
     const { segments, expectedBytes } = this.totals
     const fitting = Math.floor((BACKLOG_BYTES_MAX / 2 / segments - this.#bytes) / expectedBytes)
-    const wanted = Math.min(2 * this.batchSize - this.#held.length, Math.max(fitting, this.isEmpty ? 1 : 0))
-    const permits = wanted - this.#granted
+    const desired = Math.min(2 * this.batchSize - this.#held.length, Math.max(fitting, this.isEmpty ? 1 : 0))
+    const permits = desired - this.#granted
     if (this.isIncomplete || permits <= 0 || permits < this.#granted) return
-    this.#granted = wanted
+    this.#granted = desired
     this.grant(permits)
   }
 

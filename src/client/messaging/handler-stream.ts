@@ -87,7 +87,7 @@ export class HandlerStream<Out, In> {
     if (this.#types.delete(type)) await this.#instruct('unsubscribe', type).catch(() => {})
   }
 
-  /** Returns the memory of a message. Call it before the receiver of that message returns. */
+  /** Estimates the memory of the message that was received last. Call it before the first `await`, after which another may have arrived. */
   bytesOf(message: Envelope): number {
     return heldBytesOf(this.call.responseBytes, message)
   }

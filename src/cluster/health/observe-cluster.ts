@@ -151,7 +151,7 @@ function observeActiveBackup(
     return { ...member, state: 'stopped' }
   const isListed = indexed.nodes.some(({ name }) => name === node)
   const state = isListed ? stateOf(member, record, leaderReport, indexed) : 'healthy'
-  // A member of the gate has caught up, even if the report of its new role has not arrived yet.
+  // A backup joins the commit gate only once it has caught up, even if the report of its new role has not arrived yet.
   return { ...member, state: state === 'catchingUp' ? 'healthy' : state }
 }
 

@@ -100,9 +100,9 @@ function releaseOfDeadBackup(
   membership: Membership
 ): MemberChange[] | undefined {
   for (const backup of dead.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
-    const wanted = desired.find(({ id }) => id === backup.id)
-    if (wanted === undefined) return removal(backup, desired, membership)
-    if (!affectsCommit(wanted)) return [{ kind: 'role', id: backup.id, role: 'PASSIVE_BACKUP' }]
+    const target = desired.find(({ id }) => id === backup.id)
+    if (target === undefined) return removal(backup, desired, membership)
+    if (!affectsCommit(target)) return [{ kind: 'role', id: backup.id, role: 'PASSIVE_BACKUP' }]
   }
   return undefined
 }

@@ -38,7 +38,10 @@ interface Progress {
   suspension?: string | undefined
   /** The retention time used for deletion, and the monotonic time at which this node first observed it. */
   deletion?: { readonly retentionMs: number; readonly sinceMs: number } | undefined
-  /** Set while a round is running or has left work undone: the `outcomeOf` the replica, and the monotonic time of its last change. */
+  /**
+   * Set while a round is running or has left work undone. `outcome` is the last result of `outcomeOf`, and `sinceMs` the monotonic time at
+   * which that changed. The replica is reported once it has not changed for `limitMs`.
+   */
   backlog?: { outcome: string; sinceMs: number; readonly limitMs: number } | undefined
 }
 
@@ -47,7 +50,10 @@ const ROUNDS_MAX = 4
 const RETRY_MS_MAX = 10_000
 /** Occasional failures are normal, for example when a SECONDARY lags briefly or the leader changes. */
 const FAILURES_TO_REPORT = 3
-/** Work that is due may have no effect for two hold periods, and at least for this long. */
+/**
+ * A replica is reported if events are due to be deleted or offloaded, and none have been for twice `stabilityWindowMs`. That window can be
+ * very short, so this is the minimum.
+ */
 const BACKLOG_MS_MIN = 2 * 60_000
 
 /** Runs tiered storage and deletion by age for all contexts on this node. Also lets their stores read from replicas on other nodes. */
@@ -78,7 +84,7 @@ export class RetentionManager {
     )
   }
 
-  /** The contexts whose rounds keep failing or have no effect. A suspension of deletion by age is not listed, because it has its own health finding. */
+  /** The contexts whose rounds keep failing or have no effect. A suspension of deletion by age has its own finding, and is not listed. */
   get failures(): ContextFailure[] {
     return this.#replicas().flatMap(replica => {
       const { problem, suspension } = this.#progressOf(replica)
@@ -132,7 +138,7 @@ export class RetentionManager {
     return reports
   }
 
-  /** Describes work that has had no effect for too long. This needs no round to end or to fail, so it covers every cause. */
+  /** Describes deletion or offloading that has made no progress for too long. It looks only at the files, so it also detects a hung round. */
   #overdue(replica: ReplicaView): string | undefined {
     const { backlog } = this.#progressOf(replica)
     if (backlog === undefined) return undefined

@@ -118,7 +118,8 @@ export class SharingPolicy {
 }
 
 /**
- * Returns the usage on the side of `client` that compares with that of `rival`: that of its account at the level where the two part ways.
+ * Returns the usage to compare with that of `rival`: the client's if they share a caller, the caller's if they share a context, and otherwise
+ * the larger of the context's and the caller's.
  * A tenant therefore gains nothing by splitting its work among many clients, callers or contexts.
  */
 function weightAgainst(rival: Account, client: Account): number {

@@ -17,7 +17,7 @@ export type OverloadListener = (kind: 'refused' | 'evicted', context: string, re
 /** A resource of the node that clients compete for, such as memory or search processes. See README.md. */
 export class SharedResource implements Ledger, Lender {
   readonly node: Account
-  /** Holds the totals of the identified callers, whose children are also those of the contexts. It counts nothing itself. */
+  /** Has a child for each identified caller, which sums up that caller's accounts in all contexts. It counts nothing itself. */
   readonly #callers: Account
   readonly #policy: SharingPolicy
   readonly #loans = new LoanQueue(this)

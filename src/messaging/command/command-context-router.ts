@@ -272,7 +272,7 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     }
   }
 
-  /** Fails a command whose memory is needed. One that has been delivered meanwhile holds next to none, and may be executed, so it goes on. */
+  /** Fails a queued command to free its memory. A delivered command is spared, because it holds almost none and may already be running. */
   #evict(pending: PendingCommand, reason: string): void {
     if (pending.isDelivered) return
     this.#recall(pending)

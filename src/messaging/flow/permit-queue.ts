@@ -138,7 +138,10 @@ export class PermitQueue<T> {
     return this.#permits.allows(priority) && !this.#hasBackpressure && this.#holds === 0
   }
 
-  /** Sends the queued items that have permits. `send` may call `offer` or `addPermits` re-entrantly. To preserve order, only the outermost call sends items. */
+  /**
+   * Sends the queued items that have permits. `send` may call `offer` or `addPermits` re-entrantly. To preserve order, only the outermost
+   * call sends items.
+   */
   deliverWaiting(): void {
     if (this.#isDelivering) return
     this.#isDelivering = true

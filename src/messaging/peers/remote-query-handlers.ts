@@ -110,7 +110,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
 
 class RemoteQueryHandler extends RemoteHandler<QueuedInstruction> implements QueryHandler {
   readonly tasks = new Set<AssignedQuery>()
-  /** The handler's own node decides whether to pass it on. */
+  /** Flow control is always sent to the handler's node, which decides whether the handler gets it. */
   readonly expectsFlowControl = true
   droppedCancellations = 0
   isClosed = false

@@ -40,7 +40,7 @@ export class ClientSession {
     return this.#client?.clientId ?? ''
   }
 
-  /** Whose turn its work takes. An observer has its own, apart from the context's. */
+  /** Whose share of CPU time the session's work uses. An observer uses its own instead of the context's. */
   get taskOwner(): TaskOwner {
     return this.owner.isObserver ? this.out.memory.owner : this.context
   }

@@ -59,7 +59,8 @@ export function processorStatuses(
     JSON.stringify([client.context, info.processorName, info.tokenStoreIdentifier])
   )
   return [...groups.values()].map(group => {
-    // A false instance would get segments and instructions, so a client that may not control a processor cannot join that of one that may.
+    // Any client can claim to run an instance, and would then get segments and instructions. So the reports of clients that may not control
+    // processors are ignored if a client that may has reported the same processor.
     const trusted = group.filter(({ isRestricted }) => !isRestricted)
     return statusOf(trusted.length > 0 ? trusted : group, silentNodes)
   })

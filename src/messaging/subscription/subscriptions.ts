@@ -272,7 +272,7 @@ export class Subscriptions implements SubscriptionHost {
       const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       throw new ServerError('AXONIQ-5007', message)
     }
-    // Those of other callers count half, so that no caller can use up the limit for the rest.
+    // The subscription queries of other callers count half, so that no caller can use up the limit for the rest.
     const own = this.#byCaller.get(callerOf(subscriber))?.size ?? 0
     if (own + (this.size - own) / 2 >= subscriptionsMax) {
       const message = `Too many subscription queries are in progress in context ${this.context} on this node (the limit is ${subscriptionsMax}). Retry ${query} later.`

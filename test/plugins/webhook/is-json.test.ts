@@ -3,7 +3,7 @@ import { isJson } from '../../../plugins/webhook/is-json.js'
 import { Random } from '../../hostile/support/random.js'
 
 const VALID = String.raw`{"a": [1, -0.5e+3, true, false, null, {}, []],"é\u00e9\n\"\\/": {"b":[[""]], "c":0}}`
-const PIECES = [...'{}[]:,"\\ \n\t\r\f\0-+.01eEutfn/é\ufeff', '', 'null', '\\u12', '""']
+const FRAGMENTS = [...'{}[]:,"\\ \n\t\r\f\0-+.01eEutfn/é\ufeff', '', 'null', '\\u12', '""']
 
 function parses(text: string): boolean {
   try {
@@ -16,12 +16,12 @@ function parses(text: string): boolean {
 
 t.test('it accepts exactly what JSON.parse does', async t => {
   const random = new Random(1)
-  const piece = () => PIECES[random.below(PIECES.length)]!
+  const fragment = () => FRAGMENTS[random.below(FRAGMENTS.length)]!
   const texts = Array.from({ length: 5000 }, (_, i) => {
     const at = random.below(VALID.length)
     return i % 2 === 0
-      ? VALID.slice(0, at) + piece() + VALID.slice(at + random.below(3))
-      : Array.from({ length: random.below(5) }, piece).join('')
+      ? VALID.slice(0, at) + fragment() + VALID.slice(at + random.below(3))
+      : Array.from({ length: random.below(5) }, fragment).join('')
   })
   t.same(
     texts.filter(text => isJson(Buffer.from(text)) !== parses(text)),

@@ -40,8 +40,8 @@ const DEFAULT_TOKEN_FILE = 'security/.token'
 /**
  * Decides where a command connects to, and with which credentials. Options and their environment variables win. The rest comes from the
  * node that runs in `directory`, but only if the command is addressed to that node. If the command is meant for that node, and the
- * node has been killed, the connection is unreachable: its port, or the default one, may belong to another node. So it is if a file
- * that may not be the user's would choose the port for the user's token.
+ * node has been killed, the connection is unreachable: its port, or the default one, may belong to another node. It is also unreachable
+ * if the user's token would go to a port that an endpoint file names, and someone else may have written that file.
  */
 export async function resolveConnection(
   args: ParsedArguments,

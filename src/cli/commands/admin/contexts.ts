@@ -185,7 +185,7 @@ function formatAge(seconds: number): string {
   return seconds < 2 * 86_400 ? `${Math.floor(seconds / 3600)} hours` : `${Math.floor(seconds / 86_400)} days`
 }
 
-/** Shows that an operator has decided how much redundancy a context needs, because the status is then silent about anything more. */
+/** Shows the failure tolerance if an operator has set it, because the status then no longer warns that more replicas are possible. */
 function formatTolerance({ metaData }: ContextJson): string {
   const failures = metaData?.['replication.failure-tolerance']
   return failures ? ` (failure tolerance set to ${failures})` : ''

@@ -271,7 +271,7 @@ export class QuarantineManager {
     return isOurs && isIdentified(entry) ? metadata.dispositionOf(identityIn(entry), entry.member) : undefined
   }
 
-  /** Describes what an entry may hold, if only an operator can decide about it and has not done so yet. */
+  /** Describes what an entry may hold, if it is waiting for an operator to restore or purge it. Otherwise returns undefined. */
   #doubtAbout(entry: Note): string | undefined {
     const metadata = this.options.metadata()
     if (!isIdentified(entry)) return 'events whose history cannot be identified'

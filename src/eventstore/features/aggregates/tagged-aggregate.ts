@@ -123,12 +123,13 @@ export class TaggedAggregate {
     return distinctTypes(types.filter(type => type !== undefined))
   }
 
+  /** Reads the types of the first DCB event and the last classic event from those events. */
   async #storedTypes(): Promise<(Buffer | undefined)[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
     return events.map(event => event && readAggregateKey(withoutFormatByte(event))?.type)
   }
 
-  /** Like `#storedTypes`, from the tag index. That takes more lookups, but no event, which may have been offloaded. */
+  /** Like `#storedTypes`, but from the tag index. That is slower, but works while the events are offloaded and no SECONDARY is running. */
   async #indexedTypes(): Promise<(Buffer | undefined)[]> {
     const search = this.#search([])
     const run = await this.#lastClassicRun()

@@ -80,7 +80,7 @@ export class KeyedSnapshotApi {
     }
   }
 
-  /** Continues a request whose first entry has been applied, so that no failure is a refusal any more. */
+  /** Continues a request whose first entry has been applied. The request has thus changed something, so any failure is an unknown outcome. */
   async #deleteRest(key: Buffer, to: bigint): Promise<void> {
     try {
       while (!(await this.#deleteSome(key, to)));

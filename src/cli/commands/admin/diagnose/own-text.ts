@@ -37,10 +37,10 @@ export class OwnText {
 
   /** The bundler picks the quotes that a literal does not contain. The code between two literals is added as well, which does no harm. */
   #add(code: string): void {
-    for (const piece of QUOTES.flatMap(quote => code.split(quote))) {
-      const end = piece.indexOf('${')
-      if (end < 0) this.#constants.add(piece)
-      else this.#beginnings.add(piece.slice(0, end))
+    for (const fragment of QUOTES.flatMap(quote => code.split(quote))) {
+      const end = fragment.indexOf('${')
+      if (end < 0) this.#constants.add(fragment)
+      else this.#beginnings.add(fragment.slice(0, end))
     }
   }
 }
