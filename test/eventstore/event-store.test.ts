@@ -16,6 +16,7 @@ import {
 import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { until } from '../support/cluster-processes.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
 /** Returns a fresh disk that keeps its data across restarts. */
@@ -196,13 +197,13 @@ t.test('a scheduled event is published once when it is due, stamped with its pub
   await node.store.feature(scheduleFeature).schedule(startMs + 20_000, event('c', 0), moved)
   await node.store.feature(scheduleFeature).cancel(cancelled)
   await node.store.feature(scheduleFeature).cancel('unknown')
-  await advance(node, 9999)
+  await advance(node, 9999, 2)
   t.same(await node.readStream(), [])
-  await advance(node, 1)
+  await advance(node, 1, 1)
   t.match((await node.readStream()).map(decoded), [{ aggregateIdentifier: 'a', timestamp: startMs + 10_000 }])
   await node.eventStore.close()
   const again = await StoreFixture.open(options)
-  await advance(again, 20_000)
+  await advance(again, 20_000, 0)
   t.same(
     (await again.readStream()).map(each => decoded(each).aggregateIdentifier),
     ['a', 'c']
@@ -214,7 +215,7 @@ t.test('a scheduled event that can never be published is marked as failed and no
   const node = await StoreFixture.open(disk(t))
   await node.store.feature(aggregateFeature).append([event('a', 0)])
   const token = await node.store.feature(scheduleFeature).schedule(node.clock.now() + 1000, event('a', 0))
-  await advance(node, 1000)
+  await advance(node, 1000, 0)
   t.equal((await node.readStream()).length, 1)
   t.equal(node.store.state.stateOf(scheduleFeature).stored.find(token), undefined)
   t.equal(node.store.feature(scheduleFeature).count, 0)
@@ -295,13 +296,14 @@ t.test('accepts appends while a checkpoint is being written', async t => {
   await node.eventStore.close()
 })
 
-/** Advances the clock, and waits for the work that the timers start. */
-async function advance(node: StoreFixture, ms: number): Promise<void> {
+/** Advances the clock, and waits until only this many schedules remain. The first rounds give a timer that fires too early its chance. */
+async function advance(node: StoreFixture, ms: number, remaining: number): Promise<void> {
   node.clock.advance(ms)
-  for (let i = 0; i < 30; i++) {
-    await new Promise(resolve => setTimeout(resolve, 2))
+  let rounds = 0
+  await until(`${remaining} schedules remain`, () => {
     node.clock.advance(0)
-  }
+    return ++rounds > 2 && node.store.feature(scheduleFeature).count <= remaining
+  })
 }
 
 t.test('rejects an aggregate id or a sequence number that the index cannot hold', async t => {
