@@ -102,6 +102,8 @@ async function run(file: string): Promise<Report> {
     env: {
       ...COMPILE_CACHE,
       ...process.env,
+      // Node 20 spends 0.15 s on these at every start. Only slow tests need them, to install packages.
+      ...(!isSlow(file) && { NODE_EXTRA_CA_CERTS: undefined }),
       TAP_TIMEOUT: String(timeoutSeconds),
       MYELIN_TEST_IS_BUNDLED: '1'
     },
