@@ -15,7 +15,8 @@ const COLUMNS = [
   'readSequence',
   'context',
   'vote',
-  'logTerm'
+  'logTerm',
+  'voteCommit'
 ] as const
 type Column = (typeof COLUMNS)[number]
 
@@ -28,7 +29,6 @@ export function isColumnarHeartbeat(message: Message): boolean {
     !message.reject &&
     message.hint === 0 &&
     !message.force &&
-    message.voteCommit === 0 &&
     message.voteCommitTerm === 0 &&
     message.entries.length === 0 &&
     message.snapshot === undefined
@@ -44,8 +44,10 @@ export function writeColumns(writer: ByteWriter, rows: readonly GroupMessage[]):
     writer.varint(row.group - group)
     group = row.group
   }
-  // Only quiescent groups use the last column.
-  const columns = sorted.some(({ message }) => message.logTerm !== 0) ? COLUMNS : COLUMNS.slice(0, -1)
+  // Only quiescent groups use `logTerm`, and only those with active backups `voteCommit`.
+  const columns = COLUMNS.slice(0, -2)
+  if (sorted.some(({ message }) => message.voteCommit !== 0)) columns.push('logTerm', 'voteCommit')
+  else if (sorted.some(({ message }) => message.logTerm !== 0)) columns.push('logTerm')
   writer.varint(columns.length)
   for (const column of columns) writeColumn(writer, column, sorted)
 }

@@ -35,14 +35,17 @@ t.test('heartbeats round-trip through the column encoding', t => {
 })
 
 t.test('the heartbeats of 500 groups fit in one frame of a few kilobytes', t => {
-  const heartbeats = Array.from({ length: 500 }, (_, group) => {
-    const message = new Message(MessageType.heartbeat, 2, 1)
-    return { group, message: Object.assign(message, { term: 4, commit: 100_000 + group, readSequence: 1 }) }
-  })
-  const frames = [...packFrames(heartbeats)]
-  t.equal(frames.length, 1)
-  t.ok(frames[0]!.length < 2500, `${frames[0]!.length} bytes`)
-  t.strictSame(unpack(frames), heartbeats)
+  // The second kind is a response in a group with an active backup.
+  for (const kind of [{}, { type: MessageType.heartbeatResponse, voteCommit: 3 }]) {
+    const heartbeats = Array.from({ length: 500 }, (_, group) => {
+      const fields = { term: 4, commit: 100_000 + group, readSequence: 1, ...kind }
+      return { group, message: Object.assign(new Message(MessageType.heartbeat, 2, 1), fields) }
+    })
+    const frames = [...packFrames(heartbeats)]
+    t.equal(frames.length, 1)
+    t.ok(frames[0]!.length < 2500, `${frames[0]!.length} bytes`)
+    t.strictSame(unpack(frames), heartbeats)
+  }
   t.end()
 })
 

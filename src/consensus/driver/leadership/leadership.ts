@@ -83,16 +83,21 @@ export class Leadership {
     }
   }
 
-  /** Returns the best voter to take over, ranked by priority and then by log length, or undefined if there is none. */
+  /** Returns the best voter to take over, if any. Those that lack the active backups come last; then priority and log length decide. */
   findTarget(excluded: ReadonlySet<MemberId> = new Set()): MemberId | undefined {
     const { replica, peers } = this
     const { tracker } = replica.core.raft
     const rank = (id: MemberId) => memberById(replica.membership, id)?.priority ?? 0
+    const fitness = (id: MemberId) => Number(peers.isFitToLead(id))
     const candidates = [...tracker.config.voters].filter(
       id => id !== replica.membership.self && !excluded.has(id) && peers.canTakeOver(id)
     )
     candidates.sort(
-      (a, b) => rank(b) - rank(a) || tracker.progress.get(b)!.match - tracker.progress.get(a)!.match || a - b
+      (a, b) =>
+        fitness(b) - fitness(a) ||
+        rank(b) - rank(a) ||
+        tracker.progress.get(b)!.match - tracker.progress.get(a)!.match ||
+        a - b
     )
     return candidates[0]
   }

@@ -2,11 +2,12 @@ import { decodeConfChange, type GateRule, type MemberId } from '../../core/index
 import { ProgressState } from '../../core/progress.js'
 import type { Member } from '../../ports.js'
 import type { Replica } from '../group/replica.js'
+import type { BackupReach } from '../messages/extensions.js'
 import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
 import { decodeMemberTable, memberName } from './membership.js'
 
-/** How long a former leader does not offer to lead again, if the active backups did not respond although it could connect to them. */
+/** How long a former leader is only a last resort, if the active backups did not respond although it could connect to them. */
 const UNANSWERED_PAUSE_MS = 600_000
 
 /** A temporary reduction in the number of active backups required for a commit. */
@@ -52,15 +53,16 @@ export class CommitGate {
     return this.replica.isSoleVoter && this.required === 0
   }
 
-  /** Whether this node reaches the required active backups and a quorum, as it must to lead. Undefined if no backup is required. */
-  get reachesBackups(): boolean | undefined {
+  /** What this node could commit with if it were the leader. Undefined if no backup is required. */
+  get reach(): BackupReach | undefined {
     const { transport, now } = this.shared
-    if (this.required === 0 || transport?.reaches === undefined) return undefined
+    const { required } = this
+    if (required === 0 || transport?.reaches === undefined) return undefined
     const { gate = [], conf, self } = this.replica.membership
     const count = (ids: readonly MemberId[]) =>
       ids.filter(id => id === self || transport.reaches!(this.peers.nodeOf(id) ?? '')).length
-    const hasQuorum = 2 * count(conf.voters) > conf.voters.length
-    return hasQuorum && count(gate) >= this.required && now() >= this.#unansweredUntilMs
+    const couldCommit = 2 * count(conf.voters) > conf.voters.length && count(gate) >= required
+    return { backups: couldCommit ? required : 0, wasUnanswered: now() < this.#unansweredUntilMs }
   }
 
   /**
@@ -69,19 +71,17 @@ export class CommitGate {
    */
   findBetterLeader(nowMs: number): string | undefined {
     const { replica, peers } = this
-    const { gate = [], conf } = replica.membership
+    const { gate = [] } = replica.membership
     // A backup is silent while it installs a state, and a new leader would have to send that again.
     const responds = (id: MemberId) =>
       peers.isActive(id) || replica.core.raft.tracker.progress.get(id)?.state === ProgressState.snapshot
     const isBlocked = replica.isLeader && gate.filter(responds).length < this.required
-    const isBetter = (id: MemberId) =>
-      id !== replica.membership.self && peers.canTakeOver(id) && peers.reportOf(id)?.reachesBackups
-    const better = isBlocked ? conf.voters.find(isBetter) : undefined
+    const better = isBlocked ? this.#findUnblockedVoter() : undefined
     this.#blockedMs = better === undefined ? undefined : (this.#blockedMs ?? nowMs)
     if (better === undefined || nowMs - this.#blockedMs! < this.shared.timing.maxElectionMs) return undefined
     this.#blockedMs = undefined
     // The link works in one direction only, or the backup responds to nobody. Leadership would otherwise come back, again and again.
-    if (this.reachesBackups) this.#unansweredUntilMs = nowMs + UNANSWERED_PAUSE_MS
+    if (this.reach?.backups !== 0) this.#unansweredUntilMs = nowMs + UNANSWERED_PAUSE_MS
     return peers.nodeOf(better)
   }
 
@@ -164,6 +164,20 @@ export class CommitGate {
     return full.length === 0
       ? late
       : `${late}. Members with a full, nearly full or stalled disk: ${namesOf(full)}. Free up space on those nodes`
+  }
+
+  /** Returns the voter with the longest log among those that could commit, with no fewer backups than this node requires. */
+  #findUnblockedVoter(): MemberId | undefined {
+    const { replica, peers } = this
+    const { conf, self } = replica.membership
+    const isDisconnected = this.reach?.backups === 0
+    const isBetter = (id: MemberId) => {
+      const { backups = 0, wasUnanswered } = peers.reportOf(id)?.reach ?? {}
+      return backups >= this.required && (isDisconnected || !wasUnanswered)
+    }
+    const matchOf = (id: MemberId) => replica.core.raft.tracker.progress.get(id)?.match ?? 0
+    const voters = conf.voters.filter(id => id !== self && peers.canTakeOver(id) && isBetter(id))
+    return voters.sort((a, b) => matchOf(b) - matchOf(a))[0]
   }
 
   /** Returns the members as of the last configuration entry in the log, or the applied members while that entry is being loaded. */

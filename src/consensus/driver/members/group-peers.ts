@@ -67,7 +67,7 @@ export class GroupPeers {
 
   noteReport(
     id: MemberId,
-    { applied, featureVersionMax, isDiskStalled, ledGroups, reachesBackups }: HeartbeatReport,
+    { applied, featureVersionMax, isDiskStalled, ledGroups, reach }: HeartbeatReport,
     isQuiescent = false
   ): void {
     if (isDiskStalled) this.#healthySinceMs.delete(id)
@@ -78,7 +78,7 @@ export class GroupPeers {
       featureVersionMax,
       isDiskStalled,
       ledGroups,
-      reachesBackups,
+      reach,
       isQuiescent,
       lastContactMs: this.shared.now()
     })
@@ -105,7 +105,8 @@ export class GroupPeers {
 
   /** Returns whether it is worth replacing a working leader with this member: it can take over, and does not lack the active backups. */
   isFitToLead(id: MemberId): boolean {
-    return this.canTakeOver(id) && this.#reports.get(id)?.reachesBackups !== false
+    const reach = this.#reports.get(id)?.reach
+    return this.canTakeOver(id) && reach?.backups !== 0 && !reach?.wasUnanswered
   }
 
   /** Returns whether the member has been able to take over, without interruption, for at least `preferPauseMs`. */

@@ -29,7 +29,7 @@ import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
  * | state digest   | stateDigest                           | index: applied; hint: start index; context: digest value        |
  * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
  * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads             |
- * | backup reach   | heartbeatResponse                     | voteCommit: 1 no, 2 yes; 0: unknown, or no backup is required   |
+ * | backup reach   | heartbeatResponse                     | voteCommit: 1 + 2 × backups, + 1 if unanswered; 0: none         |
  * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
@@ -45,8 +45,16 @@ export interface HeartbeatReport {
   readonly isDiskStalled: boolean
   /** The number of groups that the member's node leads, as counted for balancing. */
   readonly ledGroups: number
-  /** See `CommitGate.reachesBackups`. Release 0.4 does not report it. */
-  readonly reachesBackups?: boolean | undefined
+  /** Undefined if the member requires no active backup. Release 0.4 does not report it. */
+  readonly reach?: BackupReach | undefined
+}
+
+/** Whether a member could commit entries as the leader of a group with active backups. */
+export interface BackupReach {
+  /** How many active backups it requires, which is a setting of its node. 0 if it cannot connect to that many, or to a quorum. */
+  readonly backups: number
+  /** Whether it has recently given up leadership, because backups that it could connect to did not respond. */
+  readonly wasUnanswered: boolean
 }
 
 /** Notifies a member that it has been excluded from the group. */
@@ -175,13 +183,14 @@ export function decodeStateDigest({ type, index, hint, context }: Message): Dige
 
 export function attachHeartbeatReport(
   response: Message,
-  { applied, featureVersionMax, isDiskStalled, ledGroups, reachesBackups }: HeartbeatReport
+  { applied, featureVersionMax, isDiskStalled, ledGroups, reach }: HeartbeatReport
 ): void {
   response.index = applied
   response.context = featureVersionMax
   response.hint = isDiskStalled ? 1 : 0
   response.commit = ledGroups + 1
-  if (reachesBackups !== undefined) response.voteCommit = reachesBackups ? 2 : 1
+  // `voteCommitTerm` must stay 0, or the core would take this for a commit index if the response is from an earlier term.
+  if (reach !== undefined) response.voteCommit = 1 + 2 * reach.backups + Number(reach.wasUnanswered)
 }
 
 export function readHeartbeatReport(message: Message): HeartbeatReport | undefined {
@@ -193,7 +202,11 @@ export function readHeartbeatReport(message: Message): HeartbeatReport | undefin
     isDiskStalled: hint !== 0,
     ledGroups: commit - 1
   }
-  return voteCommit === 0 ? report : { ...report, reachesBackups: voteCommit === 2 }
+  if (voteCommit === 0) return report
+  return {
+    ...report,
+    reach: { backups: Math.floor((voteCommit - 1) / 2), wasUnanswered: voteCommit % 2 === 0 }
+  }
 }
 
 export function setQuiesceFlag(message: Message): void {

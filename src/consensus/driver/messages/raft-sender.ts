@@ -49,7 +49,7 @@ export class RaftSender {
       featureVersionMax: replica.machine.featureVersionMax ?? 1,
       isDiskStalled: this.shared.watchdog.isStalled || replica.machine.cannotWrite === true,
       ledGroups: this.shared.metrics.ledGroups,
-      reachesBackups: this.gate.reachesBackups
+      reach: this.gate.reach
     }
   }
 }
