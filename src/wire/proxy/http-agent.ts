@@ -1,4 +1,5 @@
 import type { Agent, ClientRequest } from 'node:http'
+import type { Socket } from 'node:net'
 import { HttpProxyAgent } from 'http-proxy-agent'
 import { HttpsProxyAgent } from 'https-proxy-agent'
 import { CONNECT_TIMEOUT_MS, proxyError, proxyHeaders } from './proxy-connection.js'
@@ -20,6 +21,7 @@ export function createProxyAgent(proxy: URL, protocol: string): Agent {
     )
     agent.connectOpts.signal = attempt.signal
     return connect(request, target)
+      .then(allowHandshake)
       .catch(({ code, message }) =>
         Promise.reject(proxyError(proxy, attempt.signal.reason ?? code ?? message))
       )
@@ -29,4 +31,14 @@ export function createProxyAgent(proxy: URL, protocol: string): Agent {
   return agent.on('proxyConnect', ({ statusCode = 200 }, request: ClientRequest) => {
     if (statusCode !== 200) request.destroy(proxyError(proxy, `status ${statusCode}`))
   })
+}
+
+/**
+ * The libraries return a TLS socket during its handshake. Recent versions of Node.js reject a connected socket with unread bytes as holding a
+ * stale response, so a peer that answers quickly would cause "socket hang up". Waiting does not help, because session tickets follow.
+ */
+function allowHandshake(socket: Socket): Socket {
+  const { encrypted, _handle: handle } = socket as { encrypted?: boolean; _handle?: object | null }
+  if (encrypted && handle) Object.defineProperty(handle, 'hasPendingRead', { value: () => false })
+  return socket
 }

@@ -6,6 +6,7 @@ import { createServer, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
 import { proxyGlobalFetch } from '../../../src/wire/proxy/global-fetch.js'
@@ -105,6 +106,17 @@ t.test("a proxy's failure is not taken for a response, and that proxy never gets
   }
 })
 
+t.test('the agent reads what the target sends before the request has taken the socket', async t => {
+  const proxy = await ForwardProxy.start(t)
+  const agent = createProxyAgent(new URL(proxy.url()), 'https:')
+  proxy.fault = socket => {
+    agent.once('proxyConnect', () => socket.write('not a handshake'))
+    socket.write('HTTP/1.1 200 OK\r\n\r\n')
+  }
+  const [error] = await once(get('https://outside.test', { agent }), 'error')
+  t.match(error.message, /wrong version number/)
+})
+
 t.test('the client names a proxy that refuses a tunnel, but not its credentials', async t => {
   const proxy = await ForwardProxy.start(t)
   await t.rejects(connect({ servers: ['outside.test'], proxy: proxy.url('hunter2'), retryTimeoutMs: 1 }), {
@@ -201,6 +213,14 @@ t.test(
       const refused = await run('contexts', url)
       t.match(refused, new RegExp(`407.*through the proxy ${plain.origin}`))
       t.notMatch(refused, SECRETS)
+    })
+
+    await t.test('DEBUG does not make the libraries print credentials', async t => {
+      const args = [shippedServer(), 'contexts', '-S', `http://outside.test:${server.httpPort}`, '-t', token]
+      const options = { env: { ...inheritedEnvironment, ...env, DEBUG: '*' } }
+      const { stderr } = await promisify(execFile)(process.execPath, args, options)
+      t.notMatch(stderr, SECRETS)
+      t.notOk(stderr.includes(token))
     })
 
     await t.test('the system token never goes to a proxy, and diagnose has no credentials', async t => {

@@ -239,6 +239,8 @@ export class AdminClient {
       ? STREAM_START_MS_MAX
       : (timeoutMs ?? listMsMax)
     const proxy = this.#isLocal ? undefined : proxyFor(url)
+    // That library's debug output has the headers of the request, with the token and the proxy's password.
+    if (proxy !== undefined && process.env.DEBUG) process.env.DEBUG += ',-http-proxy-agent'
     const response = await request(url, body, method === 'GET' ? readMsMax : CHANGE_MS_MAX, {
       method,
       lookup: this.#isLocal ? lookupThisMachine : lookupHost,
