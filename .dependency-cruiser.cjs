@@ -217,9 +217,7 @@ module.exports = {
           '^src/[^/]+/(index|testing)\\.ts$',
           '^src/wire/generated/',
           '^src/kernel/di/decorators\\.ts$',
-          '^src/wire/(grpc|http2)/index\\.ts$',
-          // The index omits it, so that its libraries are loaded only if a proxy applies.
-          '^src/wire/proxy/http-agent\\.ts$'
+          '^src/wire/(grpc|http2)/index\\.ts$'
         ]
       }
     }

@@ -1,41 +1,54 @@
 import type { Agent, ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
-import { HttpProxyAgent } from 'http-proxy-agent'
-import { HttpsProxyAgent } from 'https-proxy-agent'
-import { CONNECT_TIMEOUT_MS, proxyError, proxyHeaders } from './proxy-connection.js'
+import { formatAddress } from '../../kernel/index.js'
+import { connectThrough, proxyHeaders } from './proxy-connection.js'
+import { proxyFor } from './proxy-variables.js'
 
-/**
- * Returns an agent for `node:http` or `node:https`, depending on `protocol`, that sends every request through a proxy from `proxyFor`. A
- * request's TLS options apply to the target and not to the proxy. Import this module on demand, because its libraries take time to load.
- */
-export function createProxyAgent(proxy: URL, protocol: string): Agent {
-  const ProxyAgent = protocol === 'https:' ? HttpsProxyAgent : HttpProxyAgent
-  const agent = new ProxyAgent(proxy.origin, { headers: proxyHeaders(proxy) }) as HttpProxyAgent<string>
-  const connect = agent.connect.bind(agent)
-  // The libraries do not name the proxy in their errors, and only one of them has a timeout.
-  agent.connect = (request, target) => {
-    const attempt = new AbortController()
-    const timer = setTimeout(
-      () => attempt.abort(`no response within ${CONNECT_TIMEOUT_MS} ms`),
-      CONNECT_TIMEOUT_MS
-    )
-    agent.connectOpts.signal = attempt.signal
-    return connect(request, target)
-      .then(allowHandshake)
-      .catch(({ code, message }) =>
-        Promise.reject(proxyError(proxy, attempt.signal.reason ?? code ?? message))
-      )
-      .finally(() => clearTimeout(timer))
-  }
-  // The refusal of a tunnel would otherwise pass for the target's response.
-  return agent.on('proxyConnect', ({ statusCode = 200 }, request: ClientRequest) => {
-    if (statusCode !== 200) request.destroy(proxyError(proxy, `status ${statusCode}`))
-  })
+interface Target {
+  readonly host: string
+  readonly port: number
+  readonly socket?: Socket
+}
+
+/** The methods that an agent may override, which `@types/node` omits. */
+interface AgentMethods {
+  addRequest(request: ClientRequest, target: Target): void
+  createConnection(target: Target, done?: (error: Error | null, socket?: Socket) => void): Socket | undefined
 }
 
 /**
- * The libraries return a TLS socket during its handshake. Recent versions of Node.js reject a connected socket with unread bytes as holding a
- * stale response, so a peer that answers quickly would cause "socket hang up". Waiting does not help, because session tickets follow.
+ * Returns an agent for `node:http` or `node:https` that honours the proxy variables, as the global `fetch` does in a node. A request's TLS
+ * options apply to the target and not to the proxy. A plain HTTP request through a proxy cannot have an `Expect` header.
+ */
+export function createHttpAgent(protocol: 'http:' | 'https:'): Agent {
+  const isSecure = protocol === 'https:'
+  const { Agent } = isSecure ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+  const inherited = Agent.prototype as unknown as AgentMethods
+  const urlOf = ({ host, port }: Target) => new URL(`${protocol}//${formatAddress(host, port)}`)
+  const methods: AgentMethods = {
+    addRequest(request, target) {
+      const proxy = proxyFor(urlOf(target))
+      if (proxy !== undefined && !isSecure) {
+        request.path = urlOf(target).origin + request.path
+        for (const [name, value] of Object.entries(proxyHeaders(proxy))) request.setHeader(name, value)
+      }
+      inherited.addRequest.call(this, request, target)
+    },
+    createConnection(target, done) {
+      const proxy = proxyFor(urlOf(target))
+      if (proxy === undefined) return inherited.createConnection.call(this, target, done)
+      connectThrough(proxy, urlOf(target))
+        .then(socket => (isSecure ? inherited.createConnection.call(this, { ...target, socket }) : socket))
+        .then(socket => done!(null, allowHandshake(socket!)), done)
+      return undefined
+    }
+  }
+  return Object.assign(new Agent(), methods)
+}
+
+/**
+ * Node.js 24 takes unread bytes on a connected socket for a stale response, and fails the request with "socket hang up". On a new TLS socket
+ * they belong to the handshake. Waiting for its end would not help, because session tickets follow.
  */
 function allowHandshake(socket: Socket): Socket {
   const { encrypted, _handle: handle } = socket as { encrypted?: boolean; _handle?: object | null }

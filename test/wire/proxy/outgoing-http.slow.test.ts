@@ -9,8 +9,8 @@ import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import t, { type Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
+import { createHttpAgent } from '../../../src/wire/index.js'
 import { proxyGlobalFetch } from '../../../src/wire/proxy/global-fetch.js'
-import { createProxyAgent } from '../../../src/wire/proxy/http-agent.js'
 import { KEY, TestReceiver } from '../../plugins/webhook/receiver-fixture.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { until } from '../../support/cluster-processes.js'
@@ -43,28 +43,36 @@ async function listenSecurely(t: Test, listener: RequestListener): Promise<numbe
 
 /** Resolves with the body of a response through the agent, or with the code or the message of the error. */
 function getThrough(proxy: string, url: string, options: object = { ca }): Promise<string> {
-  const agent = createProxyAgent(new URL(proxy), 'https:')
-  return new Promise(resolve =>
-    get(url, { agent, ...options }, response => resolve(text(response))).on('error', error =>
-      resolve(reasonOf(error))
-    )
+  const agent = createHttpAgent('https:')
+  return withProxy(
+    proxy,
+    () =>
+      new Promise(resolve =>
+        get(url, { agent, ...options }, response => resolve(text(response))).on('error', error =>
+          resolve(reasonOf(error))
+        )
+      )
   )
 }
 
-/** Like `getThrough`, with `fetch`. It reads the variable before it returns. */
+/** Like `getThrough`, with `fetch`. */
 function fetchThrough(proxy: string, url: string): Promise<string> {
-  process.env.HTTPS_PROXY = proxy
-  const response = fetch(url)
-  delete process.env.HTTPS_PROXY
-  return response.then(
+  return withProxy(proxy, () => fetch(url)).then(
     response => response.text(),
     ({ cause }) => reasonOf(cause)
   )
 }
 
+/** Both clients read the variable before they return. */
+function withProxy<T>(proxy: string, send: () => T): T {
+  process.env.HTTPS_PROXY = proxy
+  const result = send()
+  delete process.env.HTTPS_PROXY
+  return result
+}
+
 const reasonOf = ({ code, message }: NodeJS.ErrnoException) => code ?? message
-const failed = ({ origin }: ForwardProxy, reason: string) =>
-  `no connection through the proxy ${origin}: ${reason}`
+const failed = ({ origin }: ForwardProxy, reason: string) => `the proxy ${origin} failed: ${reason}`
 
 proxyGlobalFetch()
 
@@ -108,13 +116,20 @@ t.test("a proxy's failure is not taken for a response, and that proxy never gets
 
 t.test('the agent reads what the target sends before the request has taken the socket', async t => {
   const proxy = await ForwardProxy.start(t)
-  const agent = createProxyAgent(new URL(proxy.url()), 'https:')
+  const agent = createHttpAgent('https:')
+  const createConnection = agent.createConnection.bind(agent)
+  let answer = () => {}
   proxy.fault = socket => {
-    agent.once('proxyConnect', () => socket.write('not a handshake'))
+    answer = () => socket.write('not a handshake')
     socket.write('HTTP/1.1 200 OK\r\n\r\n')
   }
-  const [error] = await once(get('https://outside.test', { agent }), 'error')
-  t.match(error.message, /wrong version number/)
+  agent.createConnection = (target, done) =>
+    createConnection(target, (error, socket) => {
+      answer()
+      done!(error, socket)
+    })
+  const request = withProxy(proxy.url(), () => get('https://outside.test', { agent }))
+  t.match((await once(request, 'error'))[0].message, /wrong version number/)
 })
 
 t.test('the client names a proxy that refuses a tunnel, but not its credentials', async t => {
@@ -195,7 +210,7 @@ t.test(
     t.notOk(paths.includes('/redirected'))
     secure.fault = socket => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')
     await sendTo('https://other.test')
-    await reports(`cannot be reached (${failed(secure, 'Proxy response (400)')}`)
+    await reports(`cannot be reached (${failed(secure, 'status 400')}`)
 
     await t.test('the command line uses them for a remote server, over HTTP and gRPC', async t => {
       process.env.HTTP_PROXY = plain.url()
@@ -215,7 +230,7 @@ t.test(
       t.notMatch(refused, SECRETS)
     })
 
-    await t.test('DEBUG does not make the libraries print credentials', async t => {
+    await t.test('DEBUG does not make a library print credentials', async t => {
       const args = [shippedServer(), 'contexts', '-S', `http://outside.test:${server.httpPort}`, '-t', token]
       const options = { env: { ...inheritedEnvironment, ...env, DEBUG: '*' } }
       const { stderr } = await promisify(execFile)(process.execPath, args, options)
@@ -240,8 +255,6 @@ t.test(
 )
 
 t.test('a proxy that does not respond is given up', async t => {
-  t.same(await Promise.all(unanswered), [
-    failed(silent, 'no response within 10000 ms'),
-    failed(silent, 'Headers Timeout Error')
-  ])
+  for (const reason of await Promise.all(unanswered))
+    t.equal(reason, failed(silent, 'no response within 10000 ms'))
 })

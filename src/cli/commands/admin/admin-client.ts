@@ -6,7 +6,7 @@ import { createParser } from 'eventsource-parser'
 import type { LocalNodeJson } from '../../../api/index.js'
 import type { Client } from '../../../client/index.js'
 import { escapeLine, formatAddress, lookupHost, parseAddress } from '../../../kernel/index.js'
-import { proxyFor, SILENT_NODES_HEADER } from '../../../wire/index.js'
+import { createHttpAgent, proxyFor, SILENT_NODES_HEADER } from '../../../wire/index.js'
 import { connectGrpc, grpcProxyFor } from './grpc-connection.js'
 import { lookupThisMachine, ownAddressOf } from './this-machine.js'
 import { type ClientTls, describeTlsError, httpsOptions } from './tls-options.js'
@@ -238,16 +238,11 @@ export class AdminClient {
     const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
       ? STREAM_START_MS_MAX
       : (timeoutMs ?? listMsMax)
-    const proxy = this.#isLocal ? undefined : proxyFor(url)
-    // That library's debug output has the headers of the request, with the token and the proxy's password.
-    if (proxy !== undefined && process.env.DEBUG) process.env.DEBUG += ',-http-proxy-agent'
     const response = await request(url, body, method === 'GET' ? readMsMax : CHANGE_MS_MAX, {
       method,
       lookup: this.#isLocal ? lookupThisMachine : lookupHost,
       // Never the global agent, to which NODE_USE_ENV_PROXY gives other rules.
-      agent:
-        proxy !== undefined &&
-        (await import('../../../wire/proxy/http-agent.js')).createProxyAgent(proxy, url.protocol),
+      agent: !this.#isLocal && createHttpAgent(url.protocol as 'http:' | 'https:'),
       headers: {
         ...headers,
         ...(body !== undefined && { 'Content-Length': body.length }),
@@ -259,6 +254,7 @@ export class AdminClient {
     const { statusCode: status = 0, statusMessage: reason } = response
     if (status >= 200 && status < 300) return response
     const text = await readText(response)
+    const proxy = this.#isLocal ? undefined : proxyFor(url)
     // The response may come from the proxy itself.
     const advice = this.#tokenAdvice(status, text) + (proxy ? ` (through the proxy ${proxy.origin})` : '')
     const message = escapeLine(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}`)
