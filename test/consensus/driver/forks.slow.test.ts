@@ -291,6 +291,34 @@ for (const termsMax of [100, 16])
     await expectFork(t, world, a, texts('term', 20))
   })
 
+t.test('a forked primary is not elected if a term began later in the other history', async t => {
+  const world = await RollbackCluster.start(THREE)
+  const { cluster } = world
+  const { a, b, c, network } = cluster
+  const nextTerm = async (nodes: TestNode[], entries: readonly string[]) => {
+    for (const node of nodes) await world.restart(node)
+    await cluster.elect(0)
+    await world.write(entries)
+    return cluster.leader!.status.term
+  }
+  await world.write(['common'])
+  const copy = world.copyOf(b)
+  cluster.crash(c)
+  await nextTerm([a, b], [])
+  const term = await nextTerm([a, b], texts('lost', 20))
+  await nextTerm([a, b], texts('last', 2))
+  await forgetTerms(world, a, 100)
+  cluster.crash(a)
+  await world.restart(b, copy)
+  await nextTerm([c], texts('later', 8))
+  t.equal(await nextTerm([b, c], texts('latest', 3)), term)
+  network.filter = (from, _to, { message }) => from === a.name || message.type !== MessageType.preVote
+  for (const node of [b, c, a]) await world.restart(node)
+  await cluster.advance(6000)
+  t.equal(cluster.leader?.name, undefined)
+  t.equal(a.status.fork?.kind, 'blockedElection')
+})
+
 t.test('a member that has missed 20 elections can vote, and catches up without further proof', async t => {
   const { world, cluster } = await longHistory(100)
   cluster.crash(cluster.b)

@@ -182,6 +182,8 @@ export class ForkGuard {
     const { voteCommit, voteCommitTerm: term } = vote
     const sample = readSampledDigest(vote)
     if (sample === undefined) return false
+    // The sample is one of the first entries of its term, so that term began later in the sender's history.
+    if (this.replica.history.isPastStartOf(term, sample.index)) return true
     // If the sender has not committed the sampled entry, this log may legitimately have an entry from another term at that index.
     const isComparable = sample.index <= voteCommit || this.replica.termAt(sample.index) === term
     return isComparable && this.#contradicts(sample.index, term, sample.digest)

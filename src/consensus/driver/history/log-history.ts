@@ -157,6 +157,12 @@ export class LogHistory {
     return first === undefined ? undefined : Math.min(first + DIGESTS_PER_TERM - 1, this.#lastIndex)
   }
 
+  /** Returns whether `term` is known to have begun so early that `index` is not among its first entries, whose digests are retained. */
+  isPastStartOf(term: Term, index: Index): boolean {
+    const first = this.#terms.findLast(([other]) => other === term)?.[1]
+    return term > BOOTSTRAP_TERM && first !== undefined && index >= first + DIGESTS_PER_TERM
+  }
+
   /** Returns the term of an applied entry, even a compacted one, or undefined if it predates the remembered terms. */
   appliedTermAt(index: Index): Term | undefined {
     return findTerm({ terms: this.#terms }, index)
