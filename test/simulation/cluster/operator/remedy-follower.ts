@@ -179,8 +179,9 @@ export class RemedyFollower {
     const { quarantine } = server.cluster
     const purge = async () => {
       for (const { id, directory, keptBecause } of await quarantine.list()) {
-        if (!meaning.includes(`entry ${id} `) && !/is corrupt|quorum-loss recovery/.test(keptBecause))
-          continue
+        // The files of a deposed leader can end with appends that were never committed.
+        const isUnverifiable = /is corrupt|quorum-loss recovery|has a different event/.test(keptBecause)
+        if (!meaning.includes(`entry ${id} `) && !isUnverifiable) continue
         const ids = world.durability.readableOn(server.machine.disks.events, directory)
         const events = [...ids].map(id => world.ledger.events[id]!)
         const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
