@@ -54,12 +54,17 @@ export class Account {
 
   /** Changes the usage of this account and its ancestors. Returns true if any of them is now above its ceiling. */
   add(amount: number): boolean {
+    // An account that ends up with at most this much was light before, and still is. That holds for nearly every call.
+    const lightMax = this.heavy.amountMin + Math.min(0, amount)
     let isAboveCeiling = false
     for (let account: Account | undefined = this; account !== undefined; account = account.parent) {
       const total: Account = account.total
-      account.#count(amount)
-      if (total !== account) total.#count(amount)
+      account.used += amount
+      if (total !== account) total.used += amount
       isAboveCeiling ||= total.used > total.ceiling
+      if (total.used <= lightMax) continue
+      account.#classify()
+      if (total !== account) total.#classify()
     }
     return isAboveCeiling
   }
@@ -96,12 +101,9 @@ export class Account {
     return this.holders === 0 && this.children.size === 0
   }
 
-  #count(amount: number): void {
-    const { heavy } = this
-    const wasHeavy = this.used > heavy.amountMin
-    this.used += amount
-    if (this.used > heavy.amountMin === wasHeavy) return
-    if (wasHeavy) heavy.accounts.delete(this)
-    else heavy.accounts.add(this)
+  #classify(): void {
+    const { amountMin, accounts } = this.heavy
+    if (this.used > amountMin) accounts.add(this)
+    else accounts.delete(this)
   }
 }

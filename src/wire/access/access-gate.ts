@@ -25,13 +25,15 @@ export interface Identity {
   readonly roles?: readonly string[] | undefined
 }
 
+const PLUGIN_PREFIX = 'plugin/'
+
 /** Returns the id and the name of a plugin's identity. The ids of all other callers start differently. */
 export function pluginId(name: string): string {
-  return `plugin/${name}`
+  return PLUGIN_PREFIX + name
 }
 
 export function isPlugin({ id }: Identity): boolean {
-  return id.startsWith(pluginId(''))
+  return id.startsWith(PLUGIN_PREFIX)
 }
 
 /** A caller that an authenticator or a login provider has identified. */
