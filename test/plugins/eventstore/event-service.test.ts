@@ -134,8 +134,9 @@ t.test(
 
 t.test("AppendEvent: one client's open transaction does not block other clients", async t => {
   const { client, server, memory } = await serveEvents(t, { memoryBytesMax: 2 * MIB })
-  client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(500_000)))
-  await eventually(() => memory.used > 1_000_000, 'the limit is reached')
+  // The rest of the connection's share is for socket input, which is charged too whenever it has to wait for its turn.
+  client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(420_000)))
+  await eventually(() => memory.used > 840_000, "the transaction holds most of its connection's share")
   const { messages } = await exchange(connect(t, server.port), `${EVENT_STORE}/AppendEvent`, [event('b', 0)])
   t.same(messages, [CONFIRMED])
 })
