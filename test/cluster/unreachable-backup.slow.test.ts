@@ -1,22 +1,26 @@
 import t, { type Test } from 'tap'
 import { MessageType } from '../../src/consensus/core/index.js'
-import { createNodes, until } from './memory/memory-nodes.js'
+import { createNodes, type MemoryNodes, until } from './memory/memory-nodes.js'
 import { virtualTime } from './memory/virtual-time.js'
 
 /** Longer than the pause after which a pin or the balancer moves a leader. */
 const SETTLED_MS = 80_000
 
-/** Starts three primaries and the active backup `z`. Leadership of `default` is pinned to `a`. */
-async function start(t: Test) {
-  const nodes = createNodes(t)
-  const [a] = await nodes.form('a', 'b', 'c')
-  const z = await nodes.start('z')
-  await z.administration.join({
+async function addActiveBackup(nodes: MemoryNodes, name: string): Promise<void> {
+  const { administration } = await nodes.start(name)
+  await administration.join({
     first: { host: 'a', port: 8224 },
     contexts: ['default'],
     role: 'ACTIVE_BACKUP'
   })
   await nodes.settled()
+}
+
+/** Starts three primaries and the active backup `z`. Leadership of `default` is pinned to `a`. */
+async function start(t: Test) {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a', 'b', 'c')
+  await addActiveBackup(nodes, 'z')
   await a!.administration.transferLeadership('default', 'a')
   const { group } = a!.cluster.admin.metadata.find('default')!
   await until('the backup is required', () => a!.consensus.status(group)!.gateRequired === 1)
@@ -72,13 +76,7 @@ t.test('a primary that has tried in vain still takes over from a leader that is 
 
 t.test('leadership does not move to a primary that would commit with fewer backups', async t => {
   const { nodes, group, electionsWithin } = await start(t)
-  const y = await nodes.start('y')
-  await y.administration.join({
-    first: { host: 'a', port: 8224 },
-    contexts: ['default'],
-    role: 'ACTIVE_BACKUP'
-  })
-  await nodes.settled()
+  await addActiveBackup(nodes, 'y')
   nodes.minActiveBackups.set('c', 2)
   const c = await nodes.restart('c')
   await nodes.settled()

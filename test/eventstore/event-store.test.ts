@@ -296,7 +296,7 @@ t.test('accepts appends while a checkpoint is being written', async t => {
   await node.eventStore.close()
 })
 
-/** Advances the clock, and waits until only this many schedules remain. The first rounds give a timer that fires too early its chance. */
+/** Advances the clock, and waits until only this many schedules remain. It polls at least three times, to notice one that fires early. */
 async function advance(node: StoreFixture, ms: number, remaining: number): Promise<void> {
   node.clock.advance(ms)
   let rounds = 0

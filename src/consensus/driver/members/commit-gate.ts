@@ -7,7 +7,10 @@ import type { SharedResources } from '../shared.js'
 import type { GroupPeers } from './group-peers.js'
 import { decodeMemberTable, memberName } from './membership.js'
 
-/** How long a former leader is only a last resort, if the active backups did not respond although it could connect to them. */
+/**
+ * A leader that hands over because its active backups accept connections but do not respond reports `wasUnanswered` for this long. Meanwhile,
+ * it takes over again only from a leader that cannot connect to them at all.
+ */
 const UNANSWERED_PAUSE_MS = 600_000
 
 /** A temporary reduction in the number of active backups required for a commit. */
