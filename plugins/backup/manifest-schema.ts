@@ -125,13 +125,16 @@ const ContextCheckpoint = Type.Object({
           version: Uint32,
           applyRequester: Text,
           appliedAtMs: Type.Integer(),
-          extent: ChangeBounds
+          extent: ChangeBounds,
+          keepsNames: Optional(Flag)
         })
       ),
       version: Uint32,
       extent: ChangeBounds,
       compactions: Uint48,
-      compactedThrough: Optional(Uint32)
+      compactedThrough: Optional(Uint32),
+      erasures: Optional(Uint48),
+      keptNames: Optional(Uint32)
     })
   )
 })

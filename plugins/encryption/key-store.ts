@@ -99,7 +99,11 @@ export class KeyStore {
  * Overwrites the keys of subjects with tombstones. It does not need the master secret, so it also works while the plugin is paused. A
  * subject without a key gets no tombstone, because a typo would otherwise lock out a future subject for good.
  */
-export async function shred(state: PluginState, subjects: readonly string[]): Promise<ShredOutcome[]> {
+export async function shred(
+  state: PluginState,
+  subjects: readonly string[],
+  requester: string
+): Promise<ShredOutcome[]> {
   const [header] = await state.get([HEADER], { linearizable: true })
   if (header === undefined) return subjects.map(() => 'unknown')
   const ids = subjects.map(subject => keyIdOf(saltOf(header), subject))
@@ -107,7 +111,8 @@ export async function shred(state: PluginState, subjects: readonly string[]): Pr
   const outcomes = stored.map(value =>
     value === undefined ? 'unknown' : value === SHREDDED ? 'already-shredded' : 'shredded'
   )
-  await state.put(new Map(ids.filter((_, i) => outcomes[i] === 'shredded').map(id => [id, SHREDDED])))
+  const destroyed = ids.filter((_, i) => outcomes[i] === 'shredded')
+  await state.put(new Map(destroyed.map(id => [id, SHREDDED])), { erasedBy: requester })
   return outcomes
 }
 

@@ -48,9 +48,9 @@ export function shredRoute(states: PluginStates): HttpRoute {
     body: Request,
     responses: { 200: { description: 'The keys can no longer be used', schema: Result } },
     errors: ['AXONIQ-1302', 'AXONIQ-1400', 'AXONIQ-10003'],
-    async handle({ context, body: { subjects, waitSeconds = 30 } }) {
+    async handle({ context, rights, body: { subjects, waitSeconds = 30 } }) {
       const state = states.open('encryption', context)
-      const outcomes = await shred(state, subjects)
+      const outcomes = await shred(state, subjects, rights.identity.name)
       if (outcomes.every(outcome => outcome === 'unknown')) return { json: { outcomes, unfinished: [] } }
       // Also if all were shredded before, because that request may have failed at this step.
       const unfinished = await state.purge(1000 * waitSeconds).catch((error: unknown) => {

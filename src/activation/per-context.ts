@@ -80,8 +80,14 @@ export interface PluginState {
   get(keys: readonly string[], options?: { readonly linearizable?: boolean }): Promise<(string | undefined)[]>
   /** Atomically sets the keys that have no value yet, and returns the value that each key then has. */
   putIfAbsent(entries: ReadonlyMap<string, string>): Promise<Map<string, string>>
-  /** Atomically sets the keys. An undefined value deletes its key. */
-  put(entries: ReadonlyMap<string, string | undefined>): Promise<void>
+  /**
+   * Atomically sets the keys. An undefined value deletes its key. If that makes stored events unreadable, pass the caller's name as
+   * `erasedBy`, and call `purge` afterwards. The change is then listed by `myelin erasures`.
+   */
+  put(
+    entries: ReadonlyMap<string, string | undefined>,
+    options?: { readonly erasedBy?: string }
+  ): Promise<void>
   /**
    * Erases overwritten and deleted values from the disks of all replicas, by compacting the context. Resolves with the members that have not
    * finished after `timeoutMs`; they continue in the background. Backups are not changed.

@@ -56,12 +56,16 @@ export class ReplicatedStates implements PluginStates, NodeService {
   }
 
   open(plugin: string, context: string): PluginState {
-    const change = async (entries: ReadonlyMap<string, string | undefined>, ifAbsent: boolean) => {
+    const change = async (
+      entries: ReadonlyMap<string, string | undefined>,
+      ifAbsent: boolean,
+      erasedBy?: string
+    ) => {
       checkEntries(entries)
       const listed = [...entries].map(([key, value]) => [key, value ?? null] as const)
       return listed.length === 0
         ? []
-        : this.#calls.writeOnLeader(CHANGE, { context, plugin, entries: listed, ifAbsent })
+        : this.#calls.writeOnLeader(CHANGE, { context, plugin, entries: listed, ifAbsent, erasedBy })
     }
     return {
       get: async (keys, { linearizable = false } = {}) => {
@@ -77,7 +81,7 @@ export class ReplicatedStates implements PluginStates, NodeService {
         const keys = [...entries.keys()]
         return new Map((await change(entries, true)).map((value, i) => [keys[i]!, value!]))
       },
-      put: async entries => void (await change(entries, false)),
+      put: async (entries, { erasedBy } = {}) => void (await change(entries, false, erasedBy)),
       purge: timeoutMs => this.#purge(context, timeoutMs)
     }
   }

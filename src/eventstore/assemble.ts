@@ -33,7 +33,7 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
     configureFeature(retention, { transformations, dcb }),
     configureFeature(keyedSnapshots, { dcb }),
-    configureFeature(plugins, {})
+    configureFeature(plugins, { transformations })
   ]
 }
 

@@ -5,7 +5,13 @@ export {
   checkTransactionSize,
   tooManyEventsError
 } from './core/append/append-limits.js'
-export { asDcbEvent, inStoredEvent, STORED_EVENT } from './core/append/stored-event.js'
+export {
+  asClassicEvent,
+  asDcbEvent,
+  inStoredEvent,
+  isTagged,
+  STORED_EVENT
+} from './core/append/stored-event.js'
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
@@ -53,6 +59,7 @@ export {
   type StreamOptions
 } from './features/streams/stream-options.js'
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
+export { ERASURE_FEATURE_VERSION, type Erasure } from './features/transformations/erasure.js'
 export {
   type ChangeRequest,
   type TransformationProgress,

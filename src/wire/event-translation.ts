@@ -42,7 +42,7 @@ export interface AggregateKey {
 }
 
 /** Converts a classic `Event` (event.proto) to a DCB `Event` (dcb.proto). Metadata values become strings; null values are omitted. */
-export function toDcbEvent(event: Buffer): Buffer {
+export function toDcbEvent(event: Buffer, { keepsEmptyVersion = false } = {}): Buffer {
   const fields = new LastFields(event)
   const payload = new LastFields(fields.message(ClassicTag.payload))
   const revision = payload.bytes(PayloadTag.revision)
@@ -50,7 +50,7 @@ export function toDcbEvent(event: Buffer): Buffer {
   writer.field(DcbTag.id, fields.bytes(ClassicTag.id))
   writer.head(DcbTag.timestamp, fields.int64(ClassicTag.timestamp))
   writer.field(DcbTag.name, payload.bytes(PayloadTag.type))
-  writer.field(DcbTag.version, revision.length > 0 ? revision : DEFAULT_VERSION)
+  writer.field(DcbTag.version, revision.length > 0 || keepsEmptyVersion ? revision : DEFAULT_VERSION)
   writer.field(DcbTag.payload, payload.bytes(PayloadTag.data))
   if (fields.has(ClassicTag.metaData)) writeMetaDataAsText(event, writer)
   return writer.finish()

@@ -1,8 +1,11 @@
 import {
+  asClassicEvent,
   type ChangeRequest,
   type ContextStore,
   checkDeliverableSize,
   type EventStore,
+  inStoredEvent,
+  isTagged,
   transformationFeature
 } from '../../../src/eventstore/index.js'
 import {
@@ -44,6 +47,7 @@ const decodeTransformRequest = requestDecoder('event.TransformRequest', Transfor
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 /** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
 const Field = { replaceEvent: 3, event: 2 } as const
+const TAGGED_REPLACEMENT = inStoredEvent(WRITTEN.taggedReplacement)
 
 interface TransformationOptions extends Omit<EventServiceOptions, 'limits'> {
   readonly isEnabled: boolean
@@ -141,27 +145,37 @@ function readRequest(message: Buffer, messageBytesMax: number): ChangeRequest {
       `Request ${sequence} of the transformation contains no change. Set either "delete_event" or "replace_event" with an event`
     )
   checkDeliverableSize('classicEvent', received, messageBytesMax)
-  return { id, sequence, token: request.value.token, replacement: received }
+  return { id, sequence, token: request.value.token, replacement: received, messageBytesMax }
 }
 
 /**
  * Stores a prefix of the requests, and returns its length. Replacement events pass through the same hooks as appended ones. If there are
  * any, the prefix is a single request, because each event must be intercepted once and a longer prefix might be stored only in part.
  */
-function storeChanges(
+async function storeChanges(
   store: ContextStore,
   requests: readonly ChangeRequest[],
   call: ServerCall,
   { interception, messageBytesMax }: TransformationOptions
 ): Promise<number> {
-  const taken = interception.applies(call.context, 'write') ? requests.slice(0, 1) : requests
-  const received = taken.flatMap(({ replacement }) => replacement ?? [])
-  return interception.write(call, WRITTEN.replacement, received, (replacements, key) => {
-    if (replacements === received) return store.feature(transformationFeature).change(taken, key)
-    const [replacement] = replacements
+  const transformations = store.feature(transformationFeature)
+  if (!interception.applies(call.context, 'write'))
+    return interception.write(call, WRITTEN.replacement, [], (_, key) =>
+      transformations.change(requests, key)
+    )
+  const request = requests[0]!
+  const change = (replacement: Buffer | undefined, key: string) => {
     if (replacement !== undefined) checkDeliverableSize('classicEvent', replacement, messageBytesMax)
-    return store.feature(transformationFeature).change([{ ...taken[0]!, replacement }], key)
-  })
+    return transformations.change([{ ...request, replacement }], key)
+  }
+  // Hooks must see a tagged event as they did when it was appended, for example to find its data subject among the tags.
+  const stored = await transformations.preview(request)
+  if (isTagged(stored))
+    return interception.write(call, TAGGED_REPLACEMENT, [stored], ([edited], key) =>
+      change(asClassicEvent(edited!, request.token), key)
+    )
+  const received = request.replacement === undefined ? [] : [request.replacement]
+  return interception.write(call, WRITTEN.replacement, received, ([edited], key) => change(edited, key))
 }
 
 /** The call is paused when the queue reaches one of these limits. Flow control then applies backpressure to the client. */

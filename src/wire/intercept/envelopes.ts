@@ -69,6 +69,7 @@ export const WRITTEN = {
   scheduled: received('scheduled'),
   replacement: received('replacement'),
   taggedEvent: inTaggedEvent({ ...receivedDcb('event'), hasFixedType: true }),
+  taggedReplacement: inTaggedEvent({ ...receivedDcb('replacement'), hasFixedType: true }),
   dcbScheduled: at({ ...receivedDcb('scheduled'), hasFixedType: true }),
   dcbSnapshot: at({ ...DCB_SNAPSHOT, schema: messageSchema('event.dcb.Snapshot') })
 } satisfies Record<string, Envelope>

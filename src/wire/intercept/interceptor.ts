@@ -72,7 +72,7 @@ export type ReadonlyMessage<Message> = Omit<Message, 'setMetaData' | 'setPayload
 export type EventKind = 'event' | 'snapshot' | 'scheduled' | 'replacement'
 
 export interface InterceptedEvent extends InterceptedMessage<EventKind, InterceptedEventHead> {
-  /** The tags of an event that is being appended through the DCB API. Otherwise empty. */
+  /** The tags of an event that is being appended through the DCB API, or that replaces such an event. Otherwise empty. */
   readonly tags: readonly { readonly key: string; readonly value: string }[]
 }
 

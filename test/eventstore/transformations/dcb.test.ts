@@ -1,8 +1,10 @@
 import t from 'tap'
 import { asClassicEvent } from '../../../src/eventstore/core/append/stored-event.js'
 import { readEventAt } from '../../../src/eventstore/features/dcb/index/match-reader.js'
-import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
+import { aggregateFeature, dcbFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { Event } from '../../../src/wire/generated/event.js'
+import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { append, dcbDisk, source, untilIndexIdle } from '../dcb/dcb-fixture.js'
 import { event } from '../store-fixture.js'
@@ -68,8 +70,60 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   await pollUntil(() => !fs.paths.some(path => path.includes('/tags/')))
   t.equal(second.store.state.stateOf(dcbFeature).index.version, 1)
   await check(second, 'with the new index')
-  await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)
+  await t.rejects(
+    collect(second.store, new Map([[COUNT, undefined]])),
+    /appended with tags.*cannot be deleted/
+  )
 })
+
+t.test(
+  'a tagged event gets new content, but keeps its name and tags, and the index is not rebuilt',
+  async t => {
+    const options = dcbDisk()
+    const first = await openMember(options)
+    const { store } = first
+    await append(store, [{ id: 'joined', name: 'Joined', tags: ['customer=7', 'shop=1'] }])
+    await store.feature(dcbFeature).tags.add(tagsRequest(0, ['added=1']))
+    const original = decodeMessage(Event, asClassicEvent(await readEventAt(store.state.segments, 0), 0))
+    const replace = (changes: Partial<Event>) =>
+      new Map([[0, encodeMessage(Event, { ...original, ...changes })]])
+    const payload = { ...original.payload!, data: Buffer.from('{"email":""}') }
+    const metaData = { attempt: { data: { $case: 'numberValue', value: 2 } } } as const
+    await transform(store, replace({ payload, metaData, aggregateIdentifier: 'ignored' }))
+
+    const check = async ({ store }: Member, when: string) => {
+      const stored = await readEventAt(store.state.segments, 0)
+      t.strictSame(
+        decodeMessage(Event, asClassicEvent(stored, 0)),
+        { ...original, payload, metaData: { attempt: { data: { $case: 'textValue', value: '2' } } } },
+        when
+      )
+      const criteria = [{ tags: ['customer=7', 'shop=1', 'added=1'], names: ['Joined'] }]
+      t.same(await source(store, { from: 0, criteria }), ['joined'])
+      const { current, next } = store.state.stateOf(dcbFeature).indexes
+      t.same([current.version, current.staleNamesBefore, next], [0, 0, undefined])
+    }
+    await check(first, 'after the transformation')
+    await first.close()
+    const second = await openMember(options)
+    await check(second, 'after a restart')
+
+    const transformations = second.store.feature(transformationFeature)
+    const id = await transformations.start('')
+    for (const [changes, field] of [
+      [{ payload: { ...payload, type: 'Left' } }, 'payload type'],
+      [{ messageIdentifier: 'other' }, 'identifier'],
+      [{ timestamp: 5 }, 'timestamp']
+    ] as const)
+      await t.rejects(
+        transformations.change([{ id, sequence: 0, token: 0, replacement: replace(changes).get(0) }]),
+        new RegExp(`has the ${field} .* cannot change this field`)
+      )
+    t.match(await transformations.erasures(Number.MAX_SAFE_INTEGER, 10), [
+      { number: 1, count: 1, compaction: 1 }
+    ])
+  }
+)
 
 t.test('an append whose check missed a transformed event is rejected by apply and checked again', async t => {
   const { store, sequencer } = await openMember(dcbDisk())

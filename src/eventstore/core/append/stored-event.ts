@@ -69,7 +69,7 @@ export function withoutTags(stored: Buffer): Buffer {
 }
 
 /** Returns a copy of a tagged event with the same tags, but a different `Event` of dcb.proto. */
-function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
+export function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
   return encodeTaggedEvent(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
 }
 

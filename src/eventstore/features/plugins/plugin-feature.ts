@@ -7,6 +7,7 @@ import {
   PluginEntry,
   PluginFeatureState,
   PluginKeyKind,
+  type PluginStateDeps,
   type SavedPlugins,
   type ValueChange
 } from './plugin-state.js'
@@ -69,7 +70,8 @@ export const pluginFeature = defineFeature({
   // Compacting these keys is what erases an overwritten encryption key.
   eventKeyKinds: [PluginKeyKind.value],
   featureVersion: PLUGIN_FEATURE_VERSION,
-  open: (context, saved: SavedPlugins | undefined) => new PluginFeatureState(context, saved),
+  open: (context, saved: SavedPlugins | undefined, deps: PluginStateDeps) =>
+    new PluginFeatureState(context, saved, deps),
   serve: (store, state) => new PluginApi(store, state),
   async recover({ remaining }, saved) {
     let hasPlugins = saved !== undefined

@@ -27,6 +27,19 @@ export interface ValueChange {
   readonly entries: readonly (readonly [key: string, value: string | null])[]
   /** If set, the keys that have a value keep it. */
   readonly ifAbsent: boolean
+  /** Set if the change destroys keys, to the name of whoever requested that. It is then recorded as an erasure. */
+  readonly erasedBy?: string | undefined
+}
+
+export interface PluginStateDeps {
+  readonly transformations: {
+    recordErasure(erasure: {
+      atMs: number
+      requester: string
+      source: { plugin: string }
+      count: number
+    }): void
+  }
 }
 
 export interface SavedPlugins extends ContextPlugins {
@@ -40,7 +53,8 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
 
   constructor(
     private readonly context: StateServices,
-    private saved: SavedPlugins | undefined
+    private saved: SavedPlugins | undefined,
+    private readonly deps: PluginStateDeps
   ) {
     if (saved !== undefined) this.#use(saved)
   }
@@ -63,8 +77,8 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
   }
 
   /** Returns the values that the keys of a `ValueChange` have afterwards. */
-  apply({ kind }: EntryHeader, { data }: CommittedEntry): (string | null)[] | undefined {
-    if (kind === PluginEntry.changeValues) return this.#change(decode(data))
+  apply({ kind, storedAtMs }: EntryHeader, { data }: CommittedEntry): (string | null)[] | undefined {
+    if (kind === PluginEntry.changeValues) return this.#change(decode(data), storedAtMs)
     const { revision, records } = decode<ContextPlugins>(data)
     if (revision <= this.plugins.revision) return undefined
 
@@ -84,9 +98,11 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     options.onPluginsChanged?.(options, saved)
   }
 
-  #change({ plugin, entries }: ValueChange): (string | null)[] {
+  #change({ plugin, entries, erasedBy: requester }: ValueChange, atMs: number): (string | null)[] {
     const current = this.#current ?? assert.fail('prepare() must be called before apply()')
     this.#current = undefined
+    if (requester !== undefined)
+      this.deps.transformations.recordErasure({ atMs, requester, source: { plugin }, count: entries.length })
     const { overlay } = this.context
     const bucket = this.#bucket(plugin)
     return entries.map(([key, value], i) => {

@@ -12,6 +12,7 @@ import { recoverSchedules } from './schedule-recovery.js'
 import {
   encodeScheduleBody,
   type ScheduleBody,
+  type ScheduledEvent,
   ScheduleEntry,
   ScheduleKeyKind,
   ScheduleState,
@@ -21,6 +22,7 @@ import { SchedulePublisher } from './scheduler.js'
 
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
+const UPDATE_FEATURE_VERSION = 7
 const DCB_EVENT = messageSchema('event.dcb.Event')
 
 export interface ScheduleDeps {
@@ -76,6 +78,21 @@ export class ScheduleApi {
     return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 
+  /**
+   * Replaces the event of a pending or failed schedule, which keeps its token and due time. `event` is in stored form. Resolves with false
+   * if the schedule has been published, cancelled or rescheduled. Rejects with AXONIQ-2311 until all members support this.
+   */
+  async update(token: string, event: Buffer, interceptedBy?: string): Promise<boolean> {
+    await this.store.requireFeatureVersion(UPDATE_FEATURE_VERSION, 'Changing a scheduled event')
+    const body = encodeScheduleBody({ token: '', replaces: token, dueMs: 0, event })
+    return (await this.#propose(ScheduleEntry.update, body, interceptedBy)) === true
+  }
+
+  /** Returns up to `limit` pending or failed schedules whose tokens sort after `after`, without a read barrier. */
+  page(after: string, limit: number): Promise<ScheduledEvent[]> {
+    return this.state.read(({ stored }) => stored.page(after, limit))
+  }
+
   /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
   async cancel(token: string): Promise<void> {
     if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, [Buffer.from(token)])
@@ -115,9 +132,10 @@ export class ScheduleApi {
 export const scheduleFeature = defineFeature({
   name: 'schedules',
   entryKinds: ScheduleEntry,
-  interceptedKinds: [ScheduleEntry.schedule],
+  interceptedKinds: [ScheduleEntry.schedule, ScheduleEntry.update],
   keyKinds: ScheduleKeyKind,
   eventKeyKinds: [ScheduleKeyKind.schedule],
+  featureVersion: UPDATE_FEATURE_VERSION,
   initial: 0,
   open: (context, count: number, deps: ScheduleStateDeps) => new ScheduleState(context, count, deps),
   serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),

@@ -41,6 +41,10 @@ async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
     const schedule = decodeScheduleBody(body)
     await schedules.prepare(schedule.replaces)
     schedules.replace(schedule, kind === ScheduleEntry.move)
+  } else if (kind === ScheduleEntry.update) {
+    const schedule = decodeScheduleBody(body)
+    await schedules.prepare(schedule.replaces)
+    schedules.update(schedule)
   } else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
     await remove(schedules, body.toString())
 }

@@ -20,7 +20,9 @@ export const ScheduleEntry = {
   /** Body: the schedule token, in UTF-8. The publication time is the entry's `storedAtMs`. */
   fire: 5,
   /** Like `schedule`, but reuses the event of the schedule that it replaces. Used only in DCB contexts. */
-  move: 13
+  move: 13,
+  /** Like `schedule`, but only replaces the event of the pending or failed schedule in `replaces`, which keeps its token and due time. */
+  update: 15
 } as const
 
 export interface ScheduleBody {
@@ -31,7 +33,7 @@ export interface ScheduleBody {
   readonly event: Buffer
 }
 
-/** Encodes the body of a `schedule` or `move` entry: `token` and `replaces` (each with a `u16` length), `f64 dueMs`, and the event. */
+/** Encodes the body of a `schedule`, `move` or `update` entry: `token` and `replaces` (each with a `u16` length), `f64 dueMs`, and the event. */
 export function encodeScheduleBody(body: ScheduleBody): Buffer[] {
   const due = Buffer.allocUnsafe(8)
   due.writeDoubleBE(body.dueMs, 0)
@@ -85,15 +87,16 @@ export class ScheduleState implements FeatureState<number> {
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     const body = entryBody(data)
-    if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move)
-      return this.stored.prepare(decodeScheduleBody(body).replaces)
-    if (kind === ScheduleEntry.cancel) return this.stored.prepare(body.toString())
-    return this.#prepareFire(body.toString())
+    if (kind === ScheduleEntry.fire) return this.#prepareFire(body.toString())
+    return this.stored.prepare(
+      kind === ScheduleEntry.cancel ? body.toString() : decodeScheduleBody(body).replaces
+    )
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
     if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
+    if (kind === ScheduleEntry.update) return this.stored.update(decodeScheduleBody(body))
     if (kind === ScheduleEntry.cancel) return this.stored.remove(body.toString()) !== undefined
     return this.#fire(entry, storedAtMs, body.toString())
   }
@@ -174,9 +177,7 @@ export class ScheduleStore {
 
   /** Returns a prepared schedule, or undefined if it is no longer pending. */
   find(token: string): ScheduledEvent | undefined {
-    const value = this.context.overlay.peek(this.#bucket(), Buffer.from(token, 'utf8'))
-    const found =
-      value === undefined ? this.#loaded.get(token) : value === null ? undefined : decode(token, value)
+    const found = this.#findAny(token)
     return found?.failure === '' ? found : undefined
   }
 
@@ -209,6 +210,14 @@ export class ScheduleStore {
     return toStore !== undefined
   }
 
+  /** Replaces the event of a prepared schedule, whether it is pending or has failed. Returns false if there is no such schedule. */
+  update({ replaces: token, event }: ScheduleBody): boolean {
+    const found = this.#findAny(token)
+    if (found !== undefined)
+      this.context.overlay.put(this.#bucket(), Buffer.from(token, 'utf8'), encode({ ...found, event }))
+    return found !== undefined
+  }
+
   fail(scheduled: ScheduledEvent, failure: string): void {
     this.remove(scheduled.token)
     this.put({ ...scheduled, failure })
@@ -219,6 +228,17 @@ export class ScheduleStore {
     const range = { lt: encodeSortable(Math.max(0, untilMs)), limit }
     const items = await this.context.overlay.range(this.#dueBucket(), range)
     return items.map(item => ({ dueMs: decodeSortable(item.suffix), token: item.suffix.toString('utf8', 8) }))
+  }
+
+  /** Returns up to `limit` pending or failed schedules whose tokens sort after `after`, in that order. */
+  async page(after: string, limit: number): Promise<ScheduledEvent[]> {
+    const items = await this.context.overlay.range(this.#bucket(), { gte: Buffer.from(`${after}\0`), limit })
+    return items.map(({ suffix, value }) => decode(suffix.toString(), value))
+  }
+
+  #findAny(token: string): ScheduledEvent | undefined {
+    const value = this.context.overlay.peek(this.#bucket(), Buffer.from(token, 'utf8'))
+    return value === undefined ? this.#loaded.get(token) : value === null ? undefined : decode(token, value)
   }
 
   async #load(token: string): Promise<void> {

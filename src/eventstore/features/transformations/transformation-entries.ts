@@ -23,6 +23,7 @@ export type TransformationStep =
       readonly kind: 'change'
       readonly tokens: readonly number[]
       readonly extent: ChangeBounds
+      readonly keepsNames?: boolean
     })
   | (RequestPrecondition & { readonly kind: 'cancel' })
   | (RequestPrecondition & { readonly kind: 'apply'; readonly requester: string })

@@ -1,4 +1,6 @@
 import { sleep, type Throttle, token } from '../../../kernel/index.js'
+import { checkDeliverableSize } from '../../core/append/append-limits.js'
+import { isTagged } from '../../core/append/stored-event.js'
 import {
   type ApiServices,
   defineFeature,
@@ -9,6 +11,7 @@ import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import { checkSpaceToApply } from './disk-space.js'
+import { ERASURE_FEATURE_VERSION, type Erasure } from './erasure.js'
 import { type CheckedChange, prepareChange } from './event-change.js'
 import { removeTemporaryFile } from './segment-rewrite.js'
 import {
@@ -34,6 +37,8 @@ export interface ChangeRequest {
   readonly token: number
   /** An encoded `Event`, or undefined to delete the event. */
   readonly replacement: Buffer | undefined
+  /** The size limit of messages to readers. A tagged event must meet it together with its tags. */
+  readonly messageBytesMax?: number
 }
 
 /** A live view of a context's transformations. It follows the log until a state transfer replaces the state. */
@@ -86,6 +91,11 @@ export class TransformationApi {
     return this.state.read(state => state.list(LIST_PAGE_SIZE))
   }
 
+  /** Returns up to `limit` erasures whose number is below `before`, newest first, without a read barrier. */
+  erasures(before: number, limit: number): Promise<Erasure[]> {
+    return this.state.read(({ stored }) => stored.erasuresBefore(before, limit))
+  }
+
   /**
    * Returns whether this replica has the newest transformation of another store's checkpoint, and therefore all earlier ones too. If not,
    * the same segment version may stand for different changes, as it does after an older backup has been restored.
@@ -114,6 +124,12 @@ export class TransformationApi {
     return id
   }
 
+  /** Returns the event that a request would leave, in stored form, without storing anything. Throws if the request is invalid. */
+  async preview(request: ChangeRequest): Promise<Buffer> {
+    await this.store.caughtUp()
+    return (await this.state.read(({ context }) => prepareChanges(context, [request])))[0]!.event
+  }
+
   /** Stores a non-empty prefix of the requests and returns its length. Throws if the first request is rejected. */
   async change(requests: readonly ChangeRequest[], interceptedBy?: string): Promise<number> {
     const { id, sequence } = requests[0]!
@@ -126,12 +142,15 @@ export class TransformationApi {
     const changes = await this.state.read(({ context }) =>
       prepareChanges(context, requests.slice(0, ENTRY_CHANGES_MAX))
     )
+    if (changes.some(({ event }) => isTagged(event)))
+      await this.store.requireFeatureVersion(ERASURE_FEATURE_VERSION, 'Replacing tagged events')
+    const keepsNames = changes.every(change => change.keepsName)
     const tokens = changes.map(({ token }) => token)
     const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
     const events = changes.map(({ event }) => event)
     await proposeStep(
       this.store,
-      { kind: 'change', ...expected, tokens, extent: bounds },
+      { kind: 'change', ...expected, tokens, extent: bounds, keepsNames },
       { events, interceptedBy }
     )
     this.#throttle.charge(clock.monotonicMs() - startedMs)
@@ -183,10 +202,12 @@ async function prepareChanges(
   const first = requests[0]!
   const changes: CheckedChange[] = []
   let bytes = 0
-  for (const { id, sequence, token, replacement } of requests) {
+  for (const { id, sequence, token, replacement, messageBytesMax = Infinity } of requests) {
     if (id !== first.id || sequence !== first.sequence + changes.length || bytes >= ENTRY_BYTES_MAX) break
     try {
-      changes.push(prepareChange(token, await storedEvent(context, token), replacement))
+      const change = prepareChange(token, await storedEvent(context, token), replacement)
+      if (isTagged(change.event)) checkDeliverableSize('taggedEvent', change.event, messageBytesMax)
+      changes.push(change)
     } catch (error) {
       if (changes.length === 0) throw error
       break
@@ -214,6 +235,7 @@ export const transformationFeature = defineFeature({
   interceptedKinds: [TransformationEntry.step],
   keyKinds: TransformationKeyKind,
   eventKeyKinds: [TransformationKeyKind.transformation],
+  featureVersion: ERASURE_FEATURE_VERSION,
   async open(context, saved: SavedTransformations | undefined, deps: TransformationStateDeps) {
     const state = new TransformationState(context, saved, deps)
     if (saved !== undefined) await removeTemporaryFile(context.options)

@@ -3,6 +3,7 @@ import type { ServerError } from '../../../wire/index.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
 import { TransformationBacklog } from './backlog.js'
+import { ERASURE_FEATURE_VERSION, type Erasure } from './erasure.js'
 import {
   type ChangeBounds,
   checkNoTransformationInProgress,
@@ -26,6 +27,10 @@ export interface SavedTransformations {
   readonly compactions: number
   /** The `number` of the newest transformation at the time of the last accepted `Compact` request. */
   readonly compactedThrough?: number | undefined
+  /** The number of recorded erasures. */
+  readonly erasures?: number
+  /** The number of applied transformations that are known to have renamed no event. */
+  readonly keptNames?: number
 }
 
 const UNUSED: SavedTransformations = { version: 0, extent: NO_CHANGE_BOUNDS, compactions: 0 }
@@ -71,6 +76,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   get appliedCount(): number {
     return this.saved.version
+  }
+
+  /** The number of applied transformations that may have renamed events. */
+  get renamingCount(): number {
+    return this.saved.version - (this.saved.keptNames ?? 0)
   }
 
   /** No transformation has changed an event at or after this token. */
@@ -137,10 +147,18 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       const isNew = step.kind === 'start' || step.kind === 'compact'
       const error = isNew ? checkNoTransformationInProgress(newest) : checkPrecondition(newest, step)
       if (error !== undefined) return error
-      this.#applyStep(step, events)
+      this.#applyStep(step, events, storedAtMs)
     }
     this.wake()
     return undefined
+  }
+
+  /** Records an erasure, unless the group may still have members that cannot. Call it during `apply`. */
+  recordErasure(erasure: Omit<Erasure, 'number' | 'compaction'>): void {
+    if (this.context.featureVersion < ERASURE_FEATURE_VERSION) return
+    const { erasures = 0, compactions } = this.saved
+    this.stored.putErasure({ ...erasure, number: erasures + 1, compaction: compactions + 1 })
+    this.saved = { ...this.saved, erasures: erasures + 1 }
   }
 
   save(): SavedTransformations | undefined {
@@ -162,7 +180,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     await this.#worker?.stop()
   }
 
-  #applyStep(step: Exclude<TransformationStep, { kind: 'applied' }>, events: readonly Buffer[]): void {
+  #applyStep(
+    step: Exclude<TransformationStep, { kind: 'applied' }>,
+    events: readonly Buffer[],
+    atMs: number
+  ): void {
     const active = this.saved.newest!
     switch (step.kind) {
       case 'start':
@@ -171,9 +193,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       case 'change': {
         this.stored.putChanges(active, step.tokens, events)
         const extent = mergeChangeBounds(active.extent, step.extent)
+        const { keepsNames, ...others } = active
+        const newest = { ...others, sequence: active.sequence + events.length, extent }
         this.saved = {
           ...this.saved,
-          newest: { ...active, sequence: active.sequence + events.length, extent }
+          newest: keepsNames && step.keepsNames ? { ...newest, keepsNames } : newest
         }
         break
       }
@@ -184,6 +208,12 @@ export class TransformationState implements FeatureState<SavedTransformations | 
         if (active.extent.to > this.context.segments.activeSegment) this.context.sealSegment()
         this.saved = { ...this.saved, extent: mergeChangeBounds(this.saved.extent, active.extent) }
         this.#enter({ ...active, state: 'APPLYING', applyRequester: step.requester })
+        this.recordErasure({
+          atMs,
+          requester: step.requester,
+          source: { transformation: active.id },
+          count: active.sequence + 1
+        })
         break
       case 'compact':
         this.saved = {
@@ -206,12 +236,14 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       version: version + 1,
       applyRequester: '',
       appliedAtMs: -1,
-      extent: NO_CHANGE_BOUNDS
+      extent: NO_CHANGE_BOUNDS,
+      ...(this.context.featureVersion >= ERASURE_FEATURE_VERSION && { keepsNames: true })
     })
   }
 
   #finish(applying: Transformation, appliedAtMs: number): void {
     this.saved = { ...this.saved, version: applying.version }
+    if (applying.keepsNames) this.saved = { ...this.saved, keptNames: (this.saved.keptNames ?? 0) + 1 }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
     this.deps.dcb.eventsTransformed()
   }

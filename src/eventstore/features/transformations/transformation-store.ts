@@ -1,5 +1,6 @@
 import type { StateServices } from '../../core/feature.js'
 import { bucketForContext, decodeSortable, encodeSortable, writeKey } from '../../core/state/keys.js'
+import type { Erasure } from './erasure.js'
 import type { Transformation } from './transformation.js'
 
 /** The state store key kind for transformations. The byte after the key space selects a `Section`. */
@@ -11,7 +12,9 @@ const Section = {
   /** Suffix: transformation number and token. Value: the replacement event. */
   change: 2,
   /** No suffix. Value: a marker for the last compaction that this replica has finished. */
-  erased: 3
+  erased: 3,
+  /** Suffix: erasure number. Value: the `Erasure`, as JSON. */
+  erasure: 4
 } as const
 
 /** The replacement for one stored event. */
@@ -38,15 +41,21 @@ export class TransformationStore {
   constructor(private readonly context: Pick<StateServices, 'options' | 'overlay' | 'keySpace'>) {}
 
   putFinished(ended: Transformation): void {
-    const value = Buffer.from(JSON.stringify(ended))
-    this.context.overlay.put(this.#bucket(Section.ended), encodeSortable(ended.number), value)
+    this.#putRecord(Section.ended, ended)
   }
 
   /** Returns up to `limit` transformations whose number is below `number`, newest first. */
-  async before(number: number, limit: number): Promise<Transformation[]> {
-    const range = { lt: encodeSortable(number), reverse: true, limit }
-    const items = await this.context.overlay.range(this.#bucket(Section.ended), range)
-    return items.map(({ value }) => JSON.parse(value.toString('utf8')) as Transformation)
+  before(number: number, limit: number): Promise<Transformation[]> {
+    return this.#recordsBefore(Section.ended, number, limit)
+  }
+
+  putErasure(erasure: Erasure): void {
+    this.#putRecord(Section.erasure, erasure)
+  }
+
+  /** Returns up to `limit` erasures whose number is below `number`, newest first. */
+  erasuresBefore(number: number, limit: number): Promise<Erasure[]> {
+    return this.#recordsBefore(Section.erasure, number, limit)
   }
 
   putChanges({ number }: Transformation, tokens: readonly number[], events: readonly Buffer[]): void {
@@ -86,6 +95,17 @@ export class TransformationStore {
   putErased(compaction: number): Promise<void> {
     const { store } = this.context.options
     return writeKey(store, this.#bucket(Section.erased), this.#erasureMarker(compaction), { sync: true })
+  }
+
+  #putRecord(section: number, record: { readonly number: number }): void {
+    const value = Buffer.from(JSON.stringify(record))
+    this.context.overlay.put(this.#bucket(section), encodeSortable(record.number), value)
+  }
+
+  async #recordsBefore<Item>(section: number, number: number, limit: number): Promise<Item[]> {
+    const range = { lt: encodeSortable(number), reverse: true, limit }
+    const items = await this.context.overlay.range(this.#bucket(section), range)
+    return items.map(({ value }) => JSON.parse(value.toString('utf8')) as Item)
   }
 
   /** The marker includes the journal ID. A state transfer copies the sender's marker, which must not be mistaken for this node's own. */

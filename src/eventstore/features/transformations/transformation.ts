@@ -16,6 +16,8 @@ export interface Transformation {
   readonly appliedAtMs: number
   /** The bounds of the changes. The name `extent` is fixed by the stored format and has nothing to do with segment extents. */
   readonly extent: ChangeBounds
+  /** Set if no change renames its event. The tag index then stays valid. */
+  readonly keepsNames?: boolean
 }
 
 /** Upper bounds on the effects of a set of changes. */

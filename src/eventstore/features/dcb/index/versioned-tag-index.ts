@@ -5,14 +5,15 @@ import { TagIndex } from './tag-index.js'
 
 /** What the tag index needs to know about transformations. */
 export interface AppliedTransformations {
-  readonly appliedCount: number
+  /** The number of applied transformations that may have renamed events. */
+  readonly renamingCount: number
   /** No transformation has changed an event at or after this token. */
   readonly transformedBefore: number
 }
 
 /**
- * Rebuilds the tag index after each applied transformation, because a transformation may change the names of events. Tags never change this
- * way, so the old index still serves lookups by tag until the new index has caught up. Meanwhile, searches read names from the events.
+ * Rebuilds the tag index after each applied transformation that has changed the names of events. Tags never change this way, so the old
+ * index still serves lookups by tag until the new index has caught up. Meanwhile, searches read names from the events.
  */
 export class VersionedTagIndex {
   /** The index that searches use. */
@@ -65,7 +66,7 @@ export class VersionedTagIndex {
   }
 
   get #desiredVersion(): number {
-    return this.transformations.appliedCount
+    return this.transformations.renamingCount
   }
 
   #create(version: number): TagIndex {
