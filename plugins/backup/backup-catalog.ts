@@ -4,7 +4,7 @@ import { reasonOf, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { hasSymbolicLink, readChunks } from './files.js'
 import { describeGaps } from './gaps.js'
-import { contextFiles, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from './manifest.js'
+import { contextFiles, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest, originalGaps } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { openBackup } from './verify.js'
 
@@ -103,10 +103,11 @@ export class BackupCatalog {
 
 function summarise(manifest: Manifest): Summary {
   const { node, takenAtMs, version, contexts } = manifest
-  const { gaps } = manifest
+  const gaps = originalGaps(manifest)
   return {
     state: gaps.length === 0 ? 'current' : 'stale',
     ...(gaps.length > 0 && { problem: describeGaps(gaps).join(' ') }),
+    ...(manifest.removedContexts && { state: 'reduced', removedContexts: manifest.removedContexts }),
     node,
     takenAtMs,
     version,

@@ -53,9 +53,11 @@ export function backupRoutes(
       summary: "List the backups on this node's disk",
       details: 'Reads only the manifests. `myelin backup verify` checks the other files.',
       responses: { 200: { description: 'The backups in the backup location', schema: BackupList } },
-      handle: async () => ({
-        json: { node: backups.node, ...(await catalog.list()), schedule: schedule?.status }
-      })
+      async handle() {
+        const list = await catalog.list()
+        const entries = list.backups.map(entry => ({ ...entry, retained: backups.whyRetained(entry.folder) }))
+        return { json: { node: backups.node, ...list, backups: entries, schedule: schedule?.status } }
+      }
     })
   ]
 }

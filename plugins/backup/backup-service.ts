@@ -2,11 +2,17 @@ import { dirname, join } from 'node:path'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { BackupProgress, BackupReport, BackupRequest, BackupStatus } from './backup-status.js'
+import type {
+  BackupProgress,
+  BackupReport,
+  BackupRequest,
+  BackupStatus,
+  RetainedBackup
+} from './backup-status.js'
 import { BackupWriter } from './create/backup-writer.js'
 import { type Backup, readIncompleteOwner } from './create/earlier-backups.js'
 import { currentOwner, type NodeStateOptions, pinNodeState } from './create/node-state.js'
-import { type PruneResult, prune } from './create/prune.js'
+import { describeRetained, type PruneResult, prune } from './create/prune.js'
 import { resolveTargetDirectory } from './create/target-directory.js'
 import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
 import { replaceFile, type ThrottleHook } from './files.js'
@@ -31,7 +37,7 @@ export interface BackupRun {
 
 type RunRequest = BackupRequest & { readonly isVerified?: boolean }
 
-const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
+const NOTHING_PRUNED: PruneResult = { removed: [], reduced: [], kept: [], warnings: [] }
 
 /** Creates backups of a running node, one at a time, and records the result of the latest backup. */
 export class BackupService {
@@ -40,6 +46,8 @@ export class BackupService {
   #tenantRun: { readonly interrupted: AbortController; readonly done: Promise<BackupReport> } | undefined
   #last: BackupReport | undefined
   #failed: BackupStatus['failed']
+  /** What the latest pruning of each directory has retained. */
+  #retained: readonly RetainedBackup[] = []
 
   constructor(private readonly options: BackupServiceOptions) {}
 
@@ -56,6 +64,13 @@ export class BackupService {
     this.#last = await readFile(this.options.fs, this.options.directories.lastBackupFile)
       .then(parseReport)
       .catch(() => undefined)
+    this.#retained = this.#last?.kept ?? []
+  }
+
+  /** Explains why pruning has retained a backup. After a restart, this is known at first only for the directory of the last backup. */
+  whyRetained(folder: string): string | undefined {
+    const retained = this.#retained.find(backup => backup.folder === folder)
+    return retained && describeRetained(retained)
   }
 
   /**
@@ -156,7 +171,6 @@ export class BackupService {
       const fields = { ...progress, removed: report.removed }
       if (report.current) log.info(fields, 'backup completed')
       else log.warn(fields, 'backup was written, but is not current')
-      for (const warning of report.warnings) log.warn({ folder }, warning)
       return report
     } catch (error) {
       const reason = this.#stopped.signal.aborted ? 'The node is shutting down' : reasonOf(error)
@@ -186,7 +200,11 @@ export class BackupService {
       progress
     })
     const manifest = await writer.write().finally(() => state.pinned.close())
-    const { removed, kept, warnings } = await this.#prune({ directory: folder, manifest }, request, pause)
+    const pruned = await this.#prune({ directory: folder, manifest }, request, pause)
+    const warnings = [...manifest.warnings, ...pruned.warnings]
+    for (const fields of pruned.reduced ?? [])
+      options.log.info(fields, 'removed contexts from an older backup')
+    for (const warning of warnings) options.log.warn({ folder }, warning)
     const { gaps } = manifest
     const current = gaps.length === 0
     const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
@@ -201,9 +219,8 @@ export class BackupService {
         group,
         lastToken: checkpoint.segments.nextToken - 1
       })),
-      removed,
-      kept,
-      warnings: [...manifest.warnings, ...warnings]
+      ...pruned,
+      warnings
     }
   }
 
@@ -213,11 +230,16 @@ export class BackupService {
     { keep, pruneExpired }: BackupRequest,
     pause: ThrottleHook
   ): Promise<PruneResult> {
+    this.#retained = this.#retained.filter(({ folder }) => folder !== created.directory)
     if (keep === undefined) return NOTHING_PRUNED
-    return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
-      ...NOTHING_PRUNED,
-      warnings: [`Failed to remove older backups: ${reasonOf(error)}`]
-    }))
+    try {
+      const result = await prune(this.options.fs, created, { keep, pruneExpired }, pause)
+      const elsewhere = this.#retained.filter(({ folder }) => dirname(folder) !== dirname(created.directory))
+      this.#retained = [...elsewhere, ...result.kept]
+      return result
+    } catch (error) {
+      return { ...NOTHING_PRUNED, warnings: [`Failed to remove older backups: ${reasonOf(error)}`] }
+    }
   }
 }
 

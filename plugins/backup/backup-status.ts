@@ -15,7 +15,7 @@ export const BackupRequest = Type.Object(
     keep: Type.Optional(
       Type.Integer({
         description:
-          'Number of backups to retain, including this one. Older backups that hold unique data are retained too. By default, all backups are retained.',
+          'Number of backups to retain, including this one. Of older backups, only the contexts that hold unique data are retained. By default, all backups are retained.',
         minimum: 1
       })
     ),
@@ -54,7 +54,12 @@ const RetainedBackup = Type.Object({
   folder: Directory,
   reasons: Type.Array(Type.String(), {
     description: 'Why the backup was retained, as clauses such as "it is the last backup that was current"'
-  })
+  }),
+  erasedContexts: Type.Optional(
+    Type.Array(ContextName, {
+      description: 'Its contexts in which a later backup shows an erasure, a shred or a transformation'
+    })
+  )
 })
 /** An older backup that pruning did not remove, with the reasons. */
 export type RetainedBackup = Infer<typeof RetainedBackup>
@@ -84,6 +89,11 @@ const BackupReport = Type.Object({
     })
   ),
   removed: Type.Array(Directory, { description: 'Older backups that were removed' }),
+  reduced: Type.Optional(
+    Type.Array(Type.Object({ folder: Directory, contexts: Type.Array(ContextName) }), {
+      description: 'Older backups from which contexts were removed, each with all contexts that it has lost'
+    })
+  ),
   kept: Type.Array(RetainedBackup, {
     description: 'Older backups that were retained beyond the `keep` limit'
   }),

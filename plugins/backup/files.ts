@@ -79,7 +79,7 @@ export async function writeFile(
 }
 
 /** Creates or replaces a small file, atomically and durably. */
-export async function replaceFile(fs: FileSystem, path: string, content: string): Promise<void> {
+export async function replaceFile(fs: FileSystem, path: string, content: Buffer | string): Promise<void> {
   await writeFile(fs, path + TEMPORARY_SUFFIX, [Buffer.from(content)])
   await fs.rename(path + TEMPORARY_SUFFIX, path)
   await fs.syncDirectory(dirname(path))

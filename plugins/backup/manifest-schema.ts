@@ -163,6 +163,7 @@ export const ManifestSchema = Type.Object({
     Type.Object({ context: Text, cause: Type.StringEnum(GAP_CAUSES), detail: Optional(Text) })
   ),
   warnings: Texts,
+  removedContexts: Optional(Texts),
   admin: Type.Object({ position: Position, payload: ClusterMetadata }),
   contexts: Type.Array(
     Type.Object({

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { GroupCheckpoint, PortableCheckpoint } from '../../src/eventstore/index.js'
 import { type FileSystem, readFile, type SegmentSummary } from '../../src/storage/index.js'
-import { sha256Of, sizeOf, writeFile } from './files.js'
+import { replaceFile, sha256Of, sizeOf, writeFile } from './files.js'
 import type { BackupGap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
@@ -32,6 +32,8 @@ export interface Manifest {
   /** The checkpoint of `_admin`: nodes, groups, contexts, applications and users. */
   readonly admin: GroupCheckpoint
   readonly contexts: readonly ContextManifest[]
+  /** The contexts that pruning has removed. Each is also in `gaps`. Absent unless the backup has been reduced. */
+  readonly removedContexts?: readonly string[]
 }
 
 /** The manifest entry for one context. */
@@ -63,11 +65,26 @@ export function contextFiles({ segments, keys }: ContextManifest): BackupFile[] 
   return [...segments, ...keys]
 }
 
+/** Returns the gaps that a backup had when it was taken, for all contexts that pruning has not removed since. */
+export function originalGaps({ gaps, removedContexts = [] }: Manifest): BackupGap[] {
+  return gaps.filter(({ context }) => !removedContexts.includes(context))
+}
+
 /** Writes and fsyncs both copies of the manifest. The caller must fsync the directory. */
 export async function writeManifest(fs: FileSystem, directory: string, manifest: Manifest): Promise<void> {
-  const json = Buffer.from(`${JSON.stringify(manifest, undefined, 1)}\n`)
-  const checksum = Buffer.from(`${sha256Of(json)}\n`)
-  for (const name of MANIFEST_FILES) await writeFile(fs, join(directory, name), [checksum, json])
+  const content = encodeManifest(manifest)
+  for (const name of MANIFEST_FILES) await writeFile(fs, join(directory, name), [content])
+}
+
+/** Replaces each copy of the manifest atomically and durably. The change takes effect with the first copy. */
+export async function replaceManifest(fs: FileSystem, directory: string, manifest: Manifest): Promise<void> {
+  const content = encodeManifest(manifest)
+  for (const name of MANIFEST_FILES) await replaceFile(fs, join(directory, name), content)
+}
+
+function encodeManifest(manifest: Manifest): Buffer {
+  const json = `${JSON.stringify(manifest, undefined, 1)}\n`
+  return Buffer.from(`${sha256Of(json)}\n${json}`)
 }
 
 /** Reads one copy of the manifest, and returns its bytes or a description of the problem. Rejects if it cannot be read. */

@@ -68,16 +68,25 @@ async function readManifests(fs: FileSystem, directory: string): Promise<OpenedB
       else intact.push({ bytes, manifest: await validateManifest(parsed.json, directory) })
     }
   }
-  const [manifest, copy = manifest] = intact.map(file => file.manifest)
+  const [manifest, copy] = intact.map(file => file.manifest)
   if (manifest === undefined)
     throw new Error(
       `${directory} is not a usable backup: ${problems.join(', and ')}. Specify another directory`
     )
-  if (!isDeepStrictEqual(manifest, copy))
+  if (copy !== undefined && !isDeepStrictEqual(manifest, copy) && !isReductionOf(manifest, copy))
     throw new Error(
       `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of the two files out of the directory, then verify the backup again`
     )
   return { manifest, problems }
+}
+
+/** The copies of a manifest differ in this way while pruning reduces the backup, or after it was interrupted. */
+function isReductionOf(manifest: Manifest, copy: Manifest): boolean {
+  return (
+    manifest.owner === copy.owner &&
+    manifest.takenAtMs === copy.takenAtMs &&
+    (manifest.removedContexts?.length ?? 0) > (copy.removedContexts?.length ?? 0)
+  )
 }
 
 /** Like `verifyContextFiles`, but also checks that the files contain the events and keys of a context, so that a node can open them. */

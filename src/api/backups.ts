@@ -6,11 +6,15 @@ import * as Type from './type.js'
 export const BackupEntry = Type.Object({
   name: Type.String({ description: 'Path relative to `location`', examples: ['daily/monday'] }),
   folder: Type.String({ description: 'Absolute path on the node', examples: ['/backups/daily/monday'] }),
-  state: Type.StringEnum(['current', 'stale', 'running', 'incomplete', 'unreadable'], {
+  state: Type.StringEnum(['current', 'stale', 'reduced', 'running', 'incomplete', 'unreadable'], {
     description:
-      'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. The others cannot be restored.'
+      'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. A `reduced` one has only some of its contexts left. The others cannot be restored.'
   }),
   problem: Type.Optional(Type.String({ description: 'Why the backup is stale or unreadable' })),
+  removedContexts: Type.Optional(
+    Type.Array(ContextName, { description: 'The contexts that pruning has removed from a reduced backup' })
+  ),
+  retained: Type.Optional(Type.String({ description: 'Why pruning has retained the backup beyond `keep`' })),
   node: Type.Optional(NodeName),
   takenAtMs: Type.Optional(EpochMs),
   version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['0.4.0'] })),

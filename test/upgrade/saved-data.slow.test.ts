@@ -1,5 +1,11 @@
+import { spawnSync } from 'node:child_process'
+import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { verifyCommand } from '../../plugins/backup/commands/verify-command.js'
+import { reduceBackup, withoutContexts } from '../../plugins/backup/create/reduce.js'
+import { openBackup } from '../../plugins/backup/verify.js'
+import { NodeFileSystem } from '../../src/storage/index.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { EventClient } from '../support/event-client.js'
@@ -10,6 +16,7 @@ import { checkCluster, checkFeatures, featuresOf, propertiesOf, resumeFeatures }
 import {
   LAST_RELEASE,
   NODES,
+  releaseServer,
   reserveSavedAddresses,
   savedAddress,
   unpack,
@@ -68,6 +75,20 @@ t.test(`verifies and restores a backup of release ${LAST_RELEASE}`, async t => {
   await checkFeatures(t, restored, server)
   await resumeFeatures(t, restored, server)
 })
+
+t.test(
+  `a reduced backup of release ${LAST_RELEASE} is intact, but not current, for that release too`,
+  async t => {
+    const fs = new NodeFileSystem()
+    const directory = realpathSync(join(unpack('backup', LAST_RELEASE), 'backup'))
+    const { manifest } = await openBackup(fs, directory)
+    await reduceBackup(fs, { directory, manifest: withoutContexts(manifest, ['default']) })
+    const text = /Pruning removed default from this backup.*\nAll files are intact/
+    t.match(await verifyCommand(directory), { exitCode: 3, text })
+    const command = [join(releaseServer(LAST_RELEASE), 'bin/myelin.cjs'), 'backup', 'verify', directory]
+    t.match(spawnSync(process.execPath, command, { encoding: 'utf8' }), { status: 3, stdout: text })
+  }
+)
 
 async function checkCredentials(t: Test, server: ServerProcess): Promise<void> {
   const { token, revokedToken, user, password } = CREDENTIALS

@@ -46,12 +46,13 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
 }
 
 function describeReport(report: BackupReport): string[] {
-  const { gaps } = report
+  const { gaps, reduced = [] } = report
   return [
     `The backup in ${report.folder} ${gaps.length === 0 ? 'is complete' : 'was written, but is NOT CURRENT'}: ${describeBytes(report)}`,
     ...report.contexts.map(({ name, lastToken }) => describeContext(name, lastToken, gaps)),
     ...gaps.filter(isContextMissing).map(({ context }) => `  ${context}: missing`),
-    ...report.removed.map(folder => `Removed the older backup ${folder}`)
+    ...report.removed.map(folder => `Removed the older backup ${folder}`),
+    ...reduced.map(({ folder, contexts }) => `Removed ${contexts.join(', ')} from the older backup ${folder}`)
   ]
 }
 

@@ -20,7 +20,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         {
           flags: '--keep <count>',
           description:
-            "after the backup, retain only this many of the node's backups in the parent directory; backups with unique data are never removed"
+            "after the backup, retain only this many of the node's backups in the parent directory; of older ones, only the contexts with unique data are retained"
         },
         {
           flags: '--prune-expired',
@@ -47,7 +47,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       group,
       summary: 'check every file of a backup',
       description:
-        'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact but not current.',
+        'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact, but is not current or has been reduced.',
       operands,
       isLocal: true,
       run: async options => (await import('./verify-command.js')).verifyCommand(options.operands[0]!)

@@ -11,7 +11,12 @@ export const listCommand: NamedCommand['run'] = async (_options, server, warn) =
   const list = await server.get<BackupList>('/v1/backups/list', TIMEOUT_MS)
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list
-  for (const { name, problem } of backups) if (problem !== undefined) warn(`${name}: ${problem}`)
+  for (const { name, problem, removedContexts, retained } of backups) {
+    if (problem !== undefined) warn(`${name}: ${problem}`)
+    if (removedContexts !== undefined)
+      warn(`${name}: Pruning removed ${removedContexts.join(', ')}, and retained the rest.`)
+    if (retained !== undefined) warn(retained)
+  }
   if (isTruncated) warn(`The list may be incomplete, because ${location} has too many entries`)
   if (schedule?.failure !== undefined) warn(schedule.failure)
   const table =

@@ -1,13 +1,13 @@
 import type { BackupGap } from '../gaps.js'
-import type { Manifest } from '../manifest.js'
+import { type Manifest, originalGaps } from '../manifest.js'
 
 export function joinLines(texts: readonly string[]): string {
   return texts.map(text => `${text}\n`).join('')
 }
 
 /** Returns the heading that says where, when and by which version a backup was taken. */
-export function describeBackup({ node, takenAtMs, version }: Manifest): string {
-  return `Backup of ${node}, taken at ${new Date(takenAtMs).toISOString()} by Myelin ${version}`
+export function describeBackup({ node, takenAtMs, version, removedContexts }: Manifest): string {
+  return `${removedContexts ? 'REDUCED backup' : 'Backup'} of ${node}, taken at ${new Date(takenAtMs).toISOString()} by Myelin ${version}`
 }
 
 /** Returns the output line for one context, under its new name if it was renamed. `lastToken` is -1 if the context has no events. */
@@ -23,7 +23,7 @@ export function describeContext(
 
 /** Returns the warnings of a backup. Adds one if the backup is not current. */
 export function stalenessWarnings(manifest: Manifest): string[] {
-  if (manifest.gaps.length > 0)
+  if (originalGaps(manifest).length > 0)
     return [
       'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',
       ...manifest.warnings

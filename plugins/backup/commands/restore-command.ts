@@ -106,6 +106,13 @@ function chooseContexts(manifest: Manifest, parsed: ParsedArguments): ReadonlyMa
   const selected = parsed.list('context')
   const newName = parsed.text('as')
   const unknown = selected.find(name => !saved.includes(name))
+  const { removedContexts: removed = [] } = manifest
+  // Only an explicit choice of contexts may become a cluster, because the result would otherwise pass for the whole one.
+  const isWholeCluster = selected.length === 0 && !parsed.has('into-cluster')
+  if (removed.some(name => isWholeCluster || selected.includes(name)))
+    throw new Error(
+      `Pruning removed ${removed.join(', ')} from this backup. Nothing was written. Restore a later backup, or select from the remaining contexts: --context ${saved.join(',')}`
+    )
   if (unknown !== undefined)
     throw new Error(`The backup has no context ${unknown}: choose from ${saved.join(', ')}`)
   if (newName !== undefined && selected.length !== 1)

@@ -45,7 +45,8 @@ export async function markIncomplete(fs: FileSystem, directory: string, owner: s
  */
 export async function removeBackup(fs: FileSystem, directory: string, owner: string): Promise<void> {
   await markIncomplete(fs, directory, owner)
-  for (const name of [...MANIFEST_FILES, CONTEXTS_DIRECTORY, INCOMPLETE_FILE + TEMPORARY_SUFFIX])
+  const temporary = [...MANIFEST_FILES, INCOMPLETE_FILE].map(name => name + TEMPORARY_SUFFIX)
+  for (const name of [...MANIFEST_FILES, CONTEXTS_DIRECTORY, ...temporary])
     await removeTree(fs, join(directory, name))
   await fs.syncDirectory(directory)
   await fs.remove(join(directory, INCOMPLETE_FILE))

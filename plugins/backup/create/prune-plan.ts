@@ -6,8 +6,9 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
-import type { ContextManifest } from '../manifest.js'
+import type { ContextManifest, SegmentFile } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
+import { withoutContexts } from './reduce.js'
 
 export interface ContextInBackup {
   readonly directory: string
@@ -31,13 +32,16 @@ export interface PrunePolicy {
 export interface PrunePlan {
   /** The backups to remove, oldest first. */
   readonly remove: readonly Backup[]
+  /** The other backups, newest first. One that is to be reduced has its new manifest. */
+  readonly remaining: readonly Backup[]
+  /** The remaining backups beyond `keep`. */
   readonly retained: readonly RetainedBackup[]
 }
 
 /**
- * Decides which backups beyond `keep` can be removed. A backup is removable only if all its content is intact in the remaining backups.
- * `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so among equivalent backups, the
- * newest is retained.
+ * Decides what happens to the backups beyond `keep`. Each loses the contexts whose content is intact in the remaining backups, and is
+ * removed if none is left. `backups` is ordered newest first, starting with the new backup. Candidates are evaluated oldest first, so among
+ * equivalent copies of a context, the newest is retained.
  */
 export async function planPruning(
   backups: readonly Backup[],
@@ -46,25 +50,82 @@ export async function planPruning(
 ): Promise<PrunePlan> {
   const remove: Backup[] = []
   const retained: RetainedBackup[] = []
-  for (const candidate of backups.slice(policy.keep).toReversed()) {
-    const others = backups.filter(other => other !== candidate && !remove.includes(other))
-    const reasons: string[] = []
-    for (const replica of replicasOf(candidate)) {
-      const { group } = replica.context
-      // A context that was recreated under the same name has another group number. After a rollback it may not, but its history differs.
-      const witnesses = others.flatMap(other => replicaOf(other, group) ?? [])
-      const expiredBefore = policy.pruneExpired
-        ? firstTokenOfCheckpoint(replicaOf(backups[0]!, group)?.context.checkpoint)
-        : 0
-      const reason = await uniqueContent(replica, witnesses, expiredBefore, checks)
-      if (reason !== undefined) reasons.push(reason)
+  const remaining = [...backups]
+  for (let i = backups.length - 1; i >= policy.keep; i--) {
+    const candidate = backups[i]!
+    const newer = backups.slice(0, i)
+    const { reasons, redundant } = await evaluate(candidate, newer, remaining.slice(i + 1), policy, checks)
+    if (reasons.length === 0) {
+      remove.push(...remaining.splice(i, 1))
+      continue
     }
-    if (isCurrent(candidate) && !(await hasCurrent(backups.slice(0, backups.indexOf(candidate)), checks)))
-      reasons.push('it is the last backup that was current')
-    if (reasons.length === 0) remove.push(candidate)
-    else retained.push({ folder: candidate.directory, reasons })
+    const { directory, manifest } = candidate
+    if (redundant.length > 0)
+      remaining[i] = { directory, manifest: withoutContexts(manifest, namesOf(redundant)) }
+    const erased = remaining[i]!.manifest.contexts.filter(context => predatesErasure(context, newer))
+    retained.push({ folder: directory, reasons, erasedContexts: namesOf(erased) })
   }
-  return { remove, retained }
+  return { remove, remaining, retained }
+}
+
+/** Returns the reasons to retain a backup, and the contexts that none of these reasons needs. */
+async function evaluate(
+  candidate: Backup,
+  newer: readonly Backup[],
+  older: readonly Backup[],
+  policy: PrunePolicy,
+  checks: PruneChecks
+): Promise<{ reasons: string[]; redundant: ContextManifest[] }> {
+  const reasons: string[] = []
+  const redundant: ContextManifest[] = []
+  const lastCurrent: string[] = []
+  for (const replica of replicasOf(candidate)) {
+    const { name, group } = replica.context
+    // A context that was recreated under the same name has another group number. After a rollback it may not, but its history differs.
+    const witnesses = [...newer, ...older].flatMap(other => replicaOf(other, group) ?? [])
+    const expiredBefore = policy.pruneExpired
+      ? firstTokenOfCheckpoint(replicaOf(newer[0]!, group)?.context.checkpoint)
+      : 0
+    const reason = await uniqueContent(replica, witnesses, expiredBefore, checks)
+    if (reason !== undefined) reasons.push(reason)
+    else if (isCurrentFor(candidate, name) && (await lacksCurrentCopy(newer, replica.context, checks)))
+      lastCurrent.push(name)
+    else redundant.push(replica.context)
+  }
+  // The last current backup restores the cluster in one step. That is worth its redundant contexts, but not their erased data.
+  const hasErasedData = redundant.some(context => predatesErasure(context, newer))
+  if (isCurrent(candidate) && !hasErasedData && !(await hasCurrent(newer, checks)))
+    return { reasons: [...reasons, 'it is the last backup that was current'], redundant: [] }
+  if (lastCurrent.length > 0)
+    reasons.push(`it is the last backup that was current for ${lastCurrent.join(', ')}`)
+  return { reasons, redundant }
+}
+
+/**
+ * Returns whether one of the `newer` backups shows that content of a context was erased, shredded or transformed after this copy was taken.
+ * Contexts are matched by name, because one that starts from a preserved store or a backup has the same events in another group.
+ */
+function predatesErasure(context: ContextManifest, newer: readonly Backup[]): boolean {
+  const versions = new Map(context.segments.map(({ summary }) => [summary.segment, summary.version ?? 0]))
+  // A member's files can lag behind its state, so the counters alone are not enough.
+  const isRewritten = ({ summary: { segment, version = 0 } }: SegmentFile) =>
+    version > (versions.get(segment) ?? version)
+  return newer.some(({ manifest }) => {
+    const later = manifest.contexts.find(({ name }) => name === context.name)
+    return (
+      later !== undefined && (erasureSteps(later) > erasureSteps(context) || later.segments.some(isRewritten))
+    )
+  })
+}
+
+/** Returns a number that grows with every erasure. Until all members record erasures, a shred shows only as a compaction. */
+function erasureSteps({ checkpoint }: ContextManifest): number {
+  const {
+    version = 0,
+    compactions = 0,
+    erasures = 0
+  } = (checkpoint.transformations ?? {}) as Record<string, number | undefined>
+  return version + compactions + erasures
 }
 
 /** Describes the data that only `replica` holds. Returns undefined if other backups have all its events and an equal or newer state. */
@@ -105,8 +166,30 @@ async function hasCurrent(backups: readonly Backup[], checks: PruneChecks): Prom
   return false
 }
 
+/** Returns whether the newest of `backups` has a gap for a context, and none of them has a current and intact copy of it. */
+async function lacksCurrentCopy(
+  backups: readonly Backup[],
+  { name, group }: ContextManifest,
+  checks: PruneChecks
+): Promise<boolean> {
+  if (isCurrentFor(backups[0]!, name)) return false
+  for (const backup of backups.filter(other => isCurrentFor(other, name))) {
+    const replica = replicaOf(backup, group)
+    if (replica && (await checks.isIntact(replica))) return false
+  }
+  return true
+}
+
+function isCurrentFor({ manifest }: Backup, name: string): boolean {
+  return manifest.gaps.every(({ context }) => context !== name)
+}
+
 function isCurrent({ manifest }: Backup): boolean {
   return manifest.gaps.length === 0
+}
+
+function namesOf(contexts: readonly ContextManifest[]): string[] {
+  return contexts.map(({ name }) => name)
 }
 
 function replicasOf({ directory, manifest }: Backup): ContextInBackup[] {
@@ -118,15 +201,17 @@ function replicaOf({ directory, manifest }: Backup, group: number): ContextInBac
   return context && { directory, context }
 }
 
-/** Returns the token ranges that a group loses by pruning: those in `removed` with no intact copy in `remaining`. Sorted ascending. */
+/** Returns the token ranges that a group loses if `backups` are pruned to `remaining`: those with no intact copy left. Sorted ascending. */
 export async function tokenRangesLostByPruning(
   group: number,
-  removed: readonly Backup[],
+  backups: readonly Backup[],
   remaining: readonly Backup[],
   checks: Pick<PruneChecks, 'isIntact'>
 ): Promise<TokenRange[]> {
-  const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
-  let lost = mergeRanges(replicasIn(removed).map(tokensOf)).filter(([from, to]) => from < to)
+  const replicasIn = (list: readonly Backup[]) => list.flatMap(backup => replicaOf(backup, group) ?? [])
+  const left = new Set(replicasIn(remaining).map(({ directory }) => directory))
+  const removed = replicasIn(backups).filter(({ directory }) => !left.has(directory))
+  let lost = mergeRanges(removed.map(tokensOf)).filter(([from, to]) => from < to)
   for (const witness of replicasIn(remaining)) {
     const rest = subtractRanges(lost, [tokensOf(witness)])
     if (countOf(rest) < countOf(lost) && (await checks.isIntact(witness))) lost = rest

@@ -16,12 +16,16 @@ import {
   planPruning,
   tokenRangesLostByPruning
 } from './prune-plan.js'
+import { contextDirectoriesOf, findLeftovers, reduceBackup, removeContextDirectories } from './reduce.js'
 
-export type PruneResult = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
+export type PruneResult = Pick<BackupReport, 'removed' | 'reduced' | 'kept' | 'warnings'>
 
 const REASONS_MAX = 5
 
-/** Removes sibling backups that exceed `keep` or were interrupted. A backup is retained if it holds data that no other backup has. */
+/**
+ * Removes sibling backups that exceed `keep` or were interrupted. One that holds data that no other backup has is retained, but is reduced to
+ * the contexts with that data, so that it does not preserve what has been erased from the others.
+ */
 export async function prune(
   fs: FileSystem,
   created: Backup,
@@ -36,61 +40,86 @@ export async function prune(
     else complete.push({ directory, manifest })
   const backups = [created, ...complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs)]
   const checks = new FileReplicaChecks(fs, created, pause)
-  const plan = await planPruning(backups, policy, checks)
-  const remaining = backups.filter(backup => !plan.remove.includes(backup))
-  const unfinished = await Promise.all(
-    interrupted.map(directory => evaluateInterrupted(fs, directory, remaining))
-  )
-  const retained = [...plan.retained, ...unfinished.filter(({ reasons }) => reasons.length > 0)]
-  const warnings = retained.map(describeRetained)
+  const { remove, remaining, retained } = await planPruning(backups, policy, checks)
+  const kept = [...retained]
   const removed: string[] = []
-  const abandoned = unfinished.filter(backup => !retained.includes(backup)).map(({ folder }) => folder)
-  for (const directory of [...plan.remove.map(backup => backup.directory), ...abandoned]) {
-    try {
+  const reduced: { folder: string; contexts: readonly string[] }[] = []
+  const failures: string[] = []
+  const attempt = (what: string, work: () => Promise<void>) =>
+    work().catch((error: unknown) => void failures.push(`Failed to remove ${what}: ${reasonOf(error)}`))
+  const discard = (directory: string) =>
+    attempt(`the older backup ${directory}`, async () => {
       await removeBackup(fs, directory, owner)
       removed.push(directory)
-    } catch (error) {
-      warnings.push(`Failed to remove the older backup ${directory}: ${reasonOf(error)}`)
-    }
+    })
+  const reduce = (folder: string, contexts: readonly string[], work: () => Promise<void>) =>
+    attempt(`${contexts.join(', ')} from the older backup ${folder}`, async () => {
+      await work()
+      reduced.push({ folder, contexts })
+    })
+
+  for (const { directory } of remove) await discard(directory)
+  for (const backup of remaining) {
+    const { removedContexts } = backup.manifest
+    // A backup that the plan leaves as it is has leftovers if an earlier run was interrupted.
+    if (removedContexts && (!backups.includes(backup) || (await findLeftovers(fs, backup)).length > 0))
+      await reduce(backup.directory, removedContexts, () => reduceBackup(fs, backup))
   }
-  if (policy.pruneExpired) warnings.push(...(await describeExpired(plan.remove, remaining, checks)))
-  return { removed, kept: retained, warnings }
+  for (const directory of interrupted) {
+    const { reasons, redundant } = await evaluateInterrupted(fs, directory, remaining)
+    if (reasons.length > 0) kept.push({ folder: directory, reasons })
+    if (reasons.length === 0) await discard(directory)
+    else if (redundant.length > 0)
+      await reduce(directory, redundant, () => removeContextDirectories(fs, directory, redundant))
+  }
+  const expired = policy.pruneExpired ? await describeExpired(backups, remaining, checks) : []
+  return { removed, reduced, kept, warnings: [...kept.map(describeRetained), ...failures, ...expired] }
 }
 
-/** Returns the reasons to retain an interrupted backup. Such a backup cannot be restored, but may hold the last copy of event files. */
+/**
+ * Returns the reasons to retain an interrupted backup, and the context directories that none of them needs. Such a backup cannot be
+ * restored, but may hold the last copy of event files.
+ */
 async function evaluateInterrupted(
   fs: FileSystem,
   directory: string,
   remaining: readonly Backup[]
-): Promise<RetainedBackup> {
-  const saved = new Set(
-    remaining.flatMap(({ manifest }) =>
-      manifest.contexts.map(({ segments }) => segments[0]!.path.split('/')[1])
-    )
-  )
+): Promise<{ reasons: string[]; redundant: string[] }> {
+  const saved = new Set(remaining.flatMap(({ manifest }) => contextDirectoriesOf(manifest)))
   const reasons: string[] = []
+  const redundant: string[] = []
   for (const name of await fs.list(join(directory, CONTEXTS_DIRECTORY))) {
     const files = saved.has(name) ? [] : await fs.list(join(directory, CONTEXTS_DIRECTORY, name))
     if (files.some(file => file.endsWith(BACKUP_SUFFIX)))
       reasons.push(`it has event files of ${name}, which no complete backup holds`)
+    else redundant.push(name)
   }
-  return { folder: directory, reasons }
+  return { reasons, redundant }
 }
 
-function describeRetained({ folder: directory, reasons }: RetainedBackup): string {
+/** Returns the message for the operator that says why a backup was retained, and whether it is known to predate an erasure. */
+export function describeRetained({
+  folder: directory,
+  reasons,
+  erasedContexts = []
+}: RetainedBackup): string {
   const more = reasons.length > REASONS_MAX ? [`${reasons.length - REASONS_MAX} more reasons`] : []
   const because = [...reasons.slice(0, REASONS_MAX), ...more].join('; ')
-  return `The older backup ${directory} was retained because ${because}. It may be the only copy of that data. To free the space, move that directory to other storage.`
+  const erasure =
+    erasedContexts.length > 0
+      ? `It predates an erasure in ${erasedContexts.join(', ')}, and MAY STILL HOLD THE ERASED DATA.`
+      : 'Later erasures do not reach it.'
+  return `The older backup ${directory} was retained because ${because}. ${erasure} It may be the only copy of the data that it is retained for. To free the space, move that directory to other storage.`
 }
 
 async function describeExpired(
-  removed: readonly Backup[],
+  backups: readonly Backup[],
   remaining: readonly Backup[],
   checks: PruneChecks
 ): Promise<string[]> {
   const warnings: string[] = []
   for (const { name, group } of remaining[0]!.manifest.contexts) {
-    const lost = await tokenRangesLostByPruning(group, removed, remaining, checks)
+    const lost = await tokenRangesLostByPruning(group, backups, remaining, checks)
     if (lost.length > 0)
       warnings.push(
         `Events ${formatRanges(lost)} of ${name} are no longer in any backup: retention had deleted them.`

@@ -1,4 +1,3 @@
-import { dirname } from 'node:path'
 import t from 'tap'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeFile } from '../../../plugins/backup/files.js'
@@ -6,7 +5,6 @@ import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { OfflineSegments } from '../../../src/storage/index.js'
-import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
@@ -15,16 +13,6 @@ import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { BackupVolume } from './memory-backups.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 3 : 1
-
-/** Durably copies a volume to a disk with a different fault seed. */
-async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<BackupVolume> {
-  const fs = new FaultyFileSystem({ seed })
-  for (const path of original.paths) {
-    await writeFile(fs, path, [original.contentOf(path)])
-    await fs.syncDirectory(dirname(path))
-  }
-  return new BackupVolume(fs)
-}
 
 /** Returns the directories that claim to be complete backups. Rejects if any of them fails verification. */
 async function completeBackups({ fs, directories: folders }: BackupVolume): Promise<string[]> {
@@ -58,7 +46,7 @@ t.test('power loss', async t => {
       const outcomes = new Set<string>()
       for (let seed = 1; seed <= SEEDS; seed++)
         for (let step = 1, hasEnded = false; !hasEnded; step++) {
-          const volume = await copyOf(template, seed * 1000 + step)
+          const volume = await template.copy(seed * 1000 + step)
           const lastStep = volume.fs.operations + step
           volume.fs.crashAfter(step)
           const report = await volume.create(node, '3', { keep: 2 }).catch(() => undefined)

@@ -1,8 +1,10 @@
+import { dirname } from 'node:path'
 import type { Test } from 'tap'
 import { BackupAges } from '../../../plugins/backup/backup-ages.js'
 import type { RestoreOptions } from '../../../plugins/backup/backup-file-restorer.js'
 import { BackupService } from '../../../plugins/backup/backup-service.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
+import { writeFile } from '../../../plugins/backup/files.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
 import { restoreAsNewCluster } from '../../../plugins/backup/restore.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
@@ -33,6 +35,16 @@ export class BackupVolume {
 
   get directories(): Promise<string[]> {
     return this.fs.list(LOCATION).then(names => names.filter(name => !name.startsWith('_')))
+  }
+
+  /** Durably copies the volume to a disk with a different fault seed. */
+  async copy(seed: number): Promise<BackupVolume> {
+    const fs = new FaultyFileSystem({ seed })
+    for (const path of this.fs.paths) {
+      await writeFile(fs, path, [this.fs.contentOf(path)])
+      await fs.syncDirectory(dirname(path))
+    }
+    return new BackupVolume(fs)
   }
 
   /** Creates the backup service as a node does at startup. */

@@ -267,6 +267,36 @@ t.test('backups of one node', async t => {
     }
   )
 
+  await t.test('the commands report a reduced backup, and restore it only in part', async t => {
+    const run = (...args: string[]) => runMyelin([...args, '-S', server.url], at())
+    await send('/v1/context', { context: 'gone', replicationGroup: 'default' })
+    await backUp('reduced/1')
+    await run('delete-context', '-c', 'gone', '--yes')
+    t.match(await run('backup', 'create', 'reduced/2', '--keep', '1'), {
+      exitCode: 0,
+      output: /Removed default, empty from the older backup \S+reduced\/1\n/,
+      errors: /reduced\/1 was retained because it is the last backup of gone/
+    })
+    t.same(readdirSync(at('reduced/1/contexts')), ['gone'])
+    t.match(await run('backup', 'list'), {
+      output: /reduced\/1 +\S+Z +\S+ +reduced /,
+      errors:
+        /reduced\/1: Pruning removed default, empty.*\n.*was retained because it is the last backup of gone/
+    })
+    for (const selection of [[], ['-c', 'default']])
+      t.match(await restore(at('reduced/1'), ...selection), {
+        exitCode: 1,
+        errors: /Pruning removed default, empty from this backup.*--context gone/
+      })
+
+    mkdirSync(at('victim'))
+    writeFileSync(at('victim/file'), '')
+    rmSync(at('reduced/1/contexts'), { recursive: true })
+    symlinkSync(at('victim'), at('reduced/1/contexts'))
+    t.match((await backUp('reduced/3', 1)).last!.warnings.at(-1), /Failed to remove.*symbolic link/)
+    t.same(readdirSync(at('victim')), ['file'])
+  })
+
   await t.test('a node remembers its last backup, and a backup never fills the disk', async t => {
     await server.stop()
     server = await start(at(), { 'myelin.storage.free-bytes-min': '1000TB' })

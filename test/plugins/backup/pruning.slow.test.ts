@@ -127,23 +127,26 @@ t.test('retains expired events in as few backups as possible, unless pruneExpire
 
 for (const isCorrupt of [false, true])
   t.test(
-    `reports the expired events that are pruned, even if ${isCorrupt ? 'a corrupt' : 'an intact'} backup of earlier events remains`,
+    `reports the expired events of a reduced backup only if no intact copy remains (${isCorrupt ? 'none' : 'one'} does)`,
     async t => {
       const { tiered, volume, node, create } = await withBackups(t)
       await tiered.admin.createContext({ context: 'other' })
       await create('3')
       await tiered.admin.deleteContext('other')
       await tiered.fill(35)
-      await create('4')
+      await create('4', {})
       await tiered.deleteFullSegments()
       await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
       if (isCorrupt)
-        await writeFile(volume.fs, '/backups/3/contexts/orders/00000000000000000010.events', [
+        await writeFile(volume.fs, '/backups/4/contexts/orders/00000000000000000010.events', [
           Buffer.from('x')
         ])
-      const { warnings } = await create('5', { keep: 1, pruneExpired: true })
-      t.same(await volume.directories, ['3', '5'])
-      t.match(warnings.at(-1), `Events ${isCorrupt ? 0 : 15}-29 of orders are no longer in any backup`)
+      const { warnings } = await create('5', { keep: 2, pruneExpired: true })
+      t.same(await volume.directories, ['3', '4', '5'])
+      t.same(
+        warnings.filter(warning => warning.includes('no longer in any backup')),
+        isCorrupt ? ['Events 0-14 of orders are no longer in any backup: retention had deleted them.'] : []
+      )
     }
   )
 

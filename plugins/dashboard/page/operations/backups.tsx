@@ -15,6 +15,7 @@ import { OpenNodeHint } from './reports.js'
 const STATES = {
   current: ['works', 'Complete'],
   stale: ['degraded', 'Not current'],
+  reduced: ['works', 'Reduced'],
   running: ['works', 'Running'],
   incomplete: ['degraded', 'Incomplete'],
   unreadable: ['broken', 'Unreadable']
@@ -143,12 +144,14 @@ function scheduleOf(schedule: BackupList['schedule']) {
   )
 }
 
-function stateOf({ state, problem }: BackupEntry) {
+function stateOf({ state, problem, removedContexts, retained }: BackupEntry) {
   const [severity, text] = STATES[state]
   return (
     <>
       <Status is={severity}>{text}</Status>
       <small>{state === 'incomplete' ? 'To resume it, back up to the same directory' : problem}</small>
+      {removedContexts && <small>Pruning removed {formatNames(removedContexts)}</small>}
+      {retained && <small>{retained}</small>}
     </>
   )
 }
@@ -221,7 +224,7 @@ function StartBackup({ state: { node, nowMs } }: { state: State }) {
         name="keep"
         type="number"
         min="1"
-        hint="Removes older backups from the same parent directory, unless they hold unique data. Leave it empty to keep all."
+        hint="Removes older backups from the same parent directory, except for contexts that hold unique data. Leave it empty to keep all."
       />
       <label class="check">
         <input type="checkbox" name="storedOnly" />

@@ -410,7 +410,7 @@ export const MYELIN_PROPERTIES = [
     int(
       '.backup.keep',
       7,
-      'Number of scheduled backups to retain. Older ones are retained too if they hold data that no other backup has.',
+      'Number of scheduled backups to retain. Of older ones, only the contexts with data that no other backup has are retained.',
       { min: 1 }
     ),
     flag(

@@ -36,7 +36,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'backup retention',
     with: ['backups', 'deletion', 'earlyDeletion'],
     isExclusive: true,
-    seed: 6
+    seed: 12
   },
   {
     name: 'backup-without-barrier',
@@ -116,7 +116,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
     invariant: 'backup retention',
     with: ['backups', 'partition'],
-    seed: 3
+    seed: 4
   },
   {
     name: 'keep-trusts-corruption',
