@@ -130,7 +130,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'backup retention',
     with: ['backups', 'corruptBackups', 'contexts'],
-    seed: 13
+    seed: 16
   },
   {
     name: 'repair-ignores-generation',
