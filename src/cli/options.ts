@@ -12,14 +12,14 @@ export interface OptionDefinition {
 /** The parsed arguments of one invocation. Options are identified by their long name, without the leading dashes. */
 export class ParsedArguments {
   constructor(
-    private readonly values: Readonly<Record<string, unknown>>,
+    private readonly options: Readonly<Record<string, unknown>>,
     /** The positional arguments. */
     readonly operands: readonly string[] = []
   ) {}
 
   /** Returns an option's value, or undefined if it is absent or empty. Scripts often pass an empty string for an unused option. */
   text(name: string): string | undefined {
-    const value = this.values[name]
+    const value = this.options[name]
     return typeof value === 'string' && value !== '' ? value : undefined
   }
 
@@ -32,7 +32,7 @@ export class ParsedArguments {
 
   /** Returns an option's value, or `fallback` if it is absent. Throws if it is empty, as it is when a script's variable is unset. */
   nonEmpty(name: string, fallback: string): string {
-    return this.values[name] === undefined ? fallback : this.required(name)
+    return this.options[name] === undefined ? fallback : this.required(name)
   }
 
   /** Returns an option's value as a non-negative integer, or undefined if it is absent. Throws if it is anything else. */
@@ -45,18 +45,24 @@ export class ParsedArguments {
 
   /** Returns whether an option was given, even with an empty value. */
   isGiven(name: string): boolean {
-    return this.values[name] !== undefined
+    return this.options[name] !== undefined
   }
 
   /** Returns whether a boolean flag was given. */
   has(name: string): boolean {
-    return this.values[name] === true
+    return this.options[name] === true
+  }
+
+  /** Returns the values of a repeatable option as they were given. */
+  values(name: string): readonly string[] {
+    return (this.options[name] ?? []) as readonly string[]
   }
 
   /** Returns the items of a list option, which may be written as `a,b` or as `a b`. */
   list(name: string): string[] {
-    const values = (this.values[name] ?? []) as readonly string[]
-    return values.flatMap(value => value.split(',')).filter(value => value !== '')
+    return this.values(name)
+      .flatMap(value => value.split(','))
+      .filter(value => value !== '')
   }
 
   /** Parses a list of `key=value` pairs. Throws if an item is malformed. */

@@ -1,6 +1,7 @@
 /** The client without a transport. The server may import this file, because it does not load grpc-js. */
 export { type Rpc, rpcs } from '../wire/generated/rpcs.js'
 export type * from './api.js'
+export { isTransient } from './calls/retry.js'
 export type * from './channel.js'
 export { createClient } from './client.js'
 export {

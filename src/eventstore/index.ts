@@ -8,6 +8,7 @@ export {
 export {
   asClassicEvent,
   asDcbEvent,
+  encodeWithEmptyTags,
   inStoredEvent,
   isTagged,
   STORED_EVENT

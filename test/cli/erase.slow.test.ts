@@ -121,7 +121,10 @@ await t.test(
       return (await exited)[0]
     }
     t.equal(await stopMidway('SIGINT'), 130)
-    t.match(await erase('token = 1', '--yes'), { exitCode: 1, errors: /of other events is open.*--cancel/ })
+    t.match(await erase('token = 1', '--yes'), {
+      exitCode: 1,
+      errors: /of other events or fields is open.*--cancel/
+    })
     t.match(await erase('--cancel'), { exitCode: 0 })
     t.equal(await stopMidway('SIGKILL'), null)
     t.equal(await countErased(client), 0)
@@ -287,7 +290,7 @@ t.test('events with DCB tags are reported, and the others are erased only on req
   const refused = await erase('-a', 'ada', '--yes')
   t.match(refused, {
     exitCode: 5,
-    output: /2 events and 0.*2 events with DCB tags.*plugin encryption.*--skip-tagged/s
+    output: /2 events and 0.*2 events with DCB tags.*--field.*--skip-tagged/s
   })
   t.match(await erase('payloadType = "Tagged"', '--yes'), {
     exitCode: 5,
@@ -296,4 +299,143 @@ t.test('events with DCB tags are reported, and the others are erased only on req
   t.equal(await newest(client), undefined)
   t.match(await erase('-a', 'ada', '--yes', '--skip-tagged'), { exitCode: 0, output: /Not erased: 2 events/ })
   t.same(await typesOf(client, 'ada'), ['empty', 'empty', 'Tagged', 'Tagged'])
+})
+
+const json = (value: object) => Buffer.from(JSON.stringify(value))
+const contentsOf = async (client: Client, tags: Record<string, string>) =>
+  (await all(client.events.source([{ tags }]))).map(({ data }) => data)
+
+t.test(
+  'fields are masked by tag, also in snapshots and scheduled events, and what remains is named',
+  async t => {
+    const { client, erase } = await createContext('tagged', true)
+    const email = 'ann@masked.example'
+    const other = { customerId: '8', email: 'bob@kept.example' }
+    await client.events.append([
+      { type: 'Joined', data: { email, age: 41 }, metadata: { email, by: 'web' }, tags: { customer: '7' } },
+      { type: 'Joined', data: other, tags: { customer: '8' } },
+      { type: 'Paid', data: { cents: 5 }, tags: { customer: '7' } },
+      { type: 'Invited', data: { email, note: `Hello ${email}` }, tags: { course: 'c1', customer: '7' } }
+    ])
+    const addSnapshot = (key: string, sequence: number, state: object) => {
+      const snapshot = { name: 'State', version: '1', payload: json(state), timestamp: 0, metadata: {} }
+      return all(client.call(rpcs.DcbSnapshotStore.Add, [{ key: Buffer.from(key), sequence, snapshot }]))
+    }
+    await addSnapshot('State\x007', 0, { domain: 'derived-from-ann' })
+    await addSnapshot('opaque', 3, { invited: [email] })
+    await addSnapshot('opaque', 4, {})
+    await addSnapshot('State\x008', 1, other)
+    await client.events.saveSnapshot({
+      type: 'Course',
+      data: [email],
+      aggregate: { type: 'course', id: 'c1', sequence: 3 }
+    })
+    const schedule = async (content: object) => {
+      const event = {
+        identifier: 'x',
+        timestamp: 0,
+        name: 'Due',
+        version: '1',
+        payload: json(content),
+        metadata: {}
+      }
+      return (await all(client.call(rpcs.DcbEventScheduler.ScheduleEvent, [{ instant: 9e12, event }])))[0]!
+        .token
+    }
+    const own = await schedule({ customerId: 7, email: 'ann@changed.example', copy: email })
+    const ambiguous = await schedule({ orderId: '7', email })
+    await schedule(other)
+
+    for (const invalid of [
+      ['--tag', 'customer'],
+      ['--tag', 'a=1', '--tag', 'b=2'],
+      ['-a', '7', '--field', 'email']
+    ])
+      t.match(await erase(...invalid, '--yes'), { exitCode: 1 })
+    t.match(await erase('--tag', 'customer=7', '--yes'), {
+      exitCode: 5,
+      output: /3 events with DCB tags.*--field/s
+    })
+    t.match(await erase('--tag', 'customer=7', '--field', '$.emial', '--yes'), { exitCode: 3 })
+    const command = ['--tag', 'customer=7', '--field', '$.email', '--field', '$.age']
+    const preview = await erase(...command, '--dry-run')
+    t.match(
+      preview.output,
+      /To mask.*: 2 events, 3 snapshots and 1 scheduled event\..*\$\.email +2.*\$\.age +1/s
+    )
+    t.match(
+      preview.output,
+      new RegExp(`other fields.*Invited:\\$\\.note\n.*scheduled event ${ambiguous} \\(Due\\)`, 's')
+    )
+    t.notMatch(preview.output, /masked\.example/)
+    t.equal(await newest(client), undefined)
+
+    await all(client.call(rpcs.DcbEventScheduler.CancelScheduledEvent, [{ token: ambiguous }]))
+    const result = await erase(...command, '--field', 'Invited:$.note="gone"', '--notify', '--yes')
+    t.match(result, {
+      exitCode: 0,
+      output: /^Erased \$\.email, .* in 2 events, 3 snapshots and 1 scheduled event/
+    })
+    t.notMatch(result.errors, /Warning/)
+    for (const text of [email, 'ann@changed.example', 'derived-from-ann'])
+      t.same(filesWith(server.directory, text), [], text)
+    t.same(await contentsOf(client, { customer: '7' }), [
+      { email: '', age: 0 },
+      { cents: 5 },
+      { email: '', note: 'gone' }
+    ])
+    t.same(await contentsOf(client, { customer: '8' }), [other])
+    t.same((await all(client.events.source([{ types: ['Joined'] }])))[0]!.metadata, { email: '', by: 'web' })
+    t.ok(await all(client.call(rpcs.DcbSnapshotStore.GetLast, [{ key: Buffer.from('State\x008') }])))
+    t.match(await all(client.events.source([{ types: ['myelin.Erased'] }])), [
+      { data: { tag: { key: 'customer', value: '7' }, fields: { 0: '$.email' }, positions: [0, 3] } }
+    ])
+
+    await all(client.call(rpcs.DcbEventScheduler.RescheduleEvent, [{ token: own, instant: 0 }]))
+    for await (const { data } of client.events.stream({ criteria: [{ types: ['Due'] }] })) {
+      t.same(data, { customerId: 7, email: '', copy: '' }, 'the scheduled event has kept its token')
+      break
+    }
+    t.match(await erase(...command), { exitCode: 0, errors: /Already erased: 2 events/, output: /^Checked/ })
+  }
+)
+
+t.test(
+  'a value that is also a tag stays, with a warning, and a payload that is not JSON is not passed over',
+  async t => {
+    const { client, erase } = await createContext('unique', true)
+    const tags = { customer: '7', address: 'Ann@unique.example' }
+    await client.events.append([
+      { type: 'Joined', data: { email: 'ann@unique.example' }, tags },
+      { type: 'Legacy', data: Buffer.from('<email/>'), tags: { customer: '7' } }
+    ])
+    const command = ['--tag', 'customer=7', '--field', '$.email', '--yes']
+    t.match(await erase(...command), { exitCode: 5, output: /Cannot be masked: 1 event.*--skip-unreadable/s })
+    t.match(await erase(...command, '--skip-unreadable'), {
+      exitCode: 0,
+      errors: /Warning: An erased value is also a tag value.*\n {2}address/,
+      output: /Not erased: 1 event.*see the warnings/s
+    })
+    t.same(await contentsOf(client, tags), [{ email: '' }])
+  }
+)
+
+t.test("an aggregate's fields are masked, and it is then loaded from its events", async t => {
+  const { client, erase } = await createContext('fields')
+  const data = { email: 'ada@fields.example', city: 'Delft' }
+  await client.events.append([
+    { type: 'Joined', data, aggregate: position('ada', 0) },
+    { type: 'Ordered', data, aggregate: position('order-1', 0) }
+  ])
+  for (const id of ['ada', 'order-1'])
+    await client.events.saveSnapshot({ type: 'State', data, aggregate: position(id, 0) })
+  t.match(await erase('-a', 'ada', '--field', '$.email', '--yes'), {
+    exitCode: 0,
+    errors: /1 event and 1 snapshot.*snapshot 0 of aggregate order-1, whose events may hold it too/s
+  })
+  t.match(await all(client.events.aggregate('ada', { snapshot: true })), [
+    { type: 'Joined', data: { email: /^$/, city: 'Delft' } }
+  ])
+  t.match(await erase('payloadData contains "ada@fields"', '--field', '$.email', '--yes'), { exitCode: 0 })
+  t.same(filesWith(server.directory, data.email), [])
 })

@@ -7,18 +7,20 @@ import {
 } from '../../../src/eventstore/index.js'
 import { gauge, type Measurement, provide } from '../../../src/kernel/index.js'
 import { contributeContextMetrics, contributeService } from '../methods.js'
+import { erasureService } from './erasure-service.js'
 import { transformationService } from './transformation-service.js'
 
 const PREFIX = 'myelin.transformation'
 
 const ROWS_MAX = 10
 
-/** The gRPC service, metrics and dashboard statistics of transformations. */
+/** The gRPC services, metrics and dashboard statistics of transformations. */
 export const TRANSFORMATION_BINDINGS = [
   contributeService((eventStore, options, settings) => {
     const isEnabled = settings.boolean('axoniq.axonserver.event-transformation.enabled')
     return transformationService(eventStore, { ...options, isEnabled })
   }),
+  contributeService(erasureService),
   contributeContextMetrics(transformationMetrics),
   provide(TransformationStatistics, EventStoreToken, eventStore => () => summarize(eventStore.stores()))
 ]

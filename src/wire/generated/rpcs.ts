@@ -5,6 +5,7 @@ import * as command from './command.js'
 import * as common from './common.js'
 import * as control from './control.js'
 import * as dcb from './dcb.js'
+import * as erasure from './erasure.js'
 import * as eventImport from './event-import.js'
 import * as event from './event.js'
 import * as googleProtobufEmpty from './google/protobuf/empty.js'
@@ -115,6 +116,12 @@ export const rpcs = {
   },
   SnapshottedDcbEventStore: {
     Source: rpc('/io.axoniq.axonserver.grpc.event.dcb.SnapshottedDcbEventStore/Source', false, dcb.SnapshottedSourceRequest, dcb.SnapshottedSourceEventsResponse)
+  },
+  Erasure: {
+    ReadEvents: rpc('/myelin.Erasure/ReadEvents', false, erasure.ReadEventsRequest, erasure.StoredItem),
+    ListCopies: rpc('/myelin.Erasure/ListCopies', false, erasure.ListCopiesRequest, erasure.StoredItem),
+    UpdateScheduledEvent: rpc('/myelin.Erasure/UpdateScheduledEvent', false, erasure.StoredItem, erasure.ErasureResponse),
+    DeleteDcbSnapshots: rpc('/myelin.Erasure/DeleteDcbSnapshots', false, erasure.StoredItem, erasure.ErasureResponse)
   },
   EventImport: {
     AppendAt: rpc('/myelin.EventImport/AppendAt', false, eventImport.AppendAtRequest, eventImport.AppendAtResponse)

@@ -90,7 +90,10 @@ export const READ = {
   sequencedEvent: at(DCB_EVENT, 1, 2),
   snapshottedSource: firstOf(at(DCB_SNAPSHOT, 1), at(DCB_EVENT, 2, 2)),
   /** A `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */
-  keyedSnapshot: at(DCB_SNAPSHOT, 3)
+  keyedSnapshot: at(DCB_SNAPSHOT, 3),
+  dcbSnapshot: at(DCB_SNAPSHOT),
+  /** A `StoredItem` (erasure.proto). */
+  storedItem: firstOf(at(EVENT, 1), firstOf(at(SNAPSHOT, 2), at(DCB_SNAPSHOT, 3)))
 } satisfies Record<string, Envelope>
 
 /** Commands, queries and their responses. */

@@ -13,6 +13,10 @@ import {
 } from './keyed-snapshot-state.js'
 
 const SNAPSHOT = messageSchema('event.dcb.Snapshot')
+const SEQUENCE_MIN = -(2n ** 63n)
+const SEQUENCE_MAX = 2n ** 63n - 1n
+/** Small, because any snapshot may be large. */
+const PAGE_SIZE = 8
 
 export interface KeyedSnapshotDeps {
   readonly dcb: { requireActive(): void }
@@ -35,21 +39,44 @@ export class KeyedSnapshotApi {
   ): Promise<void> {
     validateMessage(snapshot, SNAPSHOT)
     throwIfServerError(checkTransactionSize(1, snapshot.length, this.store.limits))
+    const id = hashSnapshotKey(key)
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
-    const isDone = await this.#propose(
-      kind,
-      [hashSnapshotKey(key), encodeSequence(sequence), snapshot],
-      interceptedBy
-    )
-    if (!isDone) await this.#deleteRest(key, sequence)
+    const isDone = await this.#propose(kind, [id, encodeSequence(sequence), snapshot], interceptedBy)
+    if (!isDone) await this.#deleteRest(id, sequence)
   }
 
   /**
    * Deletes all snapshots with a sequence below `to`, lowest first (Delete). A large deletion spans several entries, so that appends can
    * proceed in between.
    */
-  async delete(key: Buffer, to: bigint): Promise<void> {
-    if (!(await this.#deleteSome(key, to))) await this.#deleteRest(key, to)
+  delete(key: Buffer, to: bigint): Promise<void> {
+    return this.#delete(hashSnapshotKey(key), to)
+  }
+
+  /** Deletes the snapshots of a key that `all` has returned. */
+  deleteAll(keyHash: Buffer): Promise<void> {
+    return this.#delete(keyHash, SEQUENCE_MAX)
+  }
+
+  /** Yields every snapshot with the hash of its key, without a read barrier. */
+  async *all(): AsyncGenerator<{ readonly keyHash: Buffer; readonly snapshot: Buffer }> {
+    const pageAfter = (id: Buffer) => this.state.read(state => state.page(id, PAGE_SIZE))
+    for (
+      let page = await pageAfter(Buffer.alloc(0));
+      page.length > 0;
+      page = await pageAfter(page.at(-1)!.id)
+    ) {
+      for (const { id, hasOlder, ...newest } of page) {
+        const before = (to: bigint) =>
+          this.state.read(state => state.older(id, { from: SEQUENCE_MIN, to, limit: 1 }))
+        for (
+          let next: KeyedSnapshot | undefined = newest;
+          next !== undefined;
+          [next] = hasOlder ? await before(next.sequence) : []
+        )
+          yield { keyHash: id, snapshot: next.snapshot }
+      }
+    }
   }
 
   /** Returns the snapshot with the highest sequence (GetLast). */
@@ -80,18 +107,22 @@ export class KeyedSnapshotApi {
     }
   }
 
+  async #delete(id: Buffer, to: bigint): Promise<void> {
+    if (!(await this.#deleteSome(id, to))) await this.#deleteRest(id, to)
+  }
+
   /** Continues a request whose first entry has been applied. The request has thus changed something, so any failure is an unknown outcome. */
-  async #deleteRest(key: Buffer, to: bigint): Promise<void> {
+  async #deleteRest(id: Buffer, to: bigint): Promise<void> {
     try {
-      while (!(await this.#deleteSome(key, to)));
+      while (!(await this.#deleteSome(id, to)));
     } catch (error) {
       throw unknownOutcomeError('the request took effect, but some older snapshots may remain', error)
     }
   }
 
   /** Resolves with whether no snapshot below `to` is left. */
-  #deleteSome(key: Buffer, to: bigint): Promise<boolean> {
-    return this.#propose(KeyedSnapshotEntry.delete, [hashSnapshotKey(key), encodeSequence(to)])
+  #deleteSome(id: Buffer, to: bigint): Promise<boolean> {
+    return this.#propose(KeyedSnapshotEntry.delete, [id, encodeSequence(to)])
   }
 
   async #propose(kind: number, body: Buffer[], interceptedBy?: string): Promise<boolean> {
@@ -109,6 +140,7 @@ export const keyedSnapshotFeature = defineFeature({
   entryKinds: KeyedSnapshotEntry,
   interceptedKinds: [KeyedSnapshotEntry.add, KeyedSnapshotEntry.addAndPrune],
   keyKinds: KeyedSnapshotKeyKind,
+  eventKeyKinds: [KeyedSnapshotKeyKind.newest, KeyedSnapshotKeyKind.older],
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
   serve: (store, state, deps: KeyedSnapshotDeps) => new KeyedSnapshotApi(store, state, deps)
 })

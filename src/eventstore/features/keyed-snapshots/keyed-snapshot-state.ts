@@ -85,6 +85,13 @@ export class KeyedSnapshotState implements FeatureState {
     return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKeyKind.newest), id))
   }
 
+  /** Returns the newest snapshots of up to `limit` keys whose ids sort after `after`. */
+  async page(after: Buffer, limit: number): Promise<(NewestSnapshot & { readonly id: Buffer })[]> {
+    const range = { gte: Buffer.concat([after, Buffer.of(0)]), limit }
+    const items = await this.overlay.range(this.#bucket(KeyedSnapshotKeyKind.newest), range)
+    return items.map(({ suffix, value }) => ({ ...decodeNewest(value)!, id: suffix }))
+  }
+
   /** Returns the snapshots other than the newest with `from` ≤ sequence < `to`, in descending order. */
   async older(
     id: Buffer,

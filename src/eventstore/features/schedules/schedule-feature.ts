@@ -23,6 +23,8 @@ import { SchedulePublisher } from './scheduler.js'
 /** Maximum length of a schedule token. A longer token is treated as unknown, and an unknown token is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
 const UPDATE_FEATURE_VERSION = 7
+/** Small, because any event may be large. */
+const PAGE_SIZE = 8
 const DCB_EVENT = messageSchema('event.dcb.Event')
 
 export interface ScheduleDeps {
@@ -88,9 +90,11 @@ export class ScheduleApi {
     return (await this.#propose(ScheduleEntry.update, body, interceptedBy)) === true
   }
 
-  /** Returns up to `limit` pending or failed schedules whose tokens sort after `after`, without a read barrier. */
-  page(after: string, limit: number): Promise<ScheduledEvent[]> {
-    return this.state.read(({ stored }) => stored.page(after, limit))
+  /** Yields the pending and the failed schedules, without a read barrier. */
+  async *all(): AsyncGenerator<ScheduledEvent> {
+    const pageAfter = (token: string) => this.state.read(({ stored }) => stored.page(token, PAGE_SIZE))
+    for (let page = await pageAfter(''); page.length > 0; page = await pageAfter(page.at(-1)!.token))
+      yield* page
   }
 
   /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */

@@ -21,6 +21,10 @@ import {
   type StoredSnapshot
 } from './snapshot-state.js'
 
+const IDS_PER_PAGE = 256
+/** Small, because any snapshot may be large. */
+const SNAPSHOTS_PER_PAGE = 8
+
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
   readonly dcb: { readonly isActive: boolean }
@@ -102,6 +106,20 @@ export class SnapshotApi {
   /** Returns up to `limit` ids of aggregates that have snapshots, in byte order, starting after `after` if it is given. */
   aggregateIds(after: string | undefined, limit: number): Promise<string[]> {
     return this.state.read(({ stored }) => stored.aggregates(after, limit))
+  }
+
+  /** Yields every snapshot that is not blank, in stored form, without a read barrier. */
+  async *all(): AsyncGenerator<Buffer> {
+    const idsAfter = (id?: string) => this.aggregateIds(id, IDS_PER_PAGE)
+    for (let ids = await idsAfter(); ids.length > 0; ids = await idsAfter(ids.at(-1))) {
+      for (const id of ids) {
+        for (let to = Number.MAX_SAFE_INTEGER; to >= 0; ) {
+          const page = await this.range(id, { from: 0, to, limit: SNAPSHOTS_PER_PAGE })
+          yield* page.map(({ event }) => event).filter(event => !isBlankSnapshot(event))
+          to = page.length < SNAPSHOTS_PER_PAGE ? -1 : page.at(-1)!.sequenceNumber - 1
+        }
+      }
+    }
   }
 
   /**

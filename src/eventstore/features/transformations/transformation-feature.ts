@@ -124,6 +124,13 @@ export class TransformationApi {
     return id
   }
 
+  /** Returns an event in stored form, or undefined if retention has deleted it. There is no read barrier. */
+  eventAt(token: number): Promise<Buffer | undefined> {
+    return this.state.read(async ({ context }) =>
+      token < context.segments.firstToken ? undefined : storedEvent(context, token)
+    )
+  }
+
   /** Returns the event that a request would leave, in stored form, without storing anything. Throws if the request is invalid. */
   async preview(request: ChangeRequest): Promise<Buffer> {
     await this.store.caughtUp()

@@ -1,32 +1,37 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AggregatePosition, Client } from '../../../../client/index.js'
+import { type Client, isTransient, MyelinError } from '../../../../client/index.js'
+import { formatList } from '../../../../kernel/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
 import type { ParsedArguments } from '../../../options.js'
-import { counted, formatCount, Progress } from '../../../progress.js'
+import { counted, Progress } from '../../../progress.js'
 import type { AdminClient } from '../admin-client.js'
 import { promptForName } from '../prompts.js'
-import { autoWidthTable } from '../table.js'
+import { type CopySearch, eraseCopies, findCopies, type Subject } from './copies.js'
 import {
   applyErasure,
-  blankSnapshots,
   cancelErasure,
-  findSnapshots,
   isErasure,
   newestTransformation,
   prepareErasure,
   resumedTokens,
   startCompaction
 } from './erasure.js'
+import { type Field, parseField } from './fields.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
+import { type Findings, formatAmount, formatPreview, remainderWarnings } from './preview.js'
 import { checkConditions, Scanner, type Selection } from './selection.js'
+import { Masking, selectMasked, selectWhole } from './stored-events.js'
 
 const { ACTIVE, APPLYING } = TransformationState
-const EXIT_CODES = { noMatch: 3, unfinished: 4, tagged: 5, interrupted: 130 }
+const EXIT_CODES = { noMatch: 3, unfinished: 4, skipped: 5, interrupted: 130 }
 const DEFAULT_WAIT_SECONDS = 60
 const POLL_INTERVAL_MS = 200
+/** How long a step is repeated after a lost connection or a change of leader. */
+const RETRY_MS = 30_000
+const POSITIONS_PER_NOTICE = 1000
 const REMAINING_COPIES =
-  'Earlier backups and exports still hold it: create a new backup, and delete those that are not the last copy of other data. Also remove it from projections, caches, scheduled events and DCB snapshots. See docs/how-to/transform-or-erase-events.md.'
+  "Earlier backups and exports still hold it: create a new backup, and delete those that are not the last copy of other data. Also remove it from your applications' read models and caches. See docs/how-to/forget-a-person.md."
 
 /** Printed if no event matches. The previous erasure may be unrelated, so this must not claim that the selected data is gone. */
 const PREVIOUS_IS_COMPLETE = 'It is complete on every member, but it may have been about other events.'
@@ -37,16 +42,13 @@ interface Result {
 }
 
 /** What a run has found, before it changes anything. */
-interface Plan {
-  readonly selection: Selection
-  readonly snapshots: readonly AggregatePosition[]
+interface Plan extends Findings {
+  readonly search: CopySearch
   /** The newest transformation, if it may have left old content of the selection on the disks. */
   readonly earlier: Transformation | undefined
   /** The tokens of `earlier`, if it was interrupted before it was applied. */
   readonly resumed: readonly number[] | undefined
 }
-
-const TYPES_MAX = 10
 
 /** Implements `myelin erase`. */
 export async function eraseCommand(
@@ -56,19 +58,41 @@ export async function eraseCommand(
   terminal: Terminal
 ): Promise<Result> {
   const conditions = args.operands.filter(operand => operand.trim() !== '')
-  if (conditions.length + Number(args.text('aggregate') !== undefined) + Number(args.has('cancel')) !== 1)
-    throw new Error('give exactly one of --aggregate, conditions in quotes, and --cancel')
+  const subjects = readSubjects(args)
+  const fields = args.values('field').map(parseField)
+  if (conditions.length + subjects.length + Number(args.has('cancel')) !== 1)
+    throw new Error('give exactly one of --aggregate, --tag, conditions in quotes, and --cancel')
   if (args.has('cancel') && args.has('dry-run')) throw new Error('--cancel has no --dry-run')
   if (conditions[0] !== undefined) await checkConditions(conditions[0])
   const context = args.nonEmpty('context', 'default')
   const waitMs = 1000 * (args.integer('wait') ?? DEFAULT_WAIT_SECONDS)
   const client = await server.connect(context)
   try {
-    const run = new EraseRun({ args, server, client, context, waitMs, warn, terminal })
+    const run = new EraseRun({
+      args,
+      server,
+      client,
+      context,
+      subject: subjects[0],
+      fields,
+      waitMs,
+      warn,
+      terminal
+    })
     return await (args.has('cancel') ? run.cancel() : run.erase(conditions[0]))
   } finally {
     await client.close()
   }
+}
+
+function readSubjects(args: ParsedArguments): Subject[] {
+  const tags = args.values('tag').map(tag => {
+    const [, key, id] = /^([^=]+)=(.+)$/s.exec(tag) ?? []
+    if (id === undefined) throw new Error('--tag must have the form KEY=VALUE, such as customer=7')
+    return { key, id }
+  })
+  const id = args.text('aggregate')
+  return id === undefined ? tags : [...tags, { key: undefined, id }]
 }
 
 class EraseRun {
@@ -78,6 +102,8 @@ class EraseRun {
       readonly server: AdminClient
       readonly client: Client
       readonly context: string
+      readonly subject: Subject | undefined
+      readonly fields: readonly Field[]
       readonly waitMs: number
       readonly warn: (text: string) => void
       readonly terminal: Terminal
@@ -95,25 +121,35 @@ class EraseRun {
   }
 
   async erase(conditions: string | undefined): Promise<Result> {
-    const { args, server, context, warn, terminal } = this.deps
-    const plan = await this.#plan(conditions)
-    const { tokens, taggedCount, blankCount } = plan.selection
+    const { args, server, context, fields, warn, terminal } = this.deps
+    const plan = await this.#retrying(() => this.#plan(conditions))
+    const { selection, copies, masking } = plan
+    const skipped = selection.skippedTokens.length
+    const warnings = remainderWarnings(plan)
     const counts = {
-      events: tokens.length,
-      snapshots: plan.snapshots.length,
-      tagged: taggedCount,
-      alreadyErased: blankCount
+      events: selection.tokens.length,
+      snapshots: copies.snapshotCount,
+      scheduled: copies.scheduled.length,
+      [masking ? 'unreadable' : 'tagged']: skipped,
+      alreadyErased: selection.erasedTokens.length,
+      unattributed: copies.unattributed,
+      warnings
     }
-    const hasWork = tokens.length + plan.snapshots.length > 0 || plan.resumed !== undefined
-    const isMatching = tokens.length + counts.snapshots + taggedCount + blankCount > 0
+    const hasEvents = selection.allTokens.length + counts.scheduled > 0
+    // A misspelled field must not pass for a success, just because the subject has snapshots.
+    const isMatching = hasEvents || (counts.snapshots > 0 && (!masking || plan.search.hasLostEvents))
+    const hasWork =
+      (isMatching && counts.events + counts.snapshots + counts.scheduled > 0) || plan.resumed !== undefined
     const where = `context ${context} at ${server.server}`
-    const preview = isMatching
-      ? formatPreview(where, plan.selection, counts.snapshots)
-      : `No events match in ${where}.`
-    const isRefused = taggedCount > 0 && !args.has('skip-tagged')
-    const selectionCode = isRefused ? EXIT_CODES.tagged : isMatching ? 0 : EXIT_CODES.noMatch
+    const noMatch = `No events match${masking ? ' and have one of the fields' : ''}`
+    const preview = [isMatching ? formatPreview(where, plan) : `${noMatch} in ${where}.`, ...warnings].join(
+      '\n'
+    )
+    const skipFlag = masking ? 'skip-unreadable' : 'skip-tagged'
+    const isRefused = skipped > 0 && !args.has(skipFlag)
+    const selectionCode = isRefused ? EXIT_CODES.skipped : isMatching ? 0 : EXIT_CODES.noMatch
     if (isRefused || args.has('dry-run') || (!hasWork && plan.earlier === undefined)) {
-      const advice = isRefused && hasWork ? ' Add --skip-tagged to erase the other events.' : ''
+      const advice = isRefused && hasWork ? ` Add --${skipFlag} to erase the other events.` : ''
       return this.#result(selectionCode, [preview, `Nothing was changed.${advice}`], {
         ...counts,
         changed: false
@@ -126,13 +162,18 @@ class EraseRun {
     const signal = terminal.interruption()
     try {
       const id = hasWork ? await this.#execute(plan, signal) : plan.earlier!.transformationId!.id
-      const { unfinished, wasFinished } = await this.#compact(id, signal)
+      if (args.has('notify') && isMatching) await this.#notify(selection, signal)
+      const { unfinished, wasFinished } = await this.#retrying(() => this.#compact(id, signal), signal)
+      const what = fields.length > 0 ? `${formatList(fields.map(({ text }) => text))} in ` : ''
       const lines = [
         hasWork
-          ? `Erased ${counted(counts.events, 'event')} and ${counted(counts.snapshots, 'snapshot')} in context ${context}.`
-          : `${isMatching ? '' : 'No events match, so nothing more was erased. '}Checked the previous erasure, ${id}.`,
-        ...(taggedCount > 0 ? [`Not erased: ${counted(taggedCount, 'event')} with DCB tags.`] : []),
-        ...(isMatching || unfinished?.length !== 0 ? describeMembers(unfinished) : [PREVIOUS_IS_COMPLETE])
+          ? `Erased ${what}${formatAmount(plan)} in context ${context}.`
+          : `${isMatching ? '' : `${noMatch}, so nothing more was erased. `}Checked the previous erasure, ${id}.`,
+        ...(skipped > 0
+          ? [`Not erased: ${counted(skipped, 'event')} ${masking ? 'that cannot be read' : 'with DCB tags'}.`]
+          : []),
+        ...(isMatching || unfinished?.length !== 0 ? describeMembers(unfinished) : [PREVIOUS_IS_COMPLETE]),
+        ...(warnings.length > 0 ? ['Some of the data may remain; see the warnings above.'] : [])
       ]
       // A search no longer matches what it has erased, which is no failure for the run that finishes the work.
       const finishedCode = hasWork || (conditions !== undefined && !wasFinished) ? 0 : selectionCode
@@ -147,7 +188,7 @@ class EraseRun {
   }
 
   async #plan(conditions: string | undefined): Promise<Plan> {
-    const { args, client, context, warn } = this.deps
+    const { args, client, context, subject, fields, warn } = this.deps
     const newest = await newestTransformation(client)
     const id = newest?.transformationId?.id
     if (newest?.state === ACTIVE && !isErasure(newest))
@@ -158,70 +199,107 @@ class EraseRun {
     if (newest?.state === APPLYING) await this.#awaitApplied(id!)
 
     const scanner = await Scanner.open(client, this.#progress('Searching', 'events'))
-    const selection = await (conditions === undefined
-      ? scanner.selectAggregate(args.required('aggregate'))
-      : scanner.selectMatching(conditions))
-    const snapshots = await this.#findSnapshots(selection)
-    if (scanner.firstToken > 0) {
+    const masking = fields.length > 0 ? new Masking(fields) : undefined
+    const selection = await this.#select(scanner, conditions, masking)
+    const hasLostEvents = scanner.firstToken > 0
+    const keepsSnapshots = args.has('keep-snapshots')
+    const search = { subject, aggregates: selection.aggregates, masking, keepsSnapshots, hasLostEvents }
+    const copies = await findCopies(client, search, this.#progress('Looking for copies', 'items'))
+    if (hasLostEvents) {
       warn(
         `Retention has deleted the events before token ${scanner.firstToken}, so they were not searched. Their content may remain in the journal.`
       )
-      if (snapshots.length > 0)
+      if (copies.snapshotCount > 0)
         warn(
           'An aggregate that has lost events cannot be loaded once its snapshots are erased; see --keep-snapshots.'
         )
     }
+    const findings = { selection, copies, masking, search }
     if (newest?.state !== ACTIVE)
       return {
-        selection,
-        snapshots,
+        ...findings,
         // Whoever blanked the events may not have compacted the context.
-        earlier: newest && (isErasure(newest) || selection.blankCount > 0) ? newest : undefined,
+        earlier: newest && (isErasure(newest) || selection.erasedTokens.length > 0) ? newest : undefined,
         resumed: undefined
       }
-    const resumed = resumedTokens(newest, selection.tokens)
+    const resumed = resumedTokens(newest, { tokens: selection.tokens, fields })
     if (resumed === undefined)
       throw new Error(
-        `Nothing was changed, because erasure ${id} of other events is open in context ${context}. If it was interrupted, repeat its command, or discard it with "myelin erase -c ${context} --cancel"`
+        `Nothing was changed, because erasure ${id} of other events or fields is open in context ${context}. If it was interrupted, repeat its command, or discard it with "myelin erase -c ${context} --cancel"`
       )
     warn(`Continuing erasure ${id}, which has prepared ${counted(newest.sequence + 1, 'event')}.`)
-    return { selection, snapshots, earlier: newest, resumed }
+    return { ...findings, earlier: newest, resumed }
   }
 
-  /** Erases the events and the snapshots, and returns the id of the last transformation. */
-  async #execute({ selection, snapshots, earlier, resumed }: Plan, signal: AbortSignal): Promise<string> {
-    const { client } = this.deps
-    const blank = (found: readonly AggregatePosition[]) =>
-      blankSnapshots(client, found, this.#progress('Erasing', 'snapshots'), signal)
-    // Even an erasure of snapshots alone gets a transformation, which records it and lets the members report their progress.
+  async #select(
+    scanner: Scanner,
+    conditions: string | undefined,
+    masking: Masking | undefined
+  ): Promise<Selection> {
+    const { client, subject } = this.deps
+    const progress = this.#progress('Reading', 'events')
+    if (subject?.key !== undefined) {
+      const tokens = await scanner.findTagged(subject.key, subject.id)
+      return masking ? selectMasked(client, tokens, masking, progress) : selectWhole(client, tokens, progress)
+    }
+    const found = await (subject ? scanner.selectAggregate(subject.id) : scanner.selectMatching(conditions!))
+    return masking ? selectMasked(client, found.allTokens, masking, progress) : found
+  }
+
+  /** Erases the events and their copies, and returns the id of the last transformation. */
+  async #execute({ selection, copies, search, resumed }: Plan, signal: AbortSignal): Promise<string> {
+    const { client, fields } = this.deps
+    const retrying = <T>(step: () => Promise<T>) => this.#retrying(step, signal)
+    const erasing = this.#progress('Erasing', 'copies')
+    // Even an erasure of copies alone gets a transformation, which records it and lets the members report their progress.
     const batches = [resumed ?? selection.tokens]
     if (resumed !== undefined && resumed.length < selection.tokens.length)
       batches.push(selection.tokens.slice(resumed.length))
     let id = ''
     for (const tokens of batches) {
-      const progress = this.#progress('Preparing', 'events')
-      id = await prepareErasure(client, tokens, {
-        resumed: tokens === resumed ? earlier : undefined,
-        progress,
-        signal
-      })
-      // Snapshots go first. Once the events are blank, a repeated search would no longer lead to their aggregates.
-      if (tokens === batches[0]) await blank(snapshots)
-      await applyErasure(client, id, tokens.length, signal)
-      await this.#awaitApplied(id, signal)
+      const preparing = this.#progress('Preparing', 'events')
+      id = await retrying(() => prepareErasure(client, { tokens, fields }, preparing, signal))
+      // Copies go first. Once the events are erased, a repeated run would no longer know their aggregates and values.
+      if (tokens === batches[0]) await retrying(() => eraseCopies(client, copies, erasing, signal))
+      await retrying(() => applyErasure(client, id, tokens.length, signal))
+      await retrying(() => this.#awaitApplied(id, signal))
     }
-    // Applications may have taken new snapshots of the old content in the meantime.
-    await blank(await this.#findSnapshots(selection, signal))
+    // Applications may have made new copies of the old content in the meantime.
+    await retrying(async () =>
+      eraseCopies(client, await findCopies(client, search, erasing, signal), erasing, signal)
+    )
     return id
   }
 
-  async #findSnapshots({ aggregates }: Selection, signal?: AbortSignal): Promise<AggregatePosition[]> {
-    const { args, client } = this.deps
-    if (args.has('keep-snapshots')) return []
-    const id = args.text('aggregate')
-    // The snapshots of an aggregate can outlive its events.
-    const ranges = id === undefined ? aggregates : new Map([[id, 0]])
-    return findSnapshots(client, ranges, this.#progress('Looking for snapshots', 'aggregates'), signal)
+  /** Appends the events `myelin.Erased`. They have no tags and no aggregate, so they belong to no entity. */
+  async #notify({ tokens, erasedTokens }: Selection, signal: AbortSignal): Promise<void> {
+    const { client, subject, fields } = this.deps
+    const common = {
+      ...(subject?.key === undefined
+        ? { aggregate: subject?.id }
+        : { tag: { key: subject.key, value: subject.id } }),
+      fields: fields.map(({ text }) => text)
+    }
+    const positions = [...tokens, ...erasedTokens].sort((a, b) => a - b)
+    do {
+      const data = { ...common, positions: positions.splice(0, POSITIONS_PER_NOTICE) }
+      await this.#retrying(() => client.events.append([{ type: 'myelin.Erased', data }], { signal }), signal)
+    } while (positions.length > 0)
+  }
+
+  /** Repeats a step that a lost connection or a change of leader has interrupted. The step must be safe to repeat. */
+  async #retrying<T>(step: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    let endMs: number | undefined
+    for (;;) {
+      try {
+        return await step()
+      } catch (error) {
+        endMs ??= performance.now() + RETRY_MS
+        const isUnknown = error instanceof MyelinError && error.code === 'AXONIQ-10003'
+        if (!(isTransient(error) || isUnknown) || performance.now() >= endMs) throw error
+        await delay(POLL_INTERVAL_MS, undefined, { signal })
+      }
+    }
   }
 
   async #awaitApplied(id: string, signal?: AbortSignal): Promise<void> {
@@ -288,35 +366,4 @@ function describeMembers(unfinished: readonly MemberProgress[] | undefined): str
     ),
     'The erasure continues in the background. Repeat the command to check it.'
   ]
-}
-
-/** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
-function formatPreview(where: string, selection: Selection, snapshotCount: number): string {
-  const { tokens, sample, countsByType, blankCount, taggedCount } = selection
-  const lines = [
-    `To erase in ${where}: ${counted(tokens.length, 'event')} and ${counted(snapshotCount, 'snapshot')}.`
-  ]
-  if (tokens.length > 0) {
-    const types = [...countsByType].sort(([, one], [, other]) => other - one)
-    const rows = sample.map(({ token, aggregateIdentifier: id, aggregateSequenceNumber, payloadType }) =>
-      id === '' ? [token, '-', '-', payloadType] : [token, id, aggregateSequenceNumber, payloadType]
-    )
-    lines.push(
-      '',
-      autoWidthTable([
-        ['Type', 'Events'],
-        ...types.slice(0, TYPES_MAX).map(([type, count]) => [type, formatCount(count)])
-      ]) + (types.length > TYPES_MAX ? `and ${counted(types.length - TYPES_MAX, 'more type')}\n` : ''),
-      autoWidthTable([['Token', 'Aggregate', 'Sequence', 'Type'], ...rows]) +
-        (tokens.length > rows.length
-          ? `and ${formatCount(tokens.length - rows.length)} more, up to token ${tokens.at(-1)}\n`
-          : '')
-    )
-  }
-  if (blankCount > 0) lines.push(`Already erased: ${counted(blankCount, 'event')}.`)
-  if (taggedCount > 0)
-    lines.push(
-      `Cannot be erased: ${counted(taggedCount, 'event')} with DCB tags, because the protocol cannot transform tagged events. To make such data erasable, store it with the plugin encryption, and destroy its key with "myelin shred". See docs/how-to/encrypt-personal-data.md.`
-    )
-  return lines.join('\n').trimEnd()
 }

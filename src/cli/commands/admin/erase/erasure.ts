@@ -1,18 +1,39 @@
 /**
- * An erasure is a transformation that deletes events. It keeps no state outside the server: the description of the transformation
- * identifies its tokens, and its sequence says how many of them are stored.
+ * An erasure is a transformation that deletes or masks events. It keeps no state outside the server: the description of the transformation
+ * identifies its tokens and fields, and its sequence says how many of its changes are stored.
  */
 import { createHash } from 'node:crypto'
-import { type AggregatePosition, type Client, rpcs } from '../../../../client/index.js'
-import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
+import { type Client, rpcs } from '../../../../client/index.js'
+import {
+  type Transformation,
+  TransformationState,
+  TransformRequest
+} from '../../../../wire/generated/event.js'
+import { encodeMessage, eventWithToken, wrapMessage } from '../../../../wire/index.js'
 import type { Progress } from '../../../progress.js'
 import { responsesOf } from '../grpc-connection.js'
-import { BLANK_TYPE } from './selection.js'
+import type { Field } from './fields.js'
+import { maskEvent } from './masking.js'
+import { readEvents } from './stored-events.js'
 
 const service = rpcs.EventTransformationService
 const DESCRIPTION = /^myelin erase: (\d+) events, tokens [0-9a-f]+$/
+/** The field number of `TransformRequest.replace_event`, whose message has the layout of an `EventWithToken`. */
+const REPLACE_EVENT_FIELD = 3
+/** Takes encoded requests, because the codecs would round large numbers in the metadata of a replacement. */
+const TRANSFORM_EVENTS = {
+  ...service.TransformEvents,
+  request: {
+    encode: (request: Buffer) => ({ finish: () => request }),
+    decode: (bytes: Uint8Array) => Buffer.from(bytes)
+  }
+}
 
-const CONCURRENCY = 16
+/** The changes of one transformation. Without fields, the events are erased as a whole. */
+export interface Changes {
+  readonly tokens: readonly number[]
+  readonly fields: readonly Field[]
+}
 
 /** Returns the newest transformation that has not been cancelled. */
 export async function newestTransformation(
@@ -31,47 +52,59 @@ export function isErasure({ description }: Transformation): boolean {
 /** Returns the tokens of an interrupted erasure, if `tokens` begins with them. Events that were appended since then come after them. */
 export function resumedTokens(
   { description }: Transformation,
-  tokens: readonly number[]
+  { tokens, fields }: Changes
 ): number[] | undefined {
   const prefix = tokens.slice(0, Number(DESCRIPTION.exec(description)?.[1]))
-  return describe(prefix) === description ? prefix : undefined
+  return describe({ tokens: prefix, fields }) === description ? prefix : undefined
 }
 
-/** Stores the deletions in a new transformation, or the remaining ones in `resumed`, and returns its id. No event changes yet. */
+/** Stores the changes in a new transformation, or the remaining ones in an open one, and returns its id. No event changes yet. */
 export async function prepareErasure(
   client: Client,
-  tokens: readonly number[],
-  {
-    resumed,
-    progress,
-    signal
-  }: { resumed: Transformation | undefined; progress: Progress; signal: AbortSignal }
+  changes: Changes,
+  progress: Progress,
+  signal: AbortSignal
 ): Promise<string> {
-  const start = () =>
-    responsesOf(client.call(service.StartTransformation, [{ description: describe(tokens) }], { signal }))
+  const { tokens, fields } = changes
+  const description = describe(changes)
+  const newest = await newestTransformation(client, signal)
+  const resumed =
+    newest?.state === TransformationState.ACTIVE && newest.description === description ? newest : undefined
+  const start = () => responsesOf(client.call(service.StartTransformation, [{ description }], { signal }))
   const transformationId = resumed?.transformationId ?? (await start())[0]!
-  const first = (resumed?.sequence ?? -1) + 1
+  let sequence = (resumed?.sequence ?? -1) + 1
+  const remaining = tokens.slice(sequence)
+  const encode = (request?: TransformRequest['request']) =>
+    encodeMessage(TransformRequest, { transformationId, sequence: sequence++, request })
   async function* requests() {
-    for (let sequence = first; sequence < tokens.length; sequence++)
-      yield {
-        transformationId,
-        sequence,
-        request: { $case: 'deleteEvent', value: { token: tokens[sequence]! } }
-      } as const
+    if (fields.length === 0)
+      for (const token of remaining) yield encode({ $case: 'deleteEvent', value: { token } })
+    else
+      for await (const { token, event } of readEvents(client, remaining, undefined, signal)) {
+        const masked = maskEvent(event, fields)
+        if (masked === undefined)
+          throw new Error(`Event ${token} can no longer be read. Check "myelin plugins"`)
+        yield Buffer.concat([
+          encode(),
+          wrapMessage(REPLACE_EVENT_FIELD, eventWithToken(token, masked.event ?? event))
+        ])
+      }
   }
-  if (first < tokens.length)
-    for await (const { sequence } of client.call(service.TransformEvents, requests(), { signal }))
-      progress.update(sequence + 1, tokens.length)
+  if (remaining.length > 0)
+    for await (const stored of client.call(TRANSFORM_EVENTS, requests(), { signal }))
+      progress.update(stored.sequence + 1, tokens.length)
   return transformationId.id
 }
 
-/** Starts rewriting the events, which cannot be undone. The server refuses unless it has stored exactly `count` deletions. */
+/** Starts rewriting the events, unless that has begun. It cannot be undone. The server refuses unless it has stored exactly `count` changes. */
 export async function applyErasure(
   client: Client,
   id: string,
   count: number,
   signal: AbortSignal
 ): Promise<void> {
+  const newest = await newestTransformation(client, signal)
+  if (newest?.transformationId?.id === id && newest.state !== TransformationState.ACTIVE) return
   const request = { transformationId: { id }, lastSequence: count - 1 }
   await responsesOf(client.call(service.ApplyTransformation, [request], { signal }))
 }
@@ -86,49 +119,8 @@ export async function startCompaction(client: Client, signal: AbortSignal): Prom
 }
 
 /** The description is stored for ever, so it reveals neither the aggregate nor the conditions. */
-function describe(tokens: readonly number[]): string {
-  const digest = createHash('sha256').update(Float64Array.from(tokens)).digest('hex').slice(0, 32)
-  return `myelin erase: ${tokens.length} events, tokens ${digest}`
-}
-
-/** Returns the snapshots of each aggregate, from the given sequence number on. The server does not list blank ones. */
-export async function findSnapshots(
-  client: Client,
-  aggregates: ReadonlyMap<string, number>,
-  progress: Progress,
-  signal?: AbortSignal
-): Promise<AggregatePosition[]> {
-  const found: AggregatePosition[] = []
-  await forEachConcurrently([...aggregates], progress, async ([id, initialSequence]) => {
-    const request = { aggregateId: id, initialSequence, maxSequence: Number.MAX_SAFE_INTEGER }
-    for await (const snapshot of client.call(rpcs.EventStore.ListAggregateSnapshots, [request], { signal }))
-      found.push({ type: snapshot.aggregateType, id, sequence: snapshot.aggregateSequenceNumber })
-  })
-  return found
-}
-
-/** Overwrites snapshots with blank ones. The server never serves those, so clients load the aggregates from their events. */
-export function blankSnapshots(
-  client: Client,
-  snapshots: readonly AggregatePosition[],
-  progress: Progress,
-  signal: AbortSignal
-): Promise<void> {
-  return forEachConcurrently(snapshots, progress, ({ type, id, sequence }) =>
-    client.events.saveSnapshot(
-      { type: BLANK_TYPE, aggregate: { type: type || BLANK_TYPE, id, sequence } },
-      { signal }
-    )
-  )
-}
-
-async function forEachConcurrently<Item>(
-  items: readonly Item[],
-  progress: Progress,
-  action: (item: Item) => Promise<void>
-): Promise<void> {
-  for (let start = 0; start < items.length; start += CONCURRENCY) {
-    progress.update(start, items.length)
-    await Promise.all(items.slice(start, start + CONCURRENCY).map(action))
-  }
+function describe({ tokens, fields }: Changes): string {
+  const hash = createHash('sha256').update(Float64Array.from(tokens))
+  const digest = hash.update(fields.map(({ text }) => text).join('\n')).digest('hex')
+  return `myelin erase: ${tokens.length} events, tokens ${digest.slice(0, 32)}`
 }

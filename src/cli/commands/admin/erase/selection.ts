@@ -3,13 +3,12 @@ import { type Client, MyelinError, rpcs } from '../../../../client/index.js'
 import type { QueryValue } from '../../../../wire/generated/event.js'
 import type { Progress } from '../../../progress.js'
 import { responsesOf } from '../grpc-connection.js'
+import { BLANK_TYPE } from './masking.js'
 
 const { GetFirstToken, GetTokenAt, QueryEvents } = rpcs.EventStore
 /** The number of tokens that one search covers. */
 const WINDOW_TOKENS = 10_000
 const SAMPLE_EVENTS = 10
-/** The payload type of an erased event or snapshot. */
-export const BLANK_TYPE = 'empty'
 const IS_BLANK = `payloadType = "${BLANK_TYPE}" and payloadData = "" and length(metaData) = length("{}")`
 const COLUMNS = `token, eventIdentifier, aggregateIdentifier, aggregateSequenceNumber, payloadType, transformable, ${IS_BLANK} as isBlank`
 
@@ -20,7 +19,9 @@ export interface Match {
   readonly aggregateIdentifier: string
   readonly aggregateSequenceNumber: number
   readonly payloadType: string
+  /** False if it cannot be erased in the requested way. */
   readonly transformable: boolean
+  /** Whether it has been erased before. */
   readonly isBlank: boolean
 }
 
@@ -32,19 +33,24 @@ export class Selection {
   readonly countsByType = new Map<string, number>()
   /** The lowest matching sequence number of each aggregate. Snapshots from there on may hold what is erased. */
   readonly aggregates = new Map<string, number>()
-  taggedCount = 0
-  blankCount = 0
+  readonly erasedTokens: number[] = []
+  /** The events that cannot be erased. */
+  readonly skippedTokens: number[] = []
+
+  get allTokens(): number[] {
+    return [...this.tokens, ...this.erasedTokens, ...this.skippedTokens].sort((a, b) => a - b)
+  }
 
   add(match: Match): void {
     const { aggregateIdentifier, payloadType } = match
     if (!match.transformable) {
-      this.taggedCount++
+      this.skippedTokens.push(match.token)
       return
     }
     if (aggregateIdentifier !== '' && !this.aggregates.has(aggregateIdentifier))
       this.aggregates.set(aggregateIdentifier, match.aggregateSequenceNumber)
     if (match.isBlank) {
-      this.blankCount++
+      this.erasedTokens.push(match.token)
       return
     }
     this.tokens.push(match.token)
@@ -88,6 +94,16 @@ export class Scanner {
       from = end
     }
     return selection
+  }
+
+  /** Returns the tokens of the events with a tag, from the tag index. */
+  async findTagged(key: string, value: string): Promise<number[]> {
+    const tokens: number[] = []
+    for await (const { position } of this.client.events.source([{ tags: { [key]: value } }], {
+      from: this.firstToken
+    }))
+      this.progress.update(tokens.push(position))
+    return tokens
   }
 
   /**

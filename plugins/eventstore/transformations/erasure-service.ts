@@ -1,0 +1,111 @@
+import {
+  asClassicEvent,
+  type ContextStore,
+  checkDeliverableSize,
+  type EventStore,
+  encodeWithEmptyTags,
+  isTagged,
+  keyedSnapshotFeature,
+  scheduleFeature,
+  snapshotFeature,
+  transformationFeature
+} from '../../../src/eventstore/index.js'
+import { ListCopiesRequest, ReadEventsRequest, StoredItem } from '../../../src/wire/generated/erasure.js'
+import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
+import {
+  encodeMessage,
+  READ,
+  requestDecoder,
+  ServerError,
+  toDcbEvent,
+  WRITTEN
+} from '../../../src/wire/index.js'
+import { type EventServiceOptions, flowControlledMethod, leaderMethod, withReadHooks } from '../methods.js'
+
+const decodeReadEventsRequest = requestDecoder('myelin.ReadEventsRequest', ReadEventsRequest)
+const decodeListCopiesRequest = requestDecoder('myelin.ListCopiesRequest', ListCopiesRequest)
+const decodeStoredItem = requestDecoder('myelin.StoredItem', StoredItem)
+
+const SERVICE = '/myelin.Erasure'
+const EMPTY = Buffer.alloc(0)
+const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY }
+const HASH_BYTES = 32
+
+type Item = Pick<StoredItem, 'content'> & Partial<StoredItem>
+
+/** Creates the gRPC service `myelin.Erasure` (erasure.proto). */
+export function erasureService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
+  const { interception, messageBytesMax } = options
+  const reading = (name: string, read: (store: ContextStore, request: Buffer) => AsyncIterable<Item>) =>
+    withReadHooks(
+      interception,
+      READ.storedItem,
+      flowControlledMethod(
+        `${SERVICE}/${name}`,
+        'APPLY_TRANSFORMATION',
+        { ...options, snapshotsIn: 'everyBatch' },
+        async function* (request, call) {
+          call.rights.forOperation('LIST_EVENTS').check(call.context)
+          const store = eventStore.get(call.context)
+          await store.caughtUp()
+          for await (const item of read(store, request))
+            yield [encodeMessage(StoredItem, { ...DEFAULTS, ...item })]
+        }
+      )
+    )
+  const writing = (name: string, write: (item: StoredItem, call: ServerCall) => Promise<unknown>) =>
+    leaderMethod(`${SERVICE}/${name}`, 'APPLY_TRANSFORMATION', (request, call) =>
+      write(decodeStoredItem(request), call).then(() => EMPTY)
+    )
+
+  async function updateScheduledEvent({ content, isTagged, scheduleToken }: StoredItem, call: ServerCall) {
+    if (content?.$case !== 'event') throw new ServerError('AXONIQ-0001', 'The request has no event')
+    checkDeliverableSize('classicEvent', content.value, messageBytesMax)
+    const schedules = eventStore.get(call.context).feature(scheduleFeature)
+    const event = isTagged ? toDcbEvent(content.value, { keepsEmptyVersion: true }) : content.value
+    return interception.write(
+      call,
+      isTagged ? WRITTEN.dcbScheduled : WRITTEN.scheduled,
+      [event],
+      ([edited], key) =>
+        schedules.update(scheduleToken, isTagged ? encodeWithEmptyTags(edited!) : edited!, key)
+    )
+  }
+
+  async function deleteDcbSnapshots({ keyHash }: StoredItem, call: ServerCall) {
+    if (keyHash.length !== HASH_BYTES) throw new ServerError('AXONIQ-0001', 'The request has no key hash')
+    return eventStore.get(call.context).feature(keyedSnapshotFeature).deleteAll(keyHash)
+  }
+
+  return {
+    methods: [
+      reading('ReadEvents', readEvents),
+      reading('ListCopies', listCopies),
+      writing('UpdateScheduledEvent', updateScheduledEvent),
+      writing('DeleteDcbSnapshots', deleteDcbSnapshots)
+    ]
+  }
+}
+
+async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator<Item> {
+  for (const { token } of decodeReadEventsRequest(request).token) {
+    const stored = await store.feature(transformationFeature).eventAt(token)
+    if (stored !== undefined) yield { ...eventItem(stored, token), token }
+  }
+}
+
+async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator<Item> {
+  const { withSnapshots, withDcbSnapshots } = decodeListCopiesRequest(request)
+  for await (const { token, event } of store.feature(scheduleFeature).all())
+    yield { ...eventItem(event, 0), scheduleToken: token }
+  if (withSnapshots)
+    for await (const value of store.feature(snapshotFeature).all())
+      yield { content: { $case: 'snapshot', value } }
+  if (withDcbSnapshots)
+    for await (const { keyHash, snapshot } of store.feature(keyedSnapshotFeature).all())
+      yield { content: { $case: 'dcbSnapshot', value: snapshot }, keyHash }
+}
+
+function eventItem(stored: Buffer, token: number): Item {
+  return { content: { $case: 'event', value: asClassicEvent(stored, token) }, isTagged: isTagged(stored) }
+}

@@ -1,0 +1,83 @@
+/** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
+import { formatList } from '../../../../kernel/index.js'
+import { counted, formatCount } from '../../../progress.js'
+import { autoWidthTable } from '../table.js'
+import type { Copies } from './copies.js'
+import type { Selection } from './selection.js'
+import type { Masking } from './stored-events.js'
+
+const ROWS_MAX = 10
+
+export interface Findings {
+  readonly selection: Selection
+  readonly copies: Copies
+  /** Undefined if events are erased as a whole. */
+  readonly masking: Masking | undefined
+}
+
+/** Returns a phrase such as `3 events and 1 snapshot`. */
+export function formatAmount({ selection, copies }: Findings): string {
+  const { length } = copies.scheduled
+  return formatList([
+    counted(selection.tokens.length, 'event'),
+    counted(copies.snapshotCount, 'snapshot'),
+    ...(length > 0 ? [counted(length, 'scheduled event')] : [])
+  ])
+}
+
+export function formatPreview(where: string, findings: Findings): string {
+  const { selection, masking } = findings
+  const { tokens, sample, countsByType, erasedTokens } = selection
+  const skippedCount = selection.skippedTokens.length
+  const lines = [`To ${masking ? 'mask' : 'erase'} in ${where}: ${formatAmount(findings)}.`]
+  if (tokens.length > 0) {
+    const types = [...countsByType].sort(([, one], [, other]) => other - one)
+    const rows = sample.map(({ token, aggregateIdentifier: id, aggregateSequenceNumber, payloadType }) =>
+      id === '' ? [token, '-', '-', payloadType] : [token, id, aggregateSequenceNumber, payloadType]
+    )
+    const fields = Array.from(masking?.counts ?? [], ([{ text }, count]) => [text, formatCount(count)])
+    lines.push(
+      '',
+      ...(masking ? [autoWidthTable([['Field', 'Events'], ...fields])] : []),
+      autoWidthTable([
+        ['Type', 'Events'],
+        ...types.slice(0, ROWS_MAX).map(([type, count]) => [type, formatCount(count)])
+      ]) + (types.length > ROWS_MAX ? `and ${counted(types.length - ROWS_MAX, 'more type')}\n` : ''),
+      autoWidthTable([['Token', 'Aggregate', 'Sequence', 'Type'], ...rows]) +
+        (tokens.length > rows.length
+          ? `and ${formatCount(tokens.length - rows.length)} more, up to token ${tokens.at(-1)}\n`
+          : '')
+    )
+  }
+  if (erasedTokens.length > 0) lines.push(`Already erased: ${counted(erasedTokens.length, 'event')}.`)
+  if (skippedCount > 0)
+    lines.push(
+      masking
+        ? `Cannot be masked: ${counted(skippedCount, 'event')} whose payload is not JSON, or is encrypted while the plugin encryption is not active. Limit each field to its type, as in --field 'TYPE:$.email'.`
+        : `Cannot be erased as a whole: ${counted(skippedCount, 'event')} with DCB tags, because decisions may depend on them. Mask their personal fields instead, as in --field '$.email'.`
+    )
+  return lines.join('\n').trimEnd()
+}
+
+/** Returns a warning for each kind of place in which the data may remain. */
+export function remainderWarnings({ copies, masking }: Findings): string[] {
+  const { unattributed, unattributedCount, isComplete } = copies
+  const { remainingTags = [], remainingFields = [], values } = masking ?? {}
+  const [tags, fields] = [[...remainingTags], [...remainingFields]]
+  const list = (items: readonly string[], count = items.length) =>
+    [...items.slice(0, ROWS_MAX), ...(count > ROWS_MAX ? [`and ${formatCount(count - ROWS_MAX)} more`] : [])]
+      .map(item => `\n  ${item.replace(/\p{Cc}/gu, '?')}`)
+      .join('')
+  return [
+    tags.length > 0 &&
+      `An erased value is also a tag value or an aggregate identifier, which stays. The tag keys or aggregate types are:${list(tags)}`,
+    fields.length > 0 &&
+      `An erased value also occurs in other fields, where it stays unless you add them with --field:${list(fields)}`,
+    unattributedCount > 0 &&
+      `These may hold the same data, but cannot be attributed with certainty, and stay as they are:${list(unattributed, unattributedCount)}`,
+    values?.isIncomplete === true &&
+      'There are too many different values to look for all of them in snapshots, scheduled events and tags. Erase fewer people at once.',
+    !isComplete &&
+      'Scheduled events and DCB snapshots were not searched, because the node runs an older version. Repeat the command after the upgrade.'
+  ].flatMap(warning => (warning ? `Warning: ${warning}` : []))
+}
