@@ -3,6 +3,8 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { type Client, type Rpc, rpcs } from '../../src/client/index.js'
 import type { InterceptedEvent } from '../../src/plugin-api.js'
+import { Event } from '../../src/wire/generated/event.js'
+import { encodeMessage } from '../../src/wire/index.js'
 import { collect } from '../client/support/helpers.js'
 import { allSettled, until } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
@@ -138,6 +140,13 @@ t.test('a classic context', async () => {
   await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a', allowSnapshots: true }], 2)
   await read(client, rpcs.EventStore.ListAggregateSnapshots, [{ aggregateId: 'a' }], 1)
   await read(client, rpcs.EventStore.QueryEvents, [{ querySnapshots: true, numberOfPermits: 100 }], 1)
+  await read(client, rpcs.Erasure.ReadEvents, [{ token: [{ token: 0 }, { token: 1 }] }], 2)
+  const [scheduled] = await call(client, rpcs.EventScheduler.ScheduleEvent, [
+    { instant: 9e12, event: event(2, '') }
+  ])
+  const content = { $case: 'event', value: encodeMessage(Event, event(2, '')) } as const
+  await call(client, rpcs.Erasure.UpdateScheduledEvent, [{ scheduleToken: scheduled!.token, content }])
+  await read(client, rpcs.Erasure.ListCopies, [{ withSnapshots: true }], 2)
   await readHttp('/v1/events?aggregateId=a', 2)
   await readHttp('/v1/snapshots?aggregateId=a', 1)
   await readHttp('/internal/dashboard/events?aggregate=a', 2)
@@ -158,6 +167,7 @@ t.test('a DCB context', async () => {
   await read(client, rpcs.DcbEventStore.Source, [{}], 4)
   await read(client, rpcs.DcbEventStore.Stream, [{}], 4, 4)
   await read(client, rpcs.SnapshottedDcbEventStore.Source, [{ snapshotKey: key }], 3)
+  await read(client, rpcs.Erasure.ListCopies, [{ withDcbSnapshots: true }], 1)
   await read(client, rpcs.DcbSnapshotStore.GetLast, [{ key }], 1)
   await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
   await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a' }], 1)
@@ -168,7 +178,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /\/(Cancel\w+|Get(Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /\/(Cancel\w+|Get(Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

@@ -420,6 +420,18 @@ t.test(
   }
 )
 
+t.test('the role that may erase cannot read by itself', async t => {
+  const token = 'the-token-of-the-eraser'
+  await administer('POST', '/v1/applications', {
+    name: 'eraser',
+    token,
+    roles: [{ context: 'default', roles: ['TRANSFORM_ADMIN'] }]
+  })
+  const client = await connect({ servers: [server.address], token })
+  t.teardown(() => client.close())
+  await t.rejects(all(client.call(rpcs.Erasure.ListCopies, [{}])), { code: 'AXONIQ-1001' })
+})
+
 t.test("an aggregate's fields are masked, and it is then loaded from its events", async t => {
   const { client, erase } = await createContext('fields')
   const data = { email: 'ada@fields.example', city: 'Delft' }

@@ -2,11 +2,12 @@ import t, { type Test } from 'tap'
 import { withSecret } from '../plugins/encryption/fixtures.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses } from '../support/cluster-processes.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
+import { TransformationClient } from '../support/transformation-client.js'
 
 const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']
@@ -21,7 +22,7 @@ t.test(
     })
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
-    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 55)
+    reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 56)
 
     withSecret(server.directory)
     const properties = [
@@ -60,6 +61,48 @@ t.test(
       await nodes.settled(name)
     }
     await application.check()
+  }
+)
+
+t.test(
+  "a customer's email is erased from three nodes and a backup node, while the application runs and the leader is killed",
+  options,
+  async t => {
+    const email = 'ann@forget.example'
+    const nodes = new ClusterProcesses({ 'axoniq.axonserver.event.segment-size': '16KB' })
+    t.teardown(() => nodes.remove())
+    await Promise.all([
+      nodes.form(NODES, undefined, { 'axoniq.axonserver.autocluster.dcb': 'true' }),
+      nodes.start('backup')
+    ])
+    const first = ['-h', 'localhost', '-p', `${(await nodes.ports('one')).internal}`]
+    await nodes.succeed('backup', 'register-node', ...first, '--role', 'PASSIVE_BACKUP')
+    const servers = NODES.map(name => nodes.server(name).address).join()
+    const application = new ClientProgram(await command('Customers', servers))
+    t.teardown(() => application.kill())
+    application.send(`ann ${email} 400`)
+    await application.printed('done', 1, 150_000)
+    const holders = () =>
+      [...NODES, 'backup'].filter(name => filesWith(nodes.directory(name), email).length > 0)
+    await until('every member has the address', () => holders().length === 4)
+
+    const leader = (await nodes.contexts('one')).find(({ context }) => context === 'default')!.leader!
+    const follower = NODES.find(name => name !== leader)!
+    const transformations = new TransformationClient(nodes.server(follower).address)
+    t.teardown(() => transformations.close())
+    const erased = nodes.run(follower, 'erase', '--tag', 'customer=ann', '--field', '$.email', '--yes')
+    await until(
+      'some changes are stored',
+      async () => ((await transformations.newest())?.sequence ?? -1) >= 0
+    )
+    await nodes.kill(leader)
+    await nodes.start(leader)
+    t.match(await erased, { exitCode: 0, output: /in 400 events.*\nEvery member has erased/ })
+    t.same(holders(), [])
+
+    application.send('ann new@example.com 1')
+    await application.printed('done', 2, 150_000)
+    t.match(application.output, 'refused, because <> has 400 tickets')
   }
 )
 

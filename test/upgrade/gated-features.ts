@@ -1,6 +1,6 @@
 import { runInProcess } from '../support/command-line.js'
 import type { ServerProcess } from '../support/server-process.js'
-import { call, createContext, EVENT_API, rest } from './content/feature.js'
+import { call, createContext, EVENT_API, rest, withClient } from './content/feature.js'
 import { expireOnlyEvent } from './content/retention.js'
 
 /**
@@ -107,6 +107,33 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     attempt: server => rest(server, 'PATCH', '/v1/context/_admin', { 'replication.failure-tolerance': '' }),
     accepted: /"success":true/,
     refused: /Nothing was changed.*updateAdminContext.*upgrade .*node-3/
+  },
+  {
+    name: 'masking tagged events',
+    since: '0.5.0',
+    async attempt(server, round) {
+      const context = `masked-${round}`
+      await createContext(server, context, { dcbContext: true })
+      const event = { type: 'Joined', data: { email: 'ann@example.com' }, tags: { customer: '7' } }
+      await withClient(server, context, client => client.events.append([event]))
+      const command = [
+        'erase',
+        '-c',
+        context,
+        '--tag',
+        'customer=7',
+        '--field',
+        '$.email',
+        '--yes',
+        '--wait',
+        '0'
+      ]
+      const { output, errors } = await runInProcess([...command, '-S', server.url])
+      return output || errors
+    },
+    accepted: /^Erased/,
+    refused:
+      /Replacing tagged events cannot be used.*older version.*has been cancelled|Finish the upgrade first/s
   },
   {
     name: 'importing events',

@@ -56,6 +56,10 @@ TRANSFORM event.EventTransformationService/TransformEvents {"transformationId":{
 TRANSFORM|TRANSFORM_ADMIN event.EventTransformationService/Transformations {}
 TRANSFORM_ADMIN event.EventTransformationService/ApplyTransformation {"transformationId":{"id":"$id"}}
 TRANSFORM_ADMIN event.EventTransformationService/Compact {}
+TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ReadEvents {"token":[{"token":0}]}
+TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ListCopies {}
+TRANSFORM_ADMIN myelin.Erasure/UpdateScheduledEvent {"scheduleToken":"none","event":""}
+TRANSFORM_ADMIN myelin.Erasure/DeleteDcbSnapshots {"keyHash":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/PauseEventProcessor PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/StartEventProcessor PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/SplitEventProcessor PROCESSOR

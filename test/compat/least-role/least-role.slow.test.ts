@@ -135,11 +135,19 @@ for (const [context, dcbContext] of Object.entries({ orders: false, tagged: true
     '/v1/context',
     JSON.stringify({ context, replicationGroup: 'default', dcbContext })
   )
-for (const name of [...ROLES, 'ANY']) {
+for (const name of [...ROLES, 'ANY', 'TRANSFORM_ADMIN+READ_EVENTS']) {
   const contexts = ['ADMIN', 'VIEW_CONFIGURATION'].includes(name) ? ['_admin'] : ['orders', 'tagged']
   // A cluster role has no effect outside `_admin`.
-  const roles = contexts.map(context => ({ context, roles: [name === 'ANY' ? 'VIEW_CONFIGURATION' : name] }))
-  await send('SETUP', 'POST', '/v1/applications', JSON.stringify({ name, token: tokenOf(name), roles }))
+  const roles = contexts.map(context => ({
+    context,
+    roles: name === 'ANY' ? ['VIEW_CONFIGURATION'] : name.split('+')
+  }))
+  await send(
+    'SETUP',
+    'POST',
+    '/v1/applications',
+    JSON.stringify({ name: name.replace('+', '-'), token: tokenOf(name), roles })
+  )
 }
 await connect('one', 'orders')
 const served = await listRpcs({ duplex: (path: string) => open('SETUP', path) } as never)
@@ -174,7 +182,7 @@ const latest: Record<string, unknown> = {}
 /** Makes one call, and resolves with its error, or with an empty string if it succeeds. */
 async function callMethod(role: string, name: string, json: string, staysOpen: boolean): Promise<string> {
   const method = methodOf(name)
-  const call = open(role, pathOf(name), name.includes('.dcb.') ? 'tagged' : 'orders')
+  const call = open(role, pathOf(name), /\.dcb\.|Dcb/.test(name) ? 'tagged' : 'orders')
   call.write(encode(name, json))
   if (!staysOpen || method.methodKind !== 'bidi_streaming') call.end()
   let result: string | undefined

@@ -48,7 +48,7 @@ const OPERATOR_ACTIONS = {
   tiering: 'a context gets a SECONDARY and a retention time, so that its primaries offload segments',
   deletion: 'a context gets a retention time that deletes the last copy',
   unitlessRetention: 'the operator means a retention time of 90 days, but writes just 90',
-  transformations: 'events are replaced or blanked, and the context is compacted',
+  transformations: 'events are replaced, blanked or masked, and the context is compacted',
   backups: 'nodes of any role take backups and prune earlier ones',
   literalAdvice: 'the operator expects the recovery command in the status to work exactly as written',
   awaitExpiry: 'the operator expects an idle context to delete its expired events'

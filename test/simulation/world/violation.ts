@@ -75,6 +75,8 @@ export type Invariant =
   | 'complete reads'
   /** Content that was erased is not served, and is on no member's disk. */
   | 'erasure'
+  /** Masking an event changes the result of no condition. */
+  | 'stable conditions'
   /** Events are deleted soon after their retention time has passed. */
   | 'timely deletion'
   /** While the status is healthy, every replica has its events intact. */

@@ -13,6 +13,7 @@ import { sourceEvents } from '../../../eventstore/batches.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
 import { isRefusalCode } from '../../../support/refusals.js'
 import { between, pick } from '../../world/randoms.js'
+import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import type { EventRecord, History } from '../oracle/history.js'
 import { checkEntity, checkEvent } from '../oracle/read-checks.js'
@@ -70,13 +71,36 @@ export class EntityClient {
     world.hash.add(events[0]!.id, Number(result.isOk))
     if (result.isOk) world.counts.appends++
     else if (isRejection(result.error)) for (const event of events) event.refuse(result.error)
-    if (result.isOk && history.isDcb && random.chance(0.1)) {
-      const snapshot = { sequence: BigInt(events[0]!.sequence), snapshot: dcbSnapshot(events[0]!) }
-      await world.request(server, () =>
+    const first = events[0]!
+    if (result.isOk && history.isDcb && random.chance(0.1) && first.snapshot === 'none') {
+      const snapshot = { sequence: BigInt(first.sequence), snapshot: dcbSnapshot(first) }
+      first.snapshot = 'pending'
+      const added = await world.request(server, () =>
         store.feature(keyedSnapshotFeature).add(Buffer.from(entity), snapshot, true, store.fence.key)
       )
+      if (added.isOk) first.snapshot = 'stored'
     }
     return result.isOk
+  }
+
+  /** Checks that a masked event is still sourced, and still violates a condition on its tag and name that does not know it. */
+  async checkMasked(masked: EventRecord): Promise<void> {
+    const { world, random } = this
+    const { history, entity, sequence, token } = masked
+    const leader = route(world, random, history.name, 'leader')
+    if (leader?.history !== history || token === undefined) return
+    await this.load(leader, entity)
+    const rival = world.ledger.newEvent(history, entity, sequence)
+    const result = await world.request(leader.server, async () => {
+      const firstToken = await append(leader, [rival], token, ['Happened'])
+      demand(
+        !masked.mustBeReadable || !world.ledger.isOwnCluster(leader.server.metadata),
+        'stable conditions',
+        () => `a condition no longer matches the masked ${masked}`
+      )
+      history.stored(rival, firstToken)
+    })
+    if (!result.isOk && isRejection(result.error)) rival.refuse(result.error)
   }
 
   /** Reads an entity and checks the response. Resolves with undefined if the read failed. */
@@ -151,7 +175,8 @@ export async function readEntity({ store, history }: Replica, entity: string) {
 async function append(
   { server, store, history }: Replica,
   events: readonly EventRecord[],
-  marker: number
+  marker: number,
+  names?: string[]
 ): Promise<number | undefined> {
   const write = <Result>(envelope: Envelope, messages: readonly Buffer[], commit: Commit<Result>) =>
     server.plugins?.interception.write(
@@ -171,7 +196,7 @@ async function append(
     )
   const { appends } = store.feature(dcbFeature)
   const request = appends.begin()
-  request.add(conditionalAppend(events, marker))
+  request.add(conditionalAppend(events, marker, names))
   const result = await write(STORED_TAGGED_EVENT, request.events, (edited, key) => {
     request.replaceEvents(edited, key)
     return appends.commit(request, NEVER_CANCELLED)

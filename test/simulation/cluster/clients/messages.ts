@@ -24,10 +24,14 @@ export function classicEvent(event: EventRecord, data = payloadOf(event)): Buffe
 }
 
 /** Encodes a request that appends events to one entity, unless the entity has events at or after `marker`. */
-export function conditionalAppend(events: readonly EventRecord[], marker: number): Buffer {
+export function conditionalAppend(
+  events: readonly EventRecord[],
+  marker: number,
+  name: string[] = []
+): Buffer {
   const tag = [{ key: Buffer.from('entity'), value: Buffer.from(events[0]!.entity) }]
   return encodeMessage(AppendEventsRequest, {
-    condition: { consistencyMarker: marker, criterion: [{ tagsAndNames: { name: [], tag } }] },
+    condition: { consistencyMarker: marker, criterion: [{ tagsAndNames: { name, tag } }] },
     event: events.map(event => ({
       event: {
         identifier: identifierOf(event.id),

@@ -6,7 +6,7 @@ import {
 } from '../../../../src/cluster/index.js'
 import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
-import { transformationFeature } from '../../../../src/eventstore/index.js'
+import { keyedSnapshotFeature, transformationFeature } from '../../../../src/eventstore/index.js'
 import { between, pick } from '../../world/randoms.js'
 import { EntityClient } from '../clients/entity-client.js'
 import { classicEvent } from '../clients/messages.js'
@@ -16,6 +16,7 @@ import { watchCompaction } from '../oracle/erasure.js'
 import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
+const MASKED_CHECKS_MAX = 3
 const APPLYING_WAITS_MAX = 16
 /** Minimum retention time. It is longer than the clock of a single node is ever wrong. */
 const RETENTION_SECONDS_MIN = 8
@@ -265,25 +266,30 @@ async function setRetention(
     history.retentionMs = deletesAfterMs
 }
 
-/** Replaces or blanks some events, and then compacts the context. Gives up at the first step that fails. */
+/** Replaces or blanks some events, or masks them in a DCB context, and then compacts the context. Gives up at the first step that fails. */
 export async function transform(console: Console, { name }: ContextRecord): Promise<void> {
   const { world, random } = console
   const server = world.leaderOf(name)
   const replica = server && replicaOn(server, name)
-  if (replica === undefined || replica.history.isDcb) return
+  if (replica === undefined) return
   const { history } = replica
   const events = history.events.filter(
-    event => event.mustBeReadable && event.token !== undefined && random.chance(0.15)
+    event =>
+      event.mustBeReadable && event.token !== undefined && event.snapshot !== 'pending' && random.chance(0.15)
   )
   if (events.length === 0) return
+  for (const event of events) if (event.snapshot === 'none') event.snapshot = 'forbidden'
   const calls = replica.store.feature(transformationFeature)
   const apply = async () => {
+    for (const { entity } of events.filter(({ snapshot }) => snapshot === 'stored'))
+      await replica.store.feature(keyedSnapshotFeature).delete(Buffer.from(entity), 2n ** 62n)
     for (const { id, state } of await calls.list()) if (state === 'ACTIVE') await calls.cancel(id)
     const id = await calls.start('erasure')
     const changes = events.map((event, sequence) => {
-      const replacement = random.chance(0.5)
-        ? undefined
-        : classicEvent(event, Buffer.from('y'.repeat(random.below(200))))
+      const replacement =
+        !history.isDcb && random.chance(0.5)
+          ? undefined
+          : classicEvent(event, Buffer.from('y'.repeat(random.below(200))))
       return { id, sequence, token: event.token!, replacement }
     })
     while (changes.length > 0) changes.splice(0, await calls.change(changes, replica.store.fence.key))
@@ -297,6 +303,10 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
     for (const event of events) if (event.transformation === 'ordered') event.transformation = 'applied'
   }
   if ((await console.send(`transform ${events.length} events of ${name}`, apply, server)) !== 'done') return
+  // A later event of the entity would violate the condition too.
+  const newest = events.filter(event => history.isDcb && history.eventsOf(event.entity).at(-1) === event)
+  for (const event of newest.slice(-MASKED_CHECKS_MAX))
+    await new EntityClient(world, random).checkMasked(event)
   await world.sleep(between(random, 0, 2000))
   if ((await console.send(`compact ${name}`, () => calls.compact(), server)) !== 'done') return
   for (const event of history.events)

@@ -17,6 +17,8 @@ export class EventRecord {
   isAbandoned = false
   /** How far its transformation has progressed, according to the responses that the operator received. */
   transformation: 'none' | 'ordered' | 'applied' | 'compacted' = 'none'
+  /** Whether a DCB snapshot has its content. It is `pending` unless that was acknowledged, and `forbidden` once the event is to be masked. */
+  snapshot: 'none' | 'pending' | 'stored' | 'forbidden' = 'none'
   /** The error that has promised the client that the event is not stored. */
   #refusal: string | undefined
   /** Where the event has been seen as a stored event. */

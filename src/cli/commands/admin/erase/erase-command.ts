@@ -29,6 +29,8 @@ const DEFAULT_WAIT_SECONDS = 60
 const POLL_INTERVAL_MS = 200
 /** How long a step is repeated after a lost connection or a change of leader. */
 const RETRY_MS = 30_000
+/** An event is too large, the upgrade is not complete, or a plugin has refused an event. */
+const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311', 'AXONIQ-3004']
 const POSITIONS_PER_NOTICE = 1000
 const REMAINING_COPIES =
   "Earlier backups and exports still hold it: create a new backup, and delete those that are not the last copy of other data. Also remove it from your applications' read models and caches. See docs/how-to/forget-a-person.md."
@@ -180,7 +182,9 @@ class EraseRun {
       const exitCode = unfinished?.length === 0 ? finishedCode : EXIT_CODES.unfinished
       return this.#result(exitCode, lines, { ...counts, changed: hasWork, transformation: id, unfinished })
     } catch (error) {
-      const advice = 'The erasure is not finished. Repeat the command to continue it.'
+      const advice = (await this.#cancelIfRefused(error))
+        ? 'The erasure has been cancelled.'
+        : 'The erasure is not finished. Repeat the command to continue it.'
       if (!signal.aborted) throw new Error(`${(error as Error).message}\n${advice}`, { cause: error })
       warn(`Interrupted. ${advice}`)
       return { text: '', exitCode: EXIT_CODES.interrupted }
@@ -269,6 +273,15 @@ class EraseRun {
       eraseCopies(client, await findCopies(client, search, erasing, signal), erasing, signal)
     )
     return id
+  }
+
+  /** An open erasure blocks all other transformations, so one that the server will not accept is not left behind. */
+  async #cancelIfRefused(error: unknown): Promise<boolean> {
+    if (!(error instanceof MyelinError && REFUSAL_CODES.includes(error.code))) return false
+    return this.cancel().then(
+      () => true,
+      () => false
+    )
   }
 
   /** Appends the events `myelin.Erased`. They have no tags and no aggregate, so they belong to no entity. */

@@ -10,6 +10,11 @@ import io.axoniq.axonserver.connector.event.transformation.EventTransformation.S
 import io.axoniq.axonserver.grpc.MetaDataValue;
 import io.axoniq.axonserver.grpc.SerializedObject;
 import io.axoniq.axonserver.grpc.event.Event;
+import io.axoniq.axonserver.grpc.event.dcb.Criterion;
+import io.axoniq.axonserver.grpc.event.dcb.SourceEventsRequest;
+import io.axoniq.axonserver.grpc.event.dcb.Tag;
+import io.axoniq.axonserver.grpc.event.dcb.TaggedEvent;
+import io.axoniq.axonserver.grpc.event.dcb.TagsAndNamesCriterion;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.stream.*;
@@ -70,6 +75,25 @@ class TransformationChecks {
                 List.of("second ACTIVE -1", "first CANCELLED 0"),
                 list().stream().map(each -> each.description() + " " + each.state() + " " + each.lastSequence()).toList());
         assertStored();
+    }
+
+    @Test
+    void aTaggedEventIsReplacedAndKeepsItsTags() throws Exception {
+        var tagged = Suites.newContext();
+        var tag = Tag.newBuilder().setKey(ByteString.copyFromUtf8("customer")).setValue(ByteString.copyFromUtf8("7"));
+        var joined = io.axoniq.axonserver.grpc.event.dcb.Event.newBuilder().setIdentifier("joined").setTimestamp(1000).setName("Joined");
+        tagged.dcbEventChannel().append(List.of(TaggedEvent.newBuilder().setEvent(joined).addTag(tag).build())).join();
+        var masked = ByteString.copyFromUtf8("masked");
+        var transformations = tagged.eventTransformationChannel();
+        try (var stream = tagged.eventChannel().openStream(-1, 1)) {
+            var stored = stream.next().getEvent();
+            var replacement = stored.toBuilder().setPayload(stored.getPayload().toBuilder().setData(masked)).build();
+            transformations.transform("mask", appender -> appender.replaceEvent(0, replacement)).join();
+        }
+        await().atMost(60, TimeUnit.SECONDS).until(() -> transformations.transformations().join().iterator().next().state() == State.APPLIED);
+        var criterion = Criterion.newBuilder().setTagsAndNames(TagsAndNamesCriterion.newBuilder().addName("Joined").addTag(tag));
+        var found = Messages.all(tagged.dcbEventChannel().source(SourceEventsRequest.newBuilder().addCriterion(criterion).build()));
+        assertEquals(joined.setPayload(masked).build(), found.get(0).getEvent().getEvent());
     }
 
     private List<EventTransformation> list() {
