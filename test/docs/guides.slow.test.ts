@@ -16,6 +16,7 @@ const options = { skip: missingProgram('curl', 'openssl') ?? false }
 for (const guide of [
   'configure-with-a-properties-file.md',
   'encrypt-personal-data.md',
+  'forget-a-person.md',
   'install-a-plugin.md',
   'activate-a-plugin.md'
 ]) {
