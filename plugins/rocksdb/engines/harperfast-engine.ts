@@ -1,4 +1,5 @@
-import { realpathSync } from 'node:fs'
+import { readdirSync, realpathSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { KeyRange } from '../../../src/storage/index.js'
 import {
@@ -50,6 +51,7 @@ export class HarperfastEngine implements Engine {
     if (halfClosedLocations.has(this.#location)) await this.#finishClose()
     if (openLocations.has(this.#location))
       throw Object.assign(new Error(`${this.#location} is already open`), { code: 'LEVEL_LOCKED' })
+    if (hasWriteAheadLog(this.#location)) await this.#deleteWriteAheadLog()
     this.#database = openDatabase(this.library, this.#location)
     openLocations.add(this.#location)
   }
@@ -117,8 +119,24 @@ export class HarperfastEngine implements Engine {
     return Math.round((bytes * count) / Math.max(keys, count, 1))
   }
 
+  /** Without `bottommost`, two tables that meet in one key are only moved, and the older one keeps its overwritten value. */
   compact({ gte, lt }: KeyRange): Promise<void> {
-    return this.#database.compact({ start: lowerBound(gte), end: lt })
+    return this.#database.compact({ start: lowerBound(gte), end: lt, bottommost: true })
+  }
+
+  /**
+   * A transactional RocksDB keeps the log from which it has recovered, with values that may be erased later, until it has flushed another
+   * write and is then closed. So this writes a key's own value again, and closes the database.
+   */
+  async #deleteWriteAheadLog(): Promise<void> {
+    this.#database = openDatabase(this.library, this.#location)
+    try {
+      const key = Buffer.of(0)
+      const [value] = await this.getMany([key])
+      await this.#commit([value === undefined ? [key] : [key, value]])
+    } finally {
+      await this.close()
+    }
   }
 
   /** `shutdown` is the only way to retry a close. It closes every database in the process, but a node has only one database. */
@@ -154,6 +172,13 @@ export class HarperfastEngine implements Engine {
     }
     await transaction.commit()
   }
+}
+
+/** Returns whether a database has a log with content, as it does after a crash. */
+function hasWriteAheadLog(location: string): boolean {
+  return readdirSync(location).some(
+    name => /^\d+\.log$/.test(name) && statSync(join(location, name)).size > 0
+  )
 }
 
 /** The library rejects an empty bound. No key is empty, so the smallest non-empty key selects the same range. */

@@ -4,6 +4,7 @@ import type { Test } from 'tap'
 import type { BindingName } from '../../../../plugins/rocksdb/bindings.js'
 import type { EngineStore } from '../../../../plugins/rocksdb/engine-store.js'
 import { type SuiteTest, testKeyValueStore } from '../../../../src/storage/testing.js'
+import { filesWith } from '../../../support/files-with.js'
 import { reasonToSkip, storeIn, temporaryDirectory } from './state-stores.js'
 
 /** Copied into each store of the suite, so that the binding is probed only once. */
@@ -60,6 +61,23 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     // LevelDB also records the key at which its next compaction starts.
     if (name !== 'classic-level') t.same(await filesWithSecrets(), [])
     await store.close()
+  })
+  t.test('a compaction erases an overwritten value that was recovered after a crash', async t => {
+    const [original, crashed] = [await temporaryDirectory(t), await temporaryDirectory(t)]
+    const write = async (store: EngineStore, value: string) => {
+      await store.open()
+      const batch = store.batch()
+      batch.put(Buffer.from('b'), Buffer.from(value))
+      await batch.write({ sync: true })
+    }
+    const [before, after] = [storeIn(original, name), storeIn(crashed, name)]
+    await write(before, 'old-secret')
+    await cp(original, crashed, { recursive: true })
+    await before.close()
+    await write(after, 'new')
+    await after.compact({ gte: Buffer.from('a'), lt: Buffer.from('c') })
+    t.same(filesWith(crashed, 'old-secret'), [])
+    await after.close()
   })
   t.test('the store reports its engine', async t => {
     const store = storeIn(await temporaryDirectory(t), name)
