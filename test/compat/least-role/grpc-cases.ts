@@ -1,7 +1,7 @@
 /**
  * One call per line, in the order in which they run: the least role (see `HTTP_CASES`), the method, and the request in protobuf's JSON
  * form. `$token` and `$id` stand for those members of the latest response that had one, and `$head` for the token after it.
- * A call ending in `...` stays open, and succeeds with its first response. DCB methods run in a DCB context.
+ * A call ending in `...` stays open, and succeeds with its first response. DCB methods run in a DCB context. `+` joins roles that are needed together.
  */
 export const GRPC_CASES = `
 ANY control.PlatformService/GetPlatformServer {"clientId":"c","componentName":"c"}

@@ -90,9 +90,11 @@ export function grpcTargets(fixture: Fixture): Target[] {
         rpc.path,
         EXAMPLES[name] ?? json.replace('PROCESSOR', PROCESSOR).replace('$head', '0')
       )
+      // The fixture has no application for a combination of roles.
+      const role = roles.includes('+') ? 'ALL' : (roles.split('|')[0] as Attacker)
       const target = (name: string, context: string) =>
-        new GrpcTarget(name, roles.split('|')[0] as Attacker, context, rpc, example, fixture)
-      const own = target(name, name.includes('.dcb.') ? DCB_CONTEXT : CLASSIC_CONTEXT)
+        new GrpcTarget(name, role, context, rpc, example, fixture)
+      const own = target(name, /\.dcb\.|Dcb/.test(name) ? DCB_CONTEXT : CLASSIC_CONTEXT)
       // A DCB context serves these methods too, but through its tag index.
       return name.startsWith('event.EventStore/') ? [own, target(`${name} on DCB`, DCB_CONTEXT)] : own
     })
