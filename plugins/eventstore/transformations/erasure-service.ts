@@ -10,6 +10,7 @@ import {
   snapshotFeature,
   transformationFeature
 } from '../../../src/eventstore/index.js'
+import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ListCopiesRequest, ReadEventsRequest, StoredItem } from '../../../src/wire/generated/erasure.js'
 import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
@@ -30,12 +31,13 @@ const SERVICE = '/myelin.Erasure'
 const EMPTY = Buffer.alloc(0)
 const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY }
 const HASH_BYTES = 32
+const SLICE_MS = 2
 
 type Item = Pick<StoredItem, 'content'> & Partial<StoredItem>
 
 /** Creates the gRPC service `myelin.Erasure` (erasure.proto). */
 export function erasureService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
-  const { interception, messageBytesMax } = options
+  const { clock, interception, messageBytesMax } = options
   const reading = (name: string, read: (store: ContextStore, request: Buffer) => AsyncIterable<Item>) =>
     withReadHooks(
       interception,
@@ -48,8 +50,14 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
           call.rights.forOperation('LIST_EVENTS').check(call.context)
           const store = eventStore.get(call.context)
           await store.caughtUp()
-          for await (const item of read(store, request))
+          let resumedMs = clock.monotonicMs()
+          for await (const item of read(store, request)) {
             yield [encodeMessage(StoredItem, { ...DEFAULTS, ...item })]
+            // Cached items arrive without a turn of the event loop.
+            if (clock.monotonicMs() - resumedMs < SLICE_MS) continue
+            await yieldToEventLoop(clock)
+            resumedMs = clock.monotonicMs()
+          }
         }
       )
     )

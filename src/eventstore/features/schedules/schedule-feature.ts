@@ -85,6 +85,7 @@ export class ScheduleApi {
    * if the schedule has been published, cancelled or rescheduled. Rejects with AXONIQ-2311 until all members support this.
    */
   async update(token: string, event: Buffer, interceptedBy?: string): Promise<boolean> {
+    if (token.length > TOKEN_CHARACTERS_MAX) return false
     await this.store.requireFeatureVersion(UPDATE_FEATURE_VERSION, 'Changing a scheduled event')
     const body = encodeScheduleBody({ token: '', replaces: token, dueMs: 0, event })
     return (await this.#propose(ScheduleEntry.update, body, interceptedBy)) === true
