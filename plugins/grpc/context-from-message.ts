@@ -44,6 +44,10 @@ class NamedContextStream implements StreamListener {
     this.#target?.onDrain?.()
   }
 
+  whileHolding(): Iterable<void> {
+    return this.#target?.whileHolding?.() ?? []
+  }
+
   #open(context: string): StreamListener {
     const { call, method } = this
     call.rights.check(context)

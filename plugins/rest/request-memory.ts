@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
-import type { Owner, Reservation, Scheduler, SharedResource } from '../../src/kernel/index.js'
+import type { ContentHolder, Owner, Reservation, Scheduler, SharedResource } from '../../src/kernel/index.js'
 import { ownerOf, unauthenticatedOwner } from '../../src/wire/index.js'
 import { type IncomingRequest, requestedContextName } from './incoming-request.js'
 
@@ -12,6 +12,8 @@ const JSON_VALUE_BYTES = 128
 /** Estimated memory of a member or an item of a response, excluding its value. */
 const SLOT_BYTES = 16
 const ESTIMATE_DEPTH_MAX = 6
+/** A chunk of a streamed body waits in at most this many places: its generator, the readable stream, and the response. */
+const STREAM_STAGES = 3
 
 /** Opens the reservation of a request. It closes when the response has been sent. Evicting it closes the connection. */
 export function reserveForRequest(
@@ -48,6 +50,20 @@ export function chargeAfterDisconnect(memory: Reservation, disconnected: AbortSi
   return () => {
     disconnected.removeEventListener('abort', keep)
     kept?.close()
+  }
+}
+
+/** Returns the holder of a response that has events or snapshots. Discarding it closes the connection. */
+export function responseHolder(response: ServerResponse): ContentHolder {
+  let drains = 0
+  response.on('drain', () => drains++)
+  return {
+    *whileHolding() {
+      const endDrains = drains + STREAM_STAGES
+      const isStreamBehind = () => response.writableNeedDrain && drains < endDrains
+      while (!response.closed && (!response.headersSent || response.writableEnded || isStreamBehind())) yield
+    },
+    discard: () => response.destroy()
   }
 }
 

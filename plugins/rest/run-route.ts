@@ -2,12 +2,18 @@ import type { ServerResponse } from 'node:http'
 import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
 import type { Logger, Scheduler } from '../../src/kernel/index.js'
-import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from '../../src/wire/index.js'
+import {
+  BadRequest,
+  type HttpRequest,
+  type HttpResponse,
+  type RouteInput,
+  readsContent
+} from '../../src/wire/index.js'
 import { checkPermission, contextsToCheck } from './access/guard.js'
 import { CLIENT_CLOSED_REQUEST } from './audit.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
-import { chargeAfterDisconnect, chargedStream } from './request-memory.js'
+import { chargeAfterDisconnect, chargedStream, responseHolder } from './request-memory.js'
 
 const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
 
@@ -28,6 +34,7 @@ export async function runRoute(
   const closed = new AbortController()
   const { signal } = closed
   raw.once('close', () => closed.abort())
+  if (readsContent(request.route!.operation)) request.memory.holder = responseHolder(raw)
   const result = await callHandler(request, input, signal)
   if (signal.aborted) return { status: result.status ?? 200 }
   const { body, ...response } = result

@@ -1,6 +1,7 @@
 import { PluginHostToken } from '../../src/activation/index.js'
-import { ClusterToken, ContextRouter } from '../../src/cluster/index.js'
-import { definePlugin, provide, Settings } from '../../src/kernel/index.js'
+import { ClusterToken, ContextRouter, ReaderFlusher } from '../../src/cluster/index.js'
+import { Admission, Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
+import { NodeService } from '../../src/peers/index.js'
 import { ContextGate, RouteResolver } from '../../src/wire/grpc/index.js'
 import { ClientPlacement } from './client-placement.js'
 
@@ -17,9 +18,24 @@ export default definePlugin({
       return new ContextRouter({ ...cluster.view, backupsServeMessages })
     }),
     provide(ContextGate, ContextRouter),
-    provide(RouteResolver, ContextRouter)
+    provide(RouteResolver, ContextRouter),
+    provide(
+      ReaderFlusher,
+      { cluster: ClusterToken, admission: Admission, clock: Clock },
+      ({ cluster: { options, view }, admission: { memory }, clock }) =>
+        new ReaderFlusher({ memory, calls: options.calls, connected: view.connected, clock })
+    ),
+    contribute(NodeService, ReaderFlusher)
   ],
   // A node may serve a context only once it knows which plugins the context requires.
-  inject: { placement: ClientPlacement, host: PluginHostToken },
-  start: ({ placement }) => placement.start()
+  inject: {
+    placement: ClientPlacement,
+    host: PluginHostToken,
+    cluster: ClusterToken,
+    readers: ReaderFlusher
+  },
+  start({ placement, cluster, readers }) {
+    cluster.view.eventStore.flushReaders = context => readers.flush(context)
+    return placement.start()
+  }
 })

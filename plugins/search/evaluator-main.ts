@@ -24,7 +24,7 @@ const backlog = () => ({ rows: search.waiting.count, textLength: search.waiting.
 const steps: EvaluatorApi = {
   start(options) {
     search = new Search(options)
-    return { columns: search.columns, scope: search.scope }
+    return { columns: search.columns, scope: search.scope, retainsContent: search.retainsContent }
   },
   add(events) {
     for (const [stored, token] of unpack(events))

@@ -1,4 +1,4 @@
-import type { ScanScope, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
+import type { Search, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
 import type { ProcessUsage } from './process-usage.js'
 
@@ -27,7 +27,7 @@ export function transitBytes({ bytes, tags = [] }: PackedEvents): number {
 /** The operations that the node can request from an evaluator, one at a time. */
 export interface EvaluatorApi {
   /** Starts a new search, discarding the previous one. */
-  start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: ScanScope }
+  start(options: SearchOptions): Pick<Search, 'columns' | 'scope' | 'retainsContent'>
   add(events: PackedEvents): EvaluatorBacklog
   /**
    * Evaluates a persistent stream's selection. If evaluation is slow, it stops early and returns results for a prefix of the batch, so that

@@ -42,6 +42,11 @@ export class SearchCall implements StreamListener {
   #flushedAtMs = 0
   #flushIntervalMs = FLUSH_INTERVAL_MS
   #wake = () => {}
+  /** The `contentGeneration` of the oldest events that the source has read and the evaluator has not processed yet. */
+  #unprocessedSince: number | undefined
+  /** The `contentGeneration` at the start, if the query retains content. */
+  #retainingSince: number | undefined
+  #completeFlushes = 0
 
   constructor(
     private readonly call: StreamCall,
@@ -89,6 +94,16 @@ export class SearchCall implements StreamListener {
     this.#wake()
   }
 
+  *whileHolding(): Iterable<void> {
+    const { contentGeneration } = this.store
+    const isOld = (since = contentGeneration) => since < contentGeneration
+    // Groups and aggregates cannot be corrected, so such a search holds old content until it ends.
+    while (isOld(this.#retainingSince) || isOld(this.#unprocessedSince)) yield
+    const flushes = this.#completeFlushes
+    this.#flushedAtMs = Number.NEGATIVE_INFINITY
+    while (this.waitingRows > 0 && this.#completeFlushes === flushes) yield
+  }
+
   /** Ends the search with AXONIQ-1400, because this node no longer serves it. OK would pass the rows so far off as the whole result. */
   end(): void {
     if (this.#ended.signal.aborted) return
@@ -118,12 +133,13 @@ export class SearchCall implements StreamListener {
   async #run({ query, liveEvents, querySnapshots }: QueryEventsRequest): Promise<void> {
     const { store } = this
     const { limits, clock } = this.searches
-    const { columns, scope } = await this.#evaluator.run('start', {
+    const { columns, scope, retainsContent } = await this.#evaluator.run('start', {
       ...limits,
       query,
       nowMs: clock.now(),
       hasTags: store.options.dcb === true
     })
+    if (retainsContent) this.#retainingSince = store.contentGeneration
     this.#send({ $case: 'columns', value: { column: [...columns] } })
     this.#flushedAtMs = clock.monotonicMs()
     await this.#read(
@@ -139,8 +155,10 @@ export class SearchCall implements StreamListener {
     let isComplete = false
     for await (const batch of source) {
       if (batch !== 'caughtUp') {
+        this.#unprocessedSince ??= this.store.contentGeneration
         // The hooks run before the query, which could otherwise reveal what they hide.
         await this.#add({ ...batch, events: await intercepted.edit('read', envelope, batch.events) })
+        if (!batch.isPartial) this.#unprocessedSince = undefined
       } else if (isComplete) {
         await this.#flush()
         await this.#wait()
@@ -223,6 +241,7 @@ export class SearchCall implements StreamListener {
         this.#write(message)
       }
     }
+    if (this.waitingRows === 0) this.#completeFlushes++
     this.#flushedAtMs = clock.monotonicMs()
   }
 

@@ -13,6 +13,8 @@ export interface EventBatch {
   readonly events: readonly Buffer[]
   /** For each event, the tags that override its encoded tags, if any. */
   readonly tags?: readonly (readonly string[] | undefined)[] | undefined
+  /** Set if the source has already read further events. */
+  readonly isPartial?: boolean
 }
 
 /**
@@ -173,7 +175,7 @@ async function* snapshotsOf(
 function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<EventBatch> {
   for (let start = 0, end = 0; start < events.length; start = end) {
     for (let bytes = 0; end < events.length && bytes < BATCH.bytes; end++) bytes += events[end]!.length
-    yield { firstToken: firstToken + start, events: events.slice(start, end) }
+    yield { firstToken: firstToken + start, events: events.slice(start, end), isPartial: end < events.length }
   }
 }
 
@@ -189,6 +191,11 @@ async function* withTags(
       tags.push(own)
       bytes += events[end]!.length + (own?.join('').length ?? 0)
     }
-    yield { firstToken: firstToken + start, events: events.slice(start, end), tags }
+    yield {
+      firstToken: firstToken + start,
+      events: events.slice(start, end),
+      tags,
+      isPartial: end < events.length
+    }
   }
 }

@@ -24,6 +24,8 @@ export interface HeldMemory {
   release(bytes: number): void
   /** Sets what to do if the memory is needed elsewhere. */
   onEvict(listener: () => void): void
+  /** Lets the node that the client runs in wait for the events that are held now, or have them dropped, after an erasure. */
+  holder?: { whileHolding(): Iterable<void>; discard(): void } | undefined
   close(): void
 }
 

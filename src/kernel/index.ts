@@ -13,7 +13,7 @@ export {
   parseBindAddress,
   stripIpv6Brackets
 } from './address.js'
-export type { Owner } from './admission/account.js'
+export type { ContentHolder, Owner } from './admission/account.js'
 export {
   Admission,
   AdmissionControl,
@@ -21,6 +21,7 @@ export {
   SERVER_OWNER,
   unlimitedReservation
 } from './admission/admission.js'
+export { FLUSH_MS_MAX, flushContent } from './admission/content-holders.js'
 export type { Loan } from './admission/loan.js'
 export { UNAUTHENTICATED } from './admission/policy.js'
 export type { Reservation } from './admission/reservation.js'

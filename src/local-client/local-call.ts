@@ -1,6 +1,11 @@
 import type { CallFailure, ChannelCall, ChannelListener } from '../client/index.js'
 import type { Clock, Reservation } from '../kernel/index.js'
-import type { CallListener, CallMetadata, TransportCall } from '../wire/grpc/index.js'
+import {
+  type CallListener,
+  type CallMetadata,
+  contentErasedError,
+  type TransportCall
+} from '../wire/grpc/index.js'
 import { type CallRights, GrpcStatus, ServerError, unknownOutcomeError } from '../wire/index.js'
 import type { Caller } from './clients.js'
 
@@ -41,6 +46,8 @@ export class LocalCall implements TransportCall {
   readonly #responses: Buffer[] = []
   /** The size of the response that the client is working on. */
   #lentBytes = 0
+  /** The number of responses that the client has finished with. */
+  #doneCount = 0
   #outcome: { readonly failure: CallFailure | undefined } | undefined
   /** Whether the call is a write that the service has completed. */
   #hasWritten = false
@@ -55,6 +62,7 @@ export class LocalCall implements TransportCall {
     end: () => void this.#enqueue('halfClose'),
     cancel: () => this.#close(),
     pull: () => {
+      if (this.#lentBytes > 0) this.#doneCount++
       this.memory.release(this.#lentBytes)
       this.#lentBytes = 0
       this.#isPulling = true
@@ -114,12 +122,21 @@ export class LocalCall implements TransportCall {
     this.#respond()
   }
 
-  /** Drops the unread responses. The client may be stuck on one that it has received, so the HTTP request that it serves ends too. */
   evict(): void {
     const reason = 'The responses were not read, and the node needs their memory'
-    const isHolding = this.#lentBytes > 0
-    this.#end(this.#outcome?.failure ?? this.#interruption('AXONIQ-1900', reason))
-    if (isHolding) this.#callerMemory.evict(reason)
+    this.#dropResponses(this.#outcome?.failure ?? this.#interruption('AXONIQ-1900', reason))
+  }
+
+  *whileHolding(): Iterable<void> {
+    // An HTTP route sends the response that it has taken piece by piece. Any other plugin has received it.
+    const isSendingLent = this.#lentBytes > 0 && this.#callerMemory.holder !== undefined
+    const endCount = this.#doneCount + this.#responses.length + Number(isSendingLent)
+    while (this.#client !== undefined && this.#doneCount < endCount) yield
+  }
+
+  discard(): void {
+    const { code, message } = contentErasedError()
+    this.#dropResponses({ errorCode: code, description: message })
   }
 
   announceClosure(): void {
@@ -129,6 +146,13 @@ export class LocalCall implements TransportCall {
   /** Ends the call as a lost connection would. */
   disconnect(): void {
     if (this.#outcome === undefined) this.#end(this.#interruption('AXONIQ-3001', 'The node is stopping'))
+  }
+
+  /** The client may be stuck on a response that it has received, so the HTTP request that it serves ends too. */
+  #dropResponses(failure: CallFailure): void {
+    const isHolding = this.#lentBytes > 0
+    this.#end(failure)
+    if (isHolding) this.#callerMemory.evict(failure.description)
   }
 
   #interruption(errorCode: string, description: string): CallFailure {

@@ -39,6 +39,8 @@ export interface OutgoingCall {
   /** Stops delivering messages until `resume`. The peer can send at most one flow-control window in the meantime. */
   pause(): void
   resume(): void
+  /** Yields until the messages that have arrived during a pause have been delivered. See `ContentHolder`. */
+  whileHolding?(): Iterable<void>
 }
 
 /** Receives the events of a call in order, ending with either `onEnd` or `onFail`. No event is delivered before `open` returns. */

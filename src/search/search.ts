@@ -1,10 +1,11 @@
 import { readEventContent, ServerError } from '../wire/index.js'
+import { AGGREGATE_FUNCTIONS } from './expressions/aggregates.js'
 import { EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
 import type { RowSink } from './pipeline/row.js'
 import { RowBuffer } from './pipeline/row-buffer.js'
 import { deriveScanScope, type ScanScope } from './pipeline/scope.js'
 import { compileStage, limitStage } from './pipeline/stages.js'
-import { Parser } from './syntax/parser.js'
+import { Parser, type Term } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
 
 export interface SearchOptions {
@@ -24,6 +25,8 @@ export interface SearchOptions {
 export class Search {
   readonly columns: readonly string[]
   readonly scope: ScanScope
+  /** Whether parts of payloads or metadata may stay in groups or aggregates, and reappear in later rows. */
+  readonly retainsContent: boolean
   readonly waiting: RowBuffer
   readonly #first: RowSink
 
@@ -38,6 +41,10 @@ export class Search {
     if (!query.stages.some(term => term.kind === 'call' && term.name === 'limit'))
       stages.push(limitStage(options.defaultLimit, columns))
     this.scope = deriveScanScope(query, options.defaultLimit)
+    const names = query.stages.flatMap(namesIn)
+    this.retainsContent =
+      names.some(name => /^(payloadData|metaData)/i.test(name)) &&
+      names.some(name => name === 'groupby' || (name !== 'count' && AGGREGATE_FUNCTIONS.has(name)))
     const shown: Record<string, boolean> = {
       token: this.scope.aggregateId === undefined,
       tags: options.hasTags,
@@ -71,4 +78,10 @@ export class Search {
       })
     }
   }
+}
+
+/** Returns the names of the columns and functions in a term. */
+function namesIn(term: Term): string[] {
+  if (term.kind === 'literal') return []
+  return term.kind === 'column' ? [term.name] : [term.name, ...term.args.flatMap(namesIn)]
 }

@@ -10,7 +10,7 @@ export {
 } from './access/access-gate.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
-export { isReadOnly, OPERATIONS, type Operation } from './access/operation.js'
+export { isReadOnly, OPERATIONS, type Operation, readsContent } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { admit, clientOf, identityOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'

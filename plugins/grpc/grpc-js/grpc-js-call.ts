@@ -4,6 +4,7 @@ import type { Reservation } from '../../../src/kernel/index.js'
 import {
   type CallListener,
   type CallMetadata,
+  contentErasedError,
   ERROR_CODE_TRAILER,
   type GrpcMethod,
   type OversizeReader,
@@ -100,6 +101,15 @@ export class GrpcJsCall implements TransportCall, MessageSink {
 
   evict(): void {
     if (this.unsentBytes > 0) this.call.stream.destroy()
+  }
+
+  whileHolding(): Iterable<void> {
+    return this.#writer.whileQueued()
+  }
+
+  /** Resets the stream, because Node.js would send a status only after the data that it has queued. */
+  discard(): void {
+    this.call.stream.destroy(contentErasedError())
   }
 
   /** Called by grpc-js when the stream is reset, the connection is lost, the deadline expires or the status has been sent. */

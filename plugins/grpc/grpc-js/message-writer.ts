@@ -16,6 +16,7 @@ export class MessageWriter {
   #batch: Buffer[] = []
   #batchBytes = 0
   #inFlightBytes = 0
+  #sentBytes = 0
   #isBackpressured = false
 
   constructor(
@@ -38,6 +39,12 @@ export class MessageWriter {
     return false
   }
 
+  /** Yields until the messages that have been written so far have been sent, or the stream has closed. */
+  *whileQueued(): Iterable<void> {
+    const endBytes = this.#sentBytes + this.unsentBytes
+    while (this.#sentBytes < endBytes && !this.stream.destroyed) yield
+  }
+
   flush(): void {
     const batch = this.#batch
     if (batch.length === 0) return
@@ -53,6 +60,7 @@ export class MessageWriter {
 
   #onWritten(bytes: number): void {
     this.#inFlightBytes -= bytes
+    this.#sentBytes += bytes
     this.options.memory.release(bytes)
     if (!this.#isBackpressured || this.unsentBytes > this.options.bufferedBytesMax / 2) return
     this.#isBackpressured = false

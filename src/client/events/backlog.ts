@@ -94,6 +94,12 @@ export class Backlog {
     this.#request()
   }
 
+  /** Returns a function that tells whether any of the events that are in the backlog now is still there. */
+  watch(): () => boolean {
+    const newest = this.#held.at(-1)
+    return () => newest !== undefined && this.#held.includes(newest)
+  }
+
   /** Takes no more events, and drops all but the latest batch, which a handler may still be working on. */
   truncate(): void {
     this.isIncomplete = true

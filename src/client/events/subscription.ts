@@ -115,6 +115,9 @@ export class Subscription {
     call.write({ request: { $case: 'open', value: this.#open } })
     call.onMove(leave)
     const stopListening = onAbort([stop], leave)
+    const memory = this.session.reserve()
+    memory?.onEvict(leave)
+    if (memory !== undefined) memory.holder = { whileHolding: () => whileUnhandled(leases), discard: leave }
     try {
       for await (const { segment, type } of call) {
         if (isLeaving) continue
@@ -130,6 +133,7 @@ export class Subscription {
       if (isLeaving) throw new MovedError()
     } finally {
       stopListening()
+      memory?.close()
       for (const lease of leases.values()) this.#revoke(lease)
     }
   }
@@ -199,4 +203,10 @@ export class Subscription {
       this.#retry.progressed()
     }
   }
+}
+
+/** Yields until the events that are in the backlogs now have been handled or dropped. */
+function* whileUnhandled(leases: ReadonlyMap<number, Lease>): Iterable<void> {
+  const watches = Array.from(leases.values(), ({ backlog }) => backlog.watch())
+  while (watches.some(isUnhandled => isUnhandled())) yield
 }

@@ -179,6 +179,17 @@ export class ContextStore implements ApiServices {
     return tracker
   }
 
+  get contentGeneration(): number {
+    return this.#state.generation
+  }
+
+  invalidateReads(): Promise<void> | undefined {
+    this.#state.generation++
+    for (const tracker of this.#trackers) tracker.reread()
+    this.options.tail.scheduler.forgetShared()
+    return this.options.flushReaders?.(this.name)
+  }
+
   /** Whether a state transfer is replacing the state, whose files may already be closed. */
   get isBeingReplaced(): boolean {
     return this.#state.isBeingReplaced

@@ -113,6 +113,8 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, Co
   readonly onPluginsChanged?: ((context: ContextDefinition, plugins: ContextPlugins) => void) | undefined
   /** Returns whether this node cannot run the plugins that the context requires. */
   readonly lacksPlugins?: ((context: string) => boolean) | undefined
+  /** Resolves once the content that a context has served so far has reached its readers' connections, or has been discarded. */
+  readonly flushReaders?: ((context: string) => Promise<void> | undefined) | undefined
   readonly tail: TailNotifier
   /**
    * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while

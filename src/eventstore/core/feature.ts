@@ -191,6 +191,13 @@ export interface ApiServices {
   requireReadable(token: number): Promise<void>
   /** Whether `requireReadable` has failed for a search of `createWriteSlicer` within the last minute. */
   readonly hasRefusedAppends: boolean
+  /** Counts the calls of `invalidateReads`. Events must not be sent if it has changed since they were read. */
+  readonly contentGeneration: number
+  /**
+   * Call this when stored content has been replaced or made unreadable. The reads in progress start again from where they are. Resolves
+   * once no queue holds what this replica has served before, and never rejects.
+   */
+  invalidateReads(): Promise<void> | undefined
   /** Registers an open stream as a reader of the context. Call the returned function to unregister it. */
   addReader(reader: EventReader, fromToken: number): () => void
 }

@@ -64,6 +64,8 @@ export class EventStore {
   quotaOf: ContextOptions['quotaOf']
   /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
   pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins'> = {}
+  /** It may be set after contexts have been opened, but before clients are served. */
+  flushReaders: ContextOptions['flushReaders']
   readonly directories: ContextDirectories
   readonly integrity: IntegrityManager
   readonly detached: DetachedReplicas
@@ -380,6 +382,7 @@ export class EventStore {
       quotaOf: this.quotaOf,
       onPluginsChanged: (changed, plugins) => this.pluginHost.onPluginsChanged?.(changed, plugins),
       lacksPlugins: name => this.pluginHost.lacksPlugins?.(name) === true,
+      flushReaders: name => this.flushReaders?.(name),
       onStorageFailure: error => this.#fail(definition, error),
       tail: new TailNotifier(deps.clock)
     }

@@ -13,10 +13,19 @@ export interface Owner {
 export type OwnerLevel = 'context' | 'caller' | 'client'
 export type AccountLevel = 'node' | OwnerLevel
 
+/** Something in which events or snapshots wait for a reader. After an erasure, `flushContent` sees to it that they do not wait for long. */
+export interface ContentHolder {
+  /** Yields for as long as it holds any of the content that it held at the first step. The caller waits between the steps. */
+  whileHolding(): Iterable<void>
+  /** Drops the content, and ends the read with an error after which the reader can continue where it was. */
+  discard(): void
+}
+
 /** An amount that the node can take back by ending the work that holds it. */
 export interface Evictable {
   readonly owner: Owner
   readonly amount: number
+  readonly holder?: ContentHolder | undefined
   evict(reason: string): void
   /** Its position in `Account.evictables`, or -1. Only the account changes it. */
   evictionIndex: number

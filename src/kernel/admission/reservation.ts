@@ -1,4 +1,4 @@
-import type { Account, Evictable, Owner } from './account.js'
+import type { Account, ContentHolder, Evictable, Owner } from './account.js'
 import type { Loan } from './loan.js'
 
 /** What a reservation needs from its resource. */
@@ -17,6 +17,8 @@ export interface Ledger {
 export class Reservation implements Evictable {
   amount = 0
   evictionIndex = -1
+  /** Set if the work may hold events or snapshots. It takes effect only together with `onEvict`. */
+  holder: ContentHolder | undefined
   #client: Account
   #onEvict: ((reason: string) => void) | undefined
   #isClosed = false
@@ -105,6 +107,7 @@ export class Reservation implements Evictable {
     this.#isClosed = true
     this.#detach()
     this.#onEvict = undefined
+    this.holder = undefined
     this.amount = 0
   }
 

@@ -3,6 +3,7 @@ import {
   type CallHost,
   type CallListener,
   type CallMetadata,
+  contentErasedError,
   GrpcStatusError,
   isWrite,
   MethodCounters,
@@ -154,10 +155,15 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     const { method } = this.accepted
     // AXONIQ-1900 tells the caller that nothing was executed. A unary call may already have run, and so may a write that has arrived whole.
     const mayHaveRun = isWrite(method) ? this.#listener?.mayHaveWritten !== false : method.kind === 'unary'
-    const error = new ServerError(mayHaveRun ? 'AXONIQ-1500' : 'AXONIQ-1900', reason)
-    this.sender.close()
-    if (this.#isEnded) this.#sendOutcome(error)
-    else this.#abort(error)
+    this.#dropResponses(new ServerError(mayHaveRun ? 'AXONIQ-1500' : 'AXONIQ-1900', reason))
+  }
+
+  whileHolding(): Iterable<void> {
+    return this.sender.whileQueued()
+  }
+
+  discard(): void {
+    this.#dropResponses(contentErasedError())
   }
 
   onMessage(message: Buffer): void {
@@ -200,6 +206,12 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
 
   onReceiveOverflow(reason: string): void {
     this.#abort(new ServerError('AXONIQ-1900', reason))
+  }
+
+  #dropResponses(error: ServerError): void {
+    this.sender.close()
+    if (this.#isEnded) this.#sendOutcome(error)
+    else this.#abort(error)
   }
 
   /** Fails the call at a limit. The service is notified asynchronously, because it may currently be calling `write`. */

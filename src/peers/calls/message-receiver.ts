@@ -90,6 +90,12 @@ export class MessageReceiver {
     else this.#onDrained = task
   }
 
+  /** Yields until the messages that are buffered now have been delivered or discarded. */
+  *whileBuffered(): Iterable<void> {
+    const last = this.#held?.at(-1)
+    while (last !== undefined && this.#held?.includes(last)) yield
+  }
+
   pause(): void {
     this.#isPaused = true
   }

@@ -72,6 +72,12 @@ export class MessageSender {
     else this.#onDrained = task
   }
 
+  /** Yields until the messages that are queued now have been sent or discarded. */
+  *whileQueued(): Iterable<void> {
+    const last = this.#waiting?.at(-1)
+    while (last !== undefined && this.#waiting?.includes(last)) yield
+  }
+
   onCredit(bytes: number): void {
     this.#credit += bytes
     this.#sendWaiting()

@@ -123,6 +123,10 @@ class OutboundCall implements OutgoingCall, ChannelCall {
     this.receiver.resume()
   }
 
+  whileHolding(): Iterable<void> {
+    return this.receiver.whileBuffered()
+  }
+
   onMessage(message: Buffer): void {
     try {
       this.listener.onMessage(message)

@@ -79,6 +79,10 @@ class RoutedStream implements StreamListener {
     this.#target?.onDrain?.()
   }
 
+  whileHolding(): Iterable<void> {
+    return this.#target?.whileHolding?.() ?? []
+  }
+
   #route(): void {
     const { node } = this.search
     if (node === undefined) this.#scheduleRetry(undefined, noRouteError(this.call.context, this.search.route))
@@ -186,5 +190,9 @@ class StreamProxy implements StreamListener {
 
   onDrain(): void {
     this.#remote.resume()
+  }
+
+  whileHolding(): Iterable<void> {
+    return this.#remote.whileHolding?.() ?? []
   }
 }

@@ -130,6 +130,7 @@ export class TargetResolver {
       end: () => remote.end(),
       pause: () => remote.pause(),
       resume: () => remote.resume(),
+      whileHolding: () => remote.whileHolding?.() ?? [],
       cancel() {
         slot.close()
         remote.cancel()

@@ -112,6 +112,11 @@ export function isReadOnly(operation: Operation): boolean {
   return READ_ONLY.test(operation)
 }
 
+/** Returns whether the responses of an operation may contain stored events or snapshots. */
+export function readsContent(operation: Operation | undefined): boolean {
+  return operation === 'LIST_EVENTS' || operation === 'LIST_SNAPSHOTS' || operation === 'SEARCH_EVENTS'
+}
+
 /** A caller that is granted any of these operations participates in a context. Any other caller is an observer, which can only look at it. */
 export const PARTICIPATION: readonly Operation[] = [
   'APPEND_EVENT',

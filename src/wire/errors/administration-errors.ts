@@ -52,7 +52,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     summary:
-      'No node is available for the context, or the node stopped serving the context while a stream was open.',
+      'No node is available for the context, the node stopped serving the context while a stream was open, or it discarded unread responses after an erasure.',
     remedy:
       'Start a node that has a client-serving role in the context, or initialize the cluster if it is new. If a stream was interrupted, reopen it.'
   },

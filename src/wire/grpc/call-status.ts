@@ -47,6 +47,14 @@ export function streamClosedError(): ServerError {
   )
 }
 
+/** Creates the error for a read whose unsent responses were discarded after an erasure. Its status, too, makes clients reopen a stream. */
+export function contentErasedError(): ServerError {
+  return new ServerError(
+    'AXONIQ-1400',
+    'Data in this context was erased or transformed while responses were waiting to be sent, so they were discarded. Reopen the stream from where it ended, or repeat the read or the search'
+  )
+}
+
 /** Truncates the text to fit in the trailers. Also replaces lone surrogates, which can come from the truncation or from a handler. */
 function truncateDescription(text: string): string {
   const short =

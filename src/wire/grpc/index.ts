@@ -1,5 +1,11 @@
 export { CallDecorator } from './call-decorator.js'
-export { ERROR_CODE_TRAILER, GrpcStatusError, streamClosedError, toCallStatus } from './call-status.js'
+export {
+  contentErasedError,
+  ERROR_CODE_TRAILER,
+  GrpcStatusError,
+  streamClosedError,
+  toCallStatus
+} from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { MESSAGE_PREFIX_BYTES, releaseBatch, splitBatch, writeBatch, writeEach } from './message-batch.js'
 export { HANDLER_BYTES, isWrite, listStreamMethod, unaryMethod } from './methods.js'

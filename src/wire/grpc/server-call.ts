@@ -1,5 +1,6 @@
-import type { Logger, Reservation } from '../../kernel/index.js'
+import type { ContentHolder, Logger, Reservation } from '../../kernel/index.js'
 import { type CallRights, NO_RIGHTS } from '../access/call-rights.js'
+import { readsContent } from '../access/operation.js'
 import { admit, overloadError } from '../admission.js'
 import { GrpcStatus } from '../grpc-status.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
@@ -61,7 +62,7 @@ export function serveCall(transport: TransportCall, served: ServedMethod, host: 
 
 /** The state machine of a call, between its transport and its service. It ends exactly once: either with a status, or by an abort. */
 export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
-  implements ServerCall, CallListener
+  implements ServerCall, CallListener, ContentHolder
 {
   readonly path: string
   readonly context: string
@@ -109,6 +110,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   /** Authorizes the call before any message is read, then hands it to the service. */
   open(requestBytesMax: number | undefined): void {
     this.memory.onEvict(reason => this.#evict(reason))
+    if (readsContent(this.method.operation)) this.memory.holder = this
     try {
       const authorized = this.host.authorize(this)
       if (authorized === undefined) this.#admit()
@@ -135,6 +137,15 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
     this.finish(status, description, errorCode, error)
   }
 
+  *whileHolding(): Iterable<void> {
+    yield* this.whileServiceHolds()
+    yield* this.transport.whileHolding()
+  }
+
+  discard(): void {
+    this.transport.discard()
+  }
+
   abstract onMessage(message: Buffer): void
   abstract onEnd(): void
   abstract onDrain(): void
@@ -142,6 +153,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   protected abstract onAdmitted(): void
   /** Notifies the service, at most once, that the call was aborted. Returns true if the service is still working and will end the call. */
   protected abstract release(): boolean
+  protected abstract whileServiceHolds(): Iterable<void>
 
   onError(error: Error): void {
     this.abort(error)
@@ -300,6 +312,10 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
     return listener === undefined && this.#isHandling
   }
 
+  protected override *whileServiceHolds(): Iterable<void> {
+    while (this.#isHandling && !this.isEnded) yield
+  }
+
   /** Runs the handler, so that an exception fails only this call. */
   #handle(request: Buffer): void {
     this.#isHandling = true
@@ -419,6 +435,13 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
     return false
   }
 
+  protected override *whileServiceHolds(): Iterable<void> {
+    for (const _ of this.#listener?.whileHolding?.() ?? []) {
+      if (this.isEnded) return
+      yield
+    }
+  }
+
   /** Runs service code and catches its exceptions, so that they fail only this call. */
   #guarded(run: () => void): void {
     try {
@@ -446,6 +469,7 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
  */
 function detachFromService(call: TransportCall): void {
   call.memory.onEvict(reason => call.evict(reason))
+  call.memory.holder &&= call
 }
 
 function readContext(metadata: CallMetadata): string {

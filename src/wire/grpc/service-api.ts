@@ -75,6 +75,8 @@ export interface StreamListener {
    * `error`. With it, the call goes on, and the message is passed to the reader without being buffered.
    */
   onOversize?(error: Error): OversizeReader
+  /** See `ContentHolder`. A listener needs this if it holds events or snapshots that it has not written to the call yet. */
+  whileHolding?(): Iterable<void>
 }
 
 /** Receives a message that is too large to buffer. */

@@ -1,4 +1,4 @@
-import type { Reservation } from '../../kernel/index.js'
+import type { ContentHolder, Reservation } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { GrpcStatus } from '../grpc-status.js'
 import type { CallMetadata, GrpcMethod, MessageBatch, OversizeReader } from './service-api.js'
@@ -21,8 +21,11 @@ export interface CallListener {
   onOversize?(error: Error): OversizeReader | undefined
 }
 
-/** A call as its transport exposes it, whether HTTP/2, a peer connection or the process itself: messages in each direction, then a status. */
-export interface TransportCall {
+/**
+ * A call as its transport exposes it, whether HTTP/2, a peer connection or the process itself: messages in each direction, then a status.
+ * Its content is the unsent responses. `discard` aborts the listener, and fails even a call that has been finished.
+ */
+export interface TransportCall extends ContentHolder {
   readonly metadata: CallMetadata
   readonly peer: string
   /** Set for a call from a plugin or a peer, whose caller has already been authenticated. */

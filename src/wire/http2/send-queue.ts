@@ -9,6 +9,8 @@ const BLOCK_BYTES_MAX = 32 * 1024
 /** Data that a stream cannot send yet. Large chunks are queued as they are, unless they would pin a larger buffer; small ones are coalesced into blocks. */
 export class SendQueue {
   bytes = 0
+  /** The number of bytes that have left the queue. */
+  takenBytes = 0
   readonly #chunks: Buffer[] = []
   /** Number of bytes already consumed from the first chunk. */
   #taken = 0
@@ -43,6 +45,7 @@ export class SendQueue {
   take(target: Buffer, at: number, length: number): number {
     let freedBytes = 0
     this.bytes -= length
+    this.takenBytes += length
     const end = at + length
     for (let next = at; next < end; ) {
       if (this.#chunks.length === 0) this.#seal()

@@ -123,6 +123,22 @@ export class Http2Stream implements SchedulableStream {
     }
   }
 
+  /** Yields until the data that is queued now has been sent, or the stream has closed. */
+  *whileQueued(): Iterable<void> {
+    const queue = this.#queue
+    if (queue === undefined) return
+    const endBytes = queue.takenBytes + queue.bytes
+    while (this.#queue === queue && queue.takenBytes < endBytes) yield
+  }
+
+  /** Drops the queued data and trailers, so that `end` takes effect even while the client's window is closed. */
+  clearQueue(): void {
+    this.memory.release(this.queuedBytes)
+    this.#scheduler.remove(this)
+    this.#queue = undefined
+    this.#end = undefined
+  }
+
   /** Closes the whole connection if this stream is still open, because its client is not reading the response. */
   evict(): void {
     if (!this.isClosed) this.owner.evict()

@@ -26,6 +26,7 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
   /** Undefined while no response is waiting or being intercepted. */
   #queue: Buffer[] | undefined
   #queueBytes = 0
+  #sentBatches = 0
   #isTransportFull = false
   #owesDrain = false
   #isClosed = false
@@ -125,6 +126,13 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
     this.#listener?.onDrain?.()
   }
 
+  *whileHolding(): Iterable<void> {
+    yield* this.#listener?.whileHolding?.() ?? []
+    // One batch is in the hook, and the queue becomes the next.
+    const endBatches = this.#sentBatches + 2
+    while (this.#queue !== undefined && this.#sentBatches < endBatches) yield
+  }
+
   /** Called with each batch that has passed the hook. */
   protected onIntercepted(_responses: readonly Buffer[]): void {}
 
@@ -165,6 +173,7 @@ export class InterceptedStream extends CallDecorator<StreamCall> implements Stre
         if (this.#isClosed) return
         this.onIntercepted(responses)
         for (const response of responses) this.#send(response)
+        this.#sentBatches++
         if (this.#owesDrain && !this.#isTransportFull) this.onDrain()
       }
       this.#queue = undefined

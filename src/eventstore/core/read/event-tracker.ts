@@ -142,6 +142,12 @@ export class EventTracker {
   /** Pauses the stream while a state transfer replaces the context's state. The new state includes all events of the old state. */
   hold(): void {
     this.#held = true
+    this.reread()
+  }
+
+  /** Drops the events that have been read or are being read. The next batch reads them again. */
+  reread(): void {
+    this.#unsent = undefined
     this.#cursor?.close()
     this.#cursor = undefined
   }
@@ -197,8 +203,9 @@ export class EventTracker {
         const run = next instanceof Promise ? await next : next
         if (this.#closed) return
         this.#running = false
+        if (cursor !== this.#cursor) this.#schedule()
         // A batch exceeds `BYTES_PER_BATCH` only if it is a single large event, which then needs a larger loan.
-        if ('events' in run && this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false)
+        else if ('events' in run && this.sink.hasCapacityFor?.(run.events[0]?.length ?? 0) === false)
           this.#waitAt(run.firstToken)
         else if (next instanceof Promise) {
           // Many streams may have been waiting for the same block. Go through the scheduler, so that they do not all send in one tick.
@@ -261,8 +268,7 @@ export class EventTracker {
   #waitAt(token: number): void {
     this.#blocked = true
     this.#nextToken = token
-    this.#cursor?.close()
-    this.#cursor = undefined
+    this.reread()
   }
 
   #awaitPermits(): void {

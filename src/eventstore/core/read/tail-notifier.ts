@@ -66,6 +66,10 @@ export class EventSendQueue {
     return this.#shared.batch
   }
 
+  forgetShared(): void {
+    this.#shared = undefined
+  }
+
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true

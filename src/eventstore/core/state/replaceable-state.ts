@@ -14,6 +14,8 @@ export interface LiveState<State> {
 
 /** The state that serves client reads. While a state transfer replaces it, reads wait. They then continue with the new state. */
 export class ReplaceableState<State> implements LiveState<State> {
+  /** Increment it to make each `readChunks` drop what it has read ahead, and resume after its last chunk. */
+  generation = 0
   #replacing: Promise<void> | undefined
   #refusal: Error | undefined
 
@@ -72,16 +74,17 @@ export class ReplaceableState<State> implements LiveState<State> {
   ): AsyncGenerator<T> {
     for (;;) {
       const state = await this.#settled()
+      const { generation } = this
       try {
         for await (const chunk of read(state)) {
-          if (!this.#isCurrent(state)) break
+          if (!this.#isCurrent(state) || generation !== this.generation) break
           advance?.(chunk)
           yield chunk
         }
       } catch (error) {
         if (this.#isCurrent(state)) throw this.toClientError(error)
       }
-      if (this.#isCurrent(state)) return
+      if (this.#isCurrent(state) && generation === this.generation) return
     }
   }
 

@@ -18,7 +18,10 @@ export class DeliveryManager implements StreamDeliveryDeps {
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
   constructor(
-    readonly store: Pick<ApiServices, 'name' | 'options' | 'streamsEnded' | 'lastToken'>,
+    readonly store: Pick<
+      ApiServices,
+      'name' | 'options' | 'streamsEnded' | 'lastToken' | 'contentGeneration'
+    >,
     readonly state: LiveState<StreamState>,
     readonly options: StreamOptions,
     readonly propose: (change: StreamChange) => Promise<unknown>

@@ -11,7 +11,7 @@ import { classifyRedelivery, type StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 
 export interface EventFeedDeps {
-  readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken'>
+  readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken' | 'contentGeneration'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
   readonly counts: { events: number }
@@ -104,6 +104,7 @@ export class EventFeed {
   /** Reads the next batch of a lease, on the memory of its holder, and sends it to everyone who is ready for it. */
   async #sendBatch(lease: Lease): Promise<void> {
     const { caller, memory } = lease.consumer
+    const { contentGeneration } = this.deps.store
     const { run, hashes } = await this.#partitioner.hashEvents(
       lease.nextToken,
       () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
@@ -111,7 +112,10 @@ export class EventFeed {
     )
     if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     const isReplay = this.deps.store.lastToken() - run.firstToken >= EVENTS_PER_ROUND
-    await this.#queueSend(() => this.#distribute(run, hashes), isReplay)
+    await this.#queueSend(() => {
+      // After an erasure, the next round reads the same events again.
+      if (contentGeneration === this.deps.store.contentGeneration) this.#distribute(run, hashes)
+    }, isReplay)
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */

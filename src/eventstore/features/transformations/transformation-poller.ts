@@ -1,4 +1,4 @@
-import { sleep, type Throttle } from '../../../kernel/index.js'
+import { sleep, type Throttle, TIMED_OUT, withTimeout } from '../../../kernel/index.js'
 import type { ApiServices } from '../../core/feature.js'
 import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
 
@@ -35,6 +35,12 @@ export class TransformationPoller {
   async throttle(): Promise<void> {
     await this.#throttle.waitAfterStep()
     this.throwIfStopped()
+  }
+
+  /** Like `until`, for work that is under way. */
+  untilResolved(reason: string, work: Promise<void>): Promise<void> {
+    const limit = { clock: this.store.options.clock, timeoutMs: POLL_INTERVAL_MS }
+    return this.until(reason, async () => (await withTimeout(limit, () => work)) !== TIMED_OUT)
   }
 
   /** Polls `attempt` until it returns true. `reason` is reported as the obstacle if that takes more than five seconds. */

@@ -45,6 +45,8 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   readonly backlog: TransformationBacklog
   /** The value of `saved.compactions` when this replica last completed a compaction. */
   finishedCompactions = 0
+  /** The result of the last `invalidateReads`. A compaction is finished only once it has resolved. */
+  readersFlushed: Promise<void> | undefined
   isLeading = false
   #services: BackgroundServices | undefined
   #worker: TransformationWorker | undefined
@@ -155,6 +157,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   /** Records an erasure, unless the group may still have members that cannot. Call it during `apply`. */
   recordErasure(erasure: Omit<Erasure, 'number' | 'compaction'>): void {
+    if ('plugin' in erasure.source) this.#invalidateReads()
     if (this.context.featureVersion < ERASURE_FEATURE_VERSION) return
     const { erasures = 0, compactions } = this.saved
     this.stored.putErasure({ ...erasure, number: erasures + 1, compaction: compactions + 1 })
@@ -167,6 +170,8 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   startWork(services: BackgroundServices): void {
     this.#services = services
+    // A state transfer may have brought an erasure, or a restart may have interrupted the flush.
+    if (this.oldContent !== 'erased') this.#invalidateReads()
     this.wake()
   }
 
@@ -221,6 +226,8 @@ export class TransformationState implements FeatureState<SavedTransformations | 
           compactions: this.saved.compactions + 1,
           compactedThrough: this.saved.newest?.number
         }
+        // This also covers snapshots that were overwritten, and keys that a node of the previous release has destroyed.
+        this.#invalidateReads()
     }
   }
 
@@ -246,6 +253,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     if (applying.keepsNames) this.saved = { ...this.saved, keptNames: (this.saved.keptNames ?? 0) + 1 }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
     this.deps.dcb.eventsTransformed()
+    this.#invalidateReads()
+  }
+
+  #invalidateReads(): void {
+    this.readersFlushed = this.#services?.store.invalidateReads()
   }
 
   #enter(newest: Transformation): void {

@@ -13,6 +13,7 @@ interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored
   readonly saved: { readonly compactions: number }
   readonly isCompacting: boolean
   readonly isLeading: boolean
+  readonly readersFlushed: Promise<void> | undefined
   finishedCompactions: number
 }
 
@@ -112,10 +113,13 @@ export class TransformationWorker {
   }
 
   async #erase(): Promise<void> {
-    const { state, store } = this.#environment
+    const { state, store, waiter } = this.#environment
+    const { readersFlushed } = state
     const { compactions } = state.saved
     await this.#checkpoint()
     if (!(await eraseOldContent(this.#environment, state.backlog))) return
+    if (readersFlushed !== undefined)
+      await waiter.untilResolved('slow readers may still hold the old content', readersFlushed)
     await state.stored.putErased(compactions)
     state.finishedCompactions = compactions
     store.options.log.info(

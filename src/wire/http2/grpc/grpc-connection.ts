@@ -2,11 +2,13 @@ import type { Reservation } from '../../../kernel/index.js'
 import { unauthenticatedOwner } from '../../admission.js'
 import {
   type CallListener,
+  contentErasedError,
   type GrpcMethod,
   MESSAGE_PREFIX_BYTES,
   type MessageBatch,
   type OversizeReader,
-  type TransportCall
+  type TransportCall,
+  toCallStatus
 } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import { type ConnectionOptions, Http2Connection } from '../connection.js'
@@ -157,11 +159,20 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
     this.stream.release()
   }
 
+  whileHolding(): Iterable<void> {
+    return this.stream.whileQueued()
+  }
+
+  /** The response may end in the middle of a message. Clients drop that part, because the status is an error. */
+  discard(): void {
+    const { status, description, errorCode } = toCallStatus(contentErasedError())
+    this.stream.clearQueue()
+    this.#interrupt(status, description, errorCode)
+  }
+
   /** Fails the call with DEADLINE_EXCEEDED. */
   expire(): void {
-    const listener = this.#listener
-    this.finish(GrpcStatus.DEADLINE_EXCEEDED, 'The call exceeded its deadline')
-    if (listener?.onAbort()) this.stream.abandon()
+    this.#interrupt(GrpcStatus.DEADLINE_EXCEEDED, 'The call exceeded its deadline')
   }
 
   onData(bytes: Buffer, from: number, to: number): void {
@@ -204,6 +215,12 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
 
   onDrain(): void {
     this.#listener?.onDrain()
+  }
+
+  #interrupt(status: GrpcStatus, description: string, errorCode?: string): void {
+    const listener = this.#listener
+    this.finish(status, description, errorCode)
+    if (listener?.onAbort()) this.stream.abandon()
   }
 
   #respond(): void {
