@@ -8,7 +8,7 @@ const forbid = (from, to, comment) => ({
   from: { path: area(from) },
   to: { path: to.map(area) }
 })
-const upper = ['activation', 'local-client', 'cluster', 'cli', 'access']
+const upper = ['erasures', 'activation', 'local-client', 'cluster', 'cli', 'access']
 const middle = ['eventstore', 'messaging', 'consensus']
 // The layers of src/cluster, lowest first. The top-level files of src/cluster assemble them and may import any of them.
 const clusterLayers = [
@@ -149,7 +149,7 @@ module.exports = {
     ),
     forbid(
       'access',
-      ['activation', 'cluster', 'cli', ...middle, 'peers', 'storage'],
+      ['erasures', 'activation', 'cluster', 'cli', ...middle, 'peers', 'storage'],
       'authorization decisions involve no disk or network I/O'
     ),
     forbid(
@@ -159,7 +159,7 @@ module.exports = {
     ),
     forbid(
       'cluster',
-      ['cli', 'activation'],
+      ['cli', 'activation', 'erasures'],
       'the cluster is independent of the command line and of what plugins do'
     ),
     {

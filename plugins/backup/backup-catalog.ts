@@ -1,10 +1,19 @@
 import { join, relative } from 'node:path'
 import type { BackupEntry, BackupList } from '../../src/api/index.js'
+import type { CopyListing } from '../../src/erasures/index.js'
+import { type ErasureTrace, erasureTraceOf } from '../../src/eventstore/index.js'
 import { reasonOf, SingleFlight } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { hasSymbolicLink, readChunks } from './files.js'
 import { describeGaps } from './gaps.js'
-import { contextFiles, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest, originalGaps } from './manifest.js'
+import {
+  CONTEXTS_DIRECTORY,
+  contextFiles,
+  INCOMPLETE_FILE,
+  MANIFEST_FILES,
+  type Manifest,
+  originalGaps
+} from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { openBackup } from './verify.js'
 
@@ -20,7 +29,9 @@ export interface BackupCatalogOptions {
 }
 
 type Listing = Pick<BackupList, 'location' | 'backups' | 'isTruncated'>
-type Summary = Omit<BackupEntry, 'name' | 'folder'>
+/** `traces` is absent if the contents of the backup are unknown. */
+type Summary = Omit<BackupEntry, 'name' | 'folder'> & { readonly traces?: readonly ErasureTrace[] }
+type Found = Omit<Listing, 'backups'> & { readonly backups: readonly (BackupEntry & Summary)[] }
 
 const ENTRIES_MAX = 10_000
 /** The length of a manifest's first line, which is the SHA-256 of the rest. */
@@ -28,19 +39,35 @@ const CHECKSUM_BYTES = 64
 
 /** Finds the backups in the backup location. It reads their manifests, but does not verify their other files. */
 export class BackupCatalog {
-  readonly #search = new SingleFlight<Listing>()
+  readonly #search = new SingleFlight<Found>()
   /** The results of the previous search, by manifest checksum. A large manifest is expensive to parse, and the dashboard polls. */
   #summaries = new Map<string, Summary>()
 
   constructor(private readonly options: BackupCatalogOptions) {}
 
   /** Lists the backups of all nodes that use the location. Concurrent calls share one search. */
-  list(): Promise<Listing> {
+  async list(): Promise<Listing> {
+    const found = await this.#find()
+    return { ...found, backups: found.backups.map(({ traces: _, ...backup }) => backup) }
+  }
+
+  /** Lists each context of each backup, for `myelin erasures`. */
+  async listCopies(): Promise<CopyListing> {
+    const { location, backups, isTruncated } = await this.#find()
+    return {
+      copies: backups.flatMap(({ folder, takenAtMs: atMs, traces = [undefined] }) =>
+        traces.map(trace => ({ kind: 'backup' as const, directory: folder, ...(atMs && { atMs }), trace }))
+      ),
+      problems: isTruncated ? [`${location} has too many entries to search them all`] : []
+    }
+  }
+
+  #find(): Promise<Found> {
     return this.#search.run(async () => {
       const location = await this.#realPath(this.options.location)
       const { found, isTruncated } = await this.#findDirectories(location)
       const summaries = new Map<string, Summary>()
-      const backups: BackupEntry[] = []
+      const backups: (BackupEntry & Summary)[] = []
       for (const folder of found)
         backups.push({
           name: relative(location, folder),
@@ -80,7 +107,10 @@ export class BackupCatalog {
       const checksum = await this.#readChecksum(folder)
       const summary = this.#summaries.get(checksum) ?? summarise((await openBackup(fs, folder)).manifest)
       if (checksum !== '') summaries.set(checksum, summary)
-      return summary
+      // An interrupted reduction leaves files that the manifest no longer describes.
+      const { traces: _, ...unknown } = summary
+      const directories = summary.removedContexts ? await fs.list(join(folder, CONTEXTS_DIRECTORY)) : []
+      return directories.length > summary.contexts.length ? unknown : summary
     } catch (error) {
       return { state: 'unreadable', problem: reasonOf(error), contexts: [] }
     }
@@ -112,6 +142,13 @@ function summarise(manifest: Manifest): Summary {
     takenAtMs,
     version,
     bytes: contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0),
+    traces: contexts.map(({ name, checkpoint, segments }) =>
+      erasureTraceOf(
+        name,
+        checkpoint,
+        segments.map(({ summary }) => summary)
+      )
+    ),
     contexts: contexts.map(({ name, checkpoint }) => ({ name, lastToken: checkpoint.segments.nextToken - 1 }))
   }
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import { ADMIN_CONTEXT, Administration, isBackupRole, LastBackup } from '../../src/cluster/index.js'
+import { CopySource } from '../../src/erasures/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -37,7 +38,7 @@ const NODE = {
 }
 /** `schedule` is absent unless `myelin.backup.schedule` is set. */
 const Scheduling = token<{ readonly schedule?: BackupSchedule }>('backup/Scheduling@1')
-const BACKUPS = { backups: BackupService, ages: BackupAges, scheduling: Scheduling }
+const BACKUPS = { backups: BackupService, ages: BackupAges, catalog: BackupCatalog, scheduling: Scheduling }
 
 /** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
@@ -70,6 +71,17 @@ export default definePlugin({
           file: nodeDirectories(settings).backupTimesFile
         })
     ),
+    provide(
+      BackupCatalog,
+      { fs: FileSystem, settings: Settings, backups: BackupService },
+      ({ fs, settings, backups }) =>
+        new BackupCatalog({
+          fs,
+          location: settings.string('axoniq.axonserver.controldb-backup-location')!,
+          directories: nodeDirectories(settings),
+          running: () => backups.status.running?.folder
+        })
+    ),
     provide(Scheduling, { ...NODE, backups: BackupService }, ({ administration, settings, ...services }) => {
       const cron = settings.string('myelin.backup.schedule')
       if (!cron) return {}
@@ -92,6 +104,7 @@ export default definePlugin({
       }
     })),
     contribute(NodeService, BackupAges),
+    contribute(CopySource, BackupCatalog, catalog => ({ list: () => catalog.listCopies() })),
     contribute(HttpRoutes, { ...NODE, ...BACKUPS }, createRoutes),
     contribute(
       HealthCheck,
@@ -133,21 +146,15 @@ export default definePlugin({
 function createRoutes({
   backups,
   ages,
+  catalog,
   scheduling,
   administration,
   eventStore,
   fs,
-  settings,
   clock
 }: Resolved<typeof NODE & typeof BACKUPS>): HttpRoutes {
   const stores = (context: string) => eventStore.has(context) || isMember(administration, context)
   const forScripts = new BackupScriptSessions({ backups, stores, fs, clock })
-  const catalog = new BackupCatalog({
-    fs,
-    location: settings.string('axoniq.axonserver.controldb-backup-location')!,
-    directories: nodeDirectories(settings),
-    running: () => backups.status.running?.folder
-  })
   return {
     routes: [...backupRoutes(backups, ages, catalog, scheduling.schedule), ...backupScriptRoutes(forScripts)]
   }

@@ -134,6 +134,9 @@ const ContextCheckpoint = Type.Object({
       compactions: Uint48,
       compactedThrough: Optional(Uint32),
       erasures: Optional(Uint48),
+      recentErasureIds: Optional(Type.Array(Text, { maxItems: 100 })),
+      neededCompactions: Optional(Uint48),
+      formerNames: Optional(Texts),
       keptNames: Optional(Uint32)
     })
   )

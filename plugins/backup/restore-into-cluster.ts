@@ -1,5 +1,11 @@
 import { BackedUpMetadata, checkName } from '../../src/cluster/index.js'
-import { BACKUP_CONTEXT_ID, PreservedState, restoreTarget, writeNote } from '../../src/eventstore/index.js'
+import {
+  BACKUP_CONTEXT_ID,
+  PreservedState,
+  renameCheckpoint,
+  restoreTarget,
+  writeNote
+} from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 
@@ -44,7 +50,8 @@ export async function restoreIntoCluster(
       `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little free space for the node. Nothing was written. Free up some space`
     )
   for (const { name, dcb, saved, location, store } of stores) {
-    const { position, checkpoint } = saved
+    const { position } = saved
+    const checkpoint = renameCheckpoint(saved.checkpoint, saved.name, name)
     await removeSegments(location, { kind: 'ordered' })
     await files.copyEvents(saved, location.directory)
     await writeNote(location, { reason: 'restored', context: name, atMs: manifest.takenAtMs })

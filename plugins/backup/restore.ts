@@ -5,7 +5,7 @@ import {
   type NodeDescription,
   toSingleNodePosition
 } from '../../src/cluster/index.js'
-import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
+import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../src/eventstore/index.js'
 import type { KeyValueStore } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 import { writeFile } from './files.js'
@@ -47,7 +47,7 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
       position: toSingleNodePosition(manifest.admin.position, node.name),
       payload: configuration
     })
-    for (const { group, contextId, directory } of configuration.contexts) {
+    for (const { name, group, contextId, directory } of configuration.contexts) {
       const saved = files.contexts.find(context => context.group === group)!
       await files.copyEvents(saved, await files.contextDirectories.resolve(directory))
       for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
@@ -58,7 +58,7 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
       )
       groups.set(group, {
         position: toSingleNodePosition(saved.position, node.name),
-        payload: saved.checkpoint
+        payload: renameCheckpoint(saved.checkpoint, saved.name, name)
       })
     }
     await stateImport.finish(groups)

@@ -15,6 +15,7 @@ import {
   RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
+import { CopySource, ErasureSurvey, erasureRoute } from '../../src/erasures/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
   all,
@@ -37,7 +38,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerConnectivity } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
-import { findTlsEnablingProperty, HttpEndpoint } from '../../src/wire/index.js'
+import { findTlsEnablingProperty, HttpEndpoint, HttpRoutes } from '../../src/wire/index.js'
 import { ClusterMember } from './cluster-member.js'
 import { configurationHealth, restrictionsOf } from './configuration-health.js'
 import { contextAdminService } from './context-admin-service.js'
@@ -103,13 +104,20 @@ export default definePlugin({
       { checks: lazy(all(HealthCheck)), info: KernelInfo, clock: Clock },
       ({ checks, info, clock }) => new ComponentMonitor(() => (info.phase === 'ready' ? checks() : []), clock)
     ),
+    provide(
+      ErasureSurvey,
+      { cluster: ClusterToken, sources: lazy(all(CopySource)), clock: Clock },
+      ({ cluster, sources, clock }) => new ErasureSurvey(cluster, sources, clock)
+    ),
 
+    contribute(NodeService, ErasureSurvey),
     contribute(NodeService, ClusterToken, ({ service }) => service),
     contribute(NodeService, TRAFFIC, statusService),
     contribute(GrpcService, {}, licenseService),
     contribute(GrpcService, Administration, contextAdminService),
     contribute(GrpcService, Administration, groupAdminService),
     ROUTES_BINDING,
+    contribute(HttpRoutes, ErasureSurvey, survey => ({ routes: [erasureRoute(survey)] })),
 
     contribute(HealthCheck, ClusterToken, retentionHealth),
     contribute(HealthCheck, REPLICAS, ({ cluster, eventStore }) => quotaHealth(cluster, eventStore)),

@@ -109,6 +109,7 @@ export interface ContextState extends ReplicationState {
   /** Undefined if the context has no transformations or the user may not see them. */
   readonly transformations?: Transformations | undefined
   readonly mayReadEvents: boolean
+  readonly mayListErasures: boolean
   /** Whether the user may control event processors and ask clients to reconnect. */
   readonly maySteer: boolean
 }

@@ -87,6 +87,7 @@ function contextState(
       ? transformationsOf(name, description.leader, stats.byNode)
       : undefined,
     mayReadEvents: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_EVENTS'),
+    mayListErasures: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_ERASURES'),
     maySteer: rights.may(name, 'PAUSE_EVENT_PROCESSOR')
   }
 }

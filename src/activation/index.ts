@@ -1,5 +1,6 @@
 export { type ActivationDeps, type ActivationScope, matchesVersion } from './activation.js'
 export { perContextOf } from './configuration.js'
+export { ContextCalls } from './context-calls.js'
 export { PluginState, PluginStates } from './per-context.js'
 export { PluginAdministration, type PluginTarget } from './plugin-administration.js'
 export { pluginHealth } from './plugin-health.js'

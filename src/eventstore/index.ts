@@ -62,6 +62,12 @@ export {
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
 export { ERASURE_FEATURE_VERSION, type Erasure } from './features/transformations/erasure.js'
 export {
+  type ErasureTrace,
+  erasureTraceOf,
+  hasAllChanges,
+  renameCheckpoint
+} from './features/transformations/erasure-trace.js'
+export {
   type ChangeRequest,
   type TransformationProgress,
   TransformationStatistics,

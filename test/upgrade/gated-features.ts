@@ -136,6 +136,16 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       /Replacing tagged events cannot be used.*older version.*has been cancelled|Finish the upgrade first/s
   },
   {
+    name: 'recording erasures',
+    since: '0.5.0',
+    async attempt(server) {
+      const { output, errors } = await runInProcess(['erasures', '-S', server.url])
+      return output + errors
+    },
+    accepted: /^Erasures in context default/,
+    refused: /^Erasures and shreds leave no record until/
+  },
+  {
     name: 'importing events',
     since: '0.4.0',
     async attempt(server, round) {

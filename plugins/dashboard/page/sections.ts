@@ -12,6 +12,7 @@ import { Storage } from './operations/storage.js'
 import { route } from './route.js'
 import { Applications } from './views/applications.js'
 import { Contexts } from './views/contexts.js'
+import { Erasures } from './views/erasures.js'
 import { Commands, Queries } from './views/handlers.js'
 import { Overview } from './views/overview.js'
 import { Plugins } from './views/plugins.js'
@@ -32,6 +33,7 @@ interface ViewEntry {
 
 const isInitialised = (state: State) => state.isInitialised
 const mayReadEvents = ({ contexts }: State) => contexts.some(context => context.mayReadEvents)
+const mayListErasures = ({ contexts }: State) => contexts.some(context => context.mayListErasures)
 const mayListPlugins = (state: State) => state.isInitialised && state.mayListPlugins
 const mayListAccounts = (state: State) => state.isInitialised && state.mayListAccounts
 const mayAdministerCluster = (state: State) => state.isInitialised && state.mayAdminister
@@ -62,7 +64,8 @@ export const SECTIONS: readonly { readonly title?: string; readonly views: reado
       { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
       { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
       { name: 'processors', title: 'Processors', View: Processors, isOffered: isInitialised },
-      { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true }
+      { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true },
+      { name: 'erasures', title: 'Erasures', View: Erasures, isOffered: mayListErasures }
     ]
   },
   {

@@ -34,6 +34,8 @@ export const OPERATIONS = {
   /** Axon Server publishes no names for the transformation operations. APPLY_TRANSFORMATION also covers `Compact`. */
   PREPARE_TRANSFORMATION: ['TRANSFORM', 'TRANSFORM_ADMIN'],
   APPLY_TRANSFORMATION: ['TRANSFORM_ADMIN'],
+  /** Myelin's own operation. The cluster roles let an auditor in without access to any event. */
+  LIST_ERASURES: ['TRANSFORM', 'TRANSFORM_ADMIN', ...CONFIGURATION],
   DISPATCH_COMMAND: ['DISPATCH_COMMANDS', 'USE_CONTEXT', 'WRITE'],
   HANDLE_COMMANDS: ['SUBSCRIBE_COMMAND_HANDLER', 'USE_CONTEXT', 'WRITE'],
   DISPATCH_QUERY: ['DISPATCH_QUERY', 'USE_CONTEXT', 'READ'],

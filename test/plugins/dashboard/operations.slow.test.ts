@@ -112,9 +112,25 @@ t.test('an operator maintains the storage of a cluster', withBrowser(), async t 
     t.ok(readFileSync(file).equals(intact))
   })
 
-  await t.test('quarantine entries are restored and purged', async t => {
-    // An automatic purge would need the confirmation of node-3.
+  await t.test('an erasure is listed with its progress and the backup that predates it', async t => {
+    const client = new EventClient(first.address, 'solo')
+    t.teardown(() => client.close())
+    await appendOnce(client, 'b', 0, 1, 10)
+    await run('node-1', 'erase -c solo -a b --yes')
+    await tab.go('erasures')
+    await tab.shows('No erasure is recorded in default')
+    await page.getByLabel('Context').selectOption('solo')
+    await tab.shows(
+      /Erase <anonymous> 1 event Complete 1 copy .*Backup \S+daily\/monday solo node-1 .*Erasure 1 and later/
+    )
+    t.same(await tab.accessibilityViolations(), [])
     await cluster.kill('node-3')
+    await tab.shows(/replicas of node-3 are unknown: it does not respond.*1 copy, possibly more/)
+    await tab.go('storage')
+  })
+
+  await t.test('quarantine entries are restored and purged', async t => {
+    // An automatic purge would need the confirmation of node-3, which is down.
     for (const context of ['default', 'orders'])
       await run('node-1', `delete-node-from-context -c ${context} -n node-2`)
     await tab.shows(/No report from node-3.*Quarantine of other nodes 1 .* node-2 2 .*Open the dashboard at/)

@@ -7,6 +7,7 @@ import { cluster, status } from './cluster.js'
 import { contextCommands } from './contexts.js'
 import { diagnose } from './diagnose/index.js'
 import { erase } from './erase/index.js'
+import { erasures } from './erasures.js'
 import { events } from './events.js'
 import { metrics } from './metrics.js'
 import { checkNode, initCluster, registerNode, setNodeRole, unregisterNode, updateLicense } from './nodes.js'
@@ -41,7 +42,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   ],
   Context: contextCommands,
   'Replication group': groupCommands,
-  Events: [events, append, importCommand, exportCommand, streams, erase, purgeEvents],
+  Events: [events, append, importCommand, exportCommand, streams, erase, erasures, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: userCommands,
   Plugins: [...pluginCommands, shred],

@@ -5,6 +5,7 @@ import {
   type DetachedRange,
   type DetachedReplica,
   type Note,
+  renameCheckpoint,
   UNIQUE_DATA
 } from '../../../eventstore/index.js'
 import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../kernel/index.js'
@@ -127,7 +128,9 @@ export class QuarantineManager {
       )
     return this.#locked(state, async () => {
       const { nextToken, ...store } = await eventStore.adoption
-        .restore(state.entry, context)
+        .restore(state.entry, context, checkpoint =>
+          renameCheckpoint(checkpoint, state.entry.context, context)
+        )
         .catch((error: unknown) => {
           if (!(error instanceof StorageCorruptionError)) throw error
           throw new ServerError(

@@ -51,10 +51,9 @@ export class PluginApi {
     await this.requireSupport()
     // Overwriting a value must be possible at the quota, because it may erase personal data.
     const rule = change.ifAbsent ? 'limited' : 'headroom'
-    return (await this.store.propose(this.#encode(PluginEntry.changeValues, change), rule)) as (
-      | string
-      | null
-    )[]
+    const body =
+      change.erasedBy === undefined ? change : { ...change, erasureId: this.store.options.randomId() }
+    return (await this.store.propose(this.#encode(PluginEntry.changeValues, body), rule)) as (string | null)[]
   }
 
   #encode(kind: number, body: ContextPlugins | ValueChange): Buffer {

@@ -29,14 +29,17 @@ export interface ValueChange {
   readonly ifAbsent: boolean
   /** Set if the change destroys keys, to the name of whoever requested that. It is then recorded as an erasure. */
   readonly erasedBy?: string | undefined
+  /** The id of that erasure, which the leader chooses. One of release 0.4 does not, but then no record is written. */
+  readonly erasureId?: string
 }
 
 export interface PluginStateDeps {
   readonly transformations: {
     recordErasure(erasure: {
+      id: string
+      kind: 'shred'
       atMs: number
       requester: string
-      source: { plugin: string }
       count: number
     }): void
   }
@@ -98,11 +101,14 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     options.onPluginsChanged?.(options, saved)
   }
 
-  #change({ plugin, entries, erasedBy: requester }: ValueChange, atMs: number): (string | null)[] {
+  #change(
+    { plugin, entries, erasedBy: requester, erasureId: id = '' }: ValueChange,
+    atMs: number
+  ): (string | null)[] {
     const current = this.#current ?? assert.fail('prepare() must be called before apply()')
     this.#current = undefined
     if (requester !== undefined)
-      this.deps.transformations.recordErasure({ atMs, requester, source: { plugin }, count: entries.length })
+      this.deps.transformations.recordErasure({ id, kind: 'shred', atMs, requester, count: entries.length })
     const { overlay } = this.context
     const bucket = this.#bucket(plugin)
     return entries.map(([key, value], i) => {

@@ -96,6 +96,13 @@ export class TransformationApi {
     return this.state.read(({ stored }) => stored.erasuresBefore(before, limit))
   }
 
+  /** Returns whether erasures are recorded. In a new context, waits up to 5 s for the members to report their feature versions. */
+  async isRecording(): Promise<boolean> {
+    const { store } = this
+    if (store.featureVersion === 1) await store.requireFeatureVersion(2, 'Erasure records').catch(() => {})
+    return store.featureVersion >= ERASURE_FEATURE_VERSION
+  }
+
   /**
    * Returns whether this replica has the newest transformation of another store's checkpoint, and therefore all earlier ones too. If not,
    * the same segment version may stand for different changes, as it does after an older backup has been restored.
@@ -172,6 +179,8 @@ export class TransformationApi {
 
   /** Starts applying a transformation, and resolves once it is APPLYING. Rejects with AXONIQ-9100 if this node lacks disk space. */
   async apply(id: string, lastSequence: number, requester: string): Promise<void> {
+    // The erasure goes ahead either way, but must not miss its record merely because the context is new.
+    await this.isRecording()
     await this.store.caughtUp()
     const { newest } = this.#state.saved
     throwIfServerError(checkPrecondition(newest, { id, lastSequence }))
@@ -256,6 +265,7 @@ export const transformationFeature = defineFeature({
     return {
       stop() {
         state.isLeading = false
+        state.wake()
       }
     }
   },

@@ -3,7 +3,7 @@ import type { ServerError } from '../../../wire/index.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
 import { TransformationBacklog } from './backlog.js'
-import { ERASURE_FEATURE_VERSION, type Erasure } from './erasure.js'
+import { ERASURE_FEATURE_VERSION, type Erasure, erasureKindOf } from './erasure.js'
 import {
   type ChangeBounds,
   checkNoTransformationInProgress,
@@ -29,11 +29,25 @@ export interface SavedTransformations {
   readonly compactedThrough?: number | undefined
   /** The number of recorded erasures. */
   readonly erasures?: number
+  /** The ids of the newest erasures, which tell whether a copy of the context has the same ones. */
+  readonly recentErasureIds?: readonly string[]
+  /** The `compaction` of the newest erase or shred. The leader requests it if nobody else does. */
+  readonly neededCompactions?: number
+  /** The names of the contexts from which this one was restored. */
+  readonly formerNames?: readonly string[]
   /** The number of applied transformations that are known to have renamed no event. */
   readonly keptNames?: number
 }
 
-const UNUSED: SavedTransformations = { version: 0, extent: NO_CHANGE_BOUNDS, compactions: 0 }
+/** The value of a context that has never used the feature. It is not stored. */
+export const NO_TRANSFORMATIONS: SavedTransformations = {
+  version: 0,
+  extent: NO_CHANGE_BOUNDS,
+  compactions: 0
+}
+
+/** A copy that has more erasures than this beyond those that it shares with a context is taken to share none. */
+const RECENT_ERASURES_MAX = 8
 
 export interface TransformationStateDeps {
   readonly dcb: { eventsTransformed(): void }
@@ -53,7 +67,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   constructor(
     readonly context: StateServices,
-    public saved = UNUSED,
+    public saved = NO_TRANSFORMATIONS,
     private readonly deps: TransformationStateDeps
   ) {
     this.stored = new TransformationStore(context)
@@ -157,15 +171,21 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   /** Records an erasure, unless the group may still have members that cannot. Call it during `apply`. */
   recordErasure(erasure: Omit<Erasure, 'number' | 'compaction'>): void {
-    if ('plugin' in erasure.source) this.#invalidateReads()
+    if (erasure.kind === 'shred') this.#invalidateReads()
     if (this.context.featureVersion < ERASURE_FEATURE_VERSION) return
-    const { erasures = 0, compactions } = this.saved
+    const { erasures = 0, recentErasureIds = [], compactions } = this.saved
     this.stored.putErasure({ ...erasure, number: erasures + 1, compaction: compactions + 1 })
-    this.saved = { ...this.saved, erasures: erasures + 1 }
+    this.saved = {
+      ...this.saved,
+      erasures: erasures + 1,
+      recentErasureIds: [erasure.id, ...recentErasureIds].slice(0, RECENT_ERASURES_MAX),
+      ...(erasure.kind !== 'transformation' && { neededCompactions: compactions + 1 })
+    }
+    this.wake()
   }
 
   save(): SavedTransformations | undefined {
-    return this.saved === UNUSED ? undefined : this.saved
+    return this.saved === NO_TRANSFORMATIONS ? undefined : this.saved
   }
 
   startWork(services: BackgroundServices): void {
@@ -176,7 +196,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   }
 
   wake(): void {
-    if (this.#services === undefined || this.saved === UNUSED) return
+    if (this.#services === undefined || this.saved === NO_TRANSFORMATIONS) return
     this.#worker ??= new TransformationWorker(this, this.#services)
     this.#worker.wake()
   }
@@ -214,10 +234,12 @@ export class TransformationState implements FeatureState<SavedTransformations | 
         this.saved = { ...this.saved, extent: mergeChangeBounds(this.saved.extent, active.extent) }
         this.#enter({ ...active, state: 'APPLYING', applyRequester: step.requester })
         this.recordErasure({
+          id: active.id,
+          kind: erasureKindOf(active.description),
           atMs,
           requester: step.requester,
-          source: { transformation: active.id },
-          count: active.sequence + 1
+          count: active.sequence + 1,
+          rewrite: { version: active.number, to: active.extent.to }
         })
         break
       case 'compact':

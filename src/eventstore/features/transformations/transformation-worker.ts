@@ -1,6 +1,7 @@
 import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
 import type { BackgroundServices } from '../../core/feature.js'
 import { alternateKeySpace, bucketRange } from '../../core/state/keys.js'
+import { AutomaticCompaction } from './automatic-compaction.js'
 import type { BacklogItem, TransformationBacklog } from './backlog.js'
 import { rewriteSegments, type TransformationWorkerDeps } from './segment-rewrite.js'
 import type { Transformation } from './transformation.js'
@@ -10,7 +11,11 @@ import { TransformationPoller } from './transformation-poller.js'
 /** The subset of the transformation state that the worker reads and updates. */
 interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored'> {
   readonly backlog: TransformationBacklog
-  readonly saved: { readonly compactions: number }
+  readonly saved: {
+    readonly newest?: Transformation
+    readonly compactions: number
+    readonly neededCompactions?: number
+  }
   readonly isCompacting: boolean
   readonly isLeading: boolean
   readonly readersFlushed: Promise<void> | undefined
@@ -23,6 +28,7 @@ const FAILURES_TO_REPORT = 2
 export class TransformationWorker {
   readonly #environment: TransformationWorkerDeps & { readonly state: WorkerState }
   readonly #task: BackgroundTask
+  readonly #compaction: AutomaticCompaction
   /** Counts consecutive failures. The count restarts whenever the rewrite makes progress. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
@@ -30,6 +36,7 @@ export class TransformationWorker {
     const { clock, log, name: context } = state.context.options
     const waiter = new TransformationPoller(services.store)
     this.#environment = { ...services, state, context: state.context, stored: state.stored, waiter }
+    this.#compaction = new AutomaticCompaction(services.store)
     this.#task = new BackgroundTask({
       clock,
       step: () =>
@@ -60,16 +67,21 @@ export class TransformationWorker {
     const { state, waiter, isCopying } = this.#environment
     if (waiter.isOverdue && !isCopying()) return waiter.blockedReason
     const { count = 0, reason, eventsLeft } = this.#failures ?? {}
-    return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
+    const isFailing = count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft
+    return isFailing ? reason : this.#compaction.failure
   }
 
   /** Wakes the worker after the current entry has been applied, so that the applied log position includes that entry. */
   wake(): void {
+    const { isLeading, saved } = this.#environment.state
+    const { compactions, neededCompactions = 0, newest } = saved
+    this.#compaction.setNeeded(isLeading && compactions < neededCompactions && newest?.state !== 'APPLYING')
     queueMicrotask(() => this.#task.wake())
   }
 
   stop(): Promise<void> {
     this.#environment.waiter.stop()
+    this.#compaction.stop()
     return this.#task.stop()
   }
 

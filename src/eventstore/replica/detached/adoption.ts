@@ -12,6 +12,7 @@ import type { ContextDefinition, CoreDeps } from '../../core/event-store-options
 import { importKeys } from '../../core/state/key-values.js'
 import { initialKeySpace } from '../../core/state/keys.js'
 import { SegmentManifest } from '../../core/state/segment-manifest.js'
+import type { PortableCheckpoint } from '../../core/state-schema.js'
 import {
   type ContextDirectories,
   parseEventFileName,
@@ -81,11 +82,12 @@ export class Adoption {
 
   /**
    * Verifies a replica and takes it out of the quarantine, so that the next context named `name` adopts it. Throws a
-   * StorageCorruptionError, and leaves the replica in the quarantine, if a file is corrupt or missing.
+   * StorageCorruptionError, and leaves the replica in the quarantine, if a file is corrupt or missing. `rename` adapts its checkpoint.
    */
   async restore(
     replica: DetachedReplica,
-    name: string
+    name: string,
+    rename = (checkpoint: PortableCheckpoint) => checkpoint
   ): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
     const { fs, suffix } = this.options
     const target = restoreTarget(this.options, name)
@@ -95,7 +97,7 @@ export class Adoption {
     const { segments, checkpoint, dcb, logEnd } = await state.manifest()
     await state.verify()
     await new OfflineSegments(location).verify(segments, checkpoint.segments)
-    await state.reassign(BACKUP_CONTEXT_ID)
+    await state.reassign(BACKUP_CONTEXT_ID, rename(checkpoint))
     await fs.removeIfEmpty(target)
     await fs.rename(replica.directory, target)
     await fs.syncDirectory(dirname(target))

@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import { basename, dirname, join } from 'node:path'
+import { groupBy } from '../../../kernel/index.js'
 import { type DeletionEvidence, parseSegmentFileName, removeSegments } from '../../../storage/index.js'
 import type { ContextDefinition, CoreDeps } from '../../core/event-store-options.js'
 import {
@@ -120,6 +121,21 @@ export class DetachedReplicas {
       if (directory !== this.inUse(context) && (await this.storage.fs.list(directory)).length > 0)
         replicas.push(await this.#readRetained(directory, { reason, context }))
     return replicas
+  }
+
+  /** Lists the replicas of these contexts, and those of all others that are in the quarantine or have their state. */
+  async listAll(contexts: readonly string[]): Promise<DetachedReplica[]> {
+    const { fs, directory: root } = this.storage
+    const replicas = await this.listQuarantined()
+    for (const context of contexts) replicas.push(...(await this.list(context)))
+    for (const name of await fs.list(root)) {
+      const [directory, context] = [join(root, name), contextNameOf(name)]
+      if (directory === this.inUse(context) || !(await fs.isDirectory(directory))) continue
+      const reason = directory === restoreTarget(this.storage, context) ? 'restored' : 'preserved'
+      const replica = await this.findIn(directory, { reason, context })
+      if (replica !== undefined) replicas.push(replica)
+    }
+    return [...groupBy(replicas, ({ directory }) => directory).values()].map(([first]) => first!)
   }
 
   /** Lists the purgeable replicas of all contexts. */

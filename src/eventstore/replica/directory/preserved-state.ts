@@ -93,9 +93,9 @@ export class PreservedState {
     await this.#writeManifest({ format: FORMAT, ...manifest, files })
   }
 
-  /** Rewrites the manifest with a different context id. */
-  async reassign(contextId: number): Promise<void> {
-    await this.#writeManifest({ ...(await this.manifest()), contextId })
+  /** Rewrites the manifest for another context. */
+  async reassign(contextId: number, checkpoint: PortableCheckpoint): Promise<void> {
+    await this.#writeManifest({ ...(await this.manifest()), contextId, checkpoint })
   }
 
   async #writeManifest(manifest: StoredManifest): Promise<void> {

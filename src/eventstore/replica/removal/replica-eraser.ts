@@ -63,6 +63,11 @@ export class ReplicaEraser {
     return this.#tasks.size
   }
 
+  /** Returns whether a removed replica of a context with this name may still be on this node's disk. */
+  isPending(context: string): boolean {
+    return [...this.#tasks.values()].some(({ name }) => name === context)
+  }
+
   /** The pending erasures, if they have been blocked for more than 30 s. */
   get overdue(): { readonly context: string; readonly reason: string }[] {
     if (this.#obstacle === undefined) return []

@@ -1,4 +1,5 @@
 import { type AdminClient, HttpStatusError } from '../admin-client.js'
+import { fetchErasures } from '../erasures.js'
 
 /** The part of the dashboard's state (plugins/dashboard/state.ts) that has each member's progress. */
 interface DashboardState {
@@ -21,14 +22,31 @@ interface DashboardState {
 /** How far one member has got with a transformation. */
 export interface MemberProgress {
   readonly node: string
-  /** `unknown` if the member did not respond, or has not received the transformation yet. */
+  /** `unknown` if the member did not respond, or may not have received the transformation yet. */
   readonly oldContent: 'kept' | 'erasing' | 'erased' | 'unknown'
   readonly eventsLeft: number
   readonly obstacle: string | undefined
 }
 
-/** Returns the progress of each member that stores events, or undefined if the node runs without the dashboard, which collects it. */
+/** Returns the progress of each member that stores events, or undefined if that cannot be found out. */
 export async function fetchMemberProgress(
+  server: AdminClient,
+  context: string,
+  transformationId: string
+): Promise<MemberProgress[] | undefined> {
+  const list = await fetchErasures(server, context, { copies: false }).catch((error: unknown) => {
+    if (error instanceof HttpStatusError) return undefined
+    throw error
+  })
+  const erasure = list?.erasures.find(({ id }) => id === transformationId)
+  return (
+    erasure?.members.map(member => ({ ...member, obstacle: member.obstacle })) ??
+    fetchFromDashboard(server, context, transformationId)
+  )
+}
+
+/** Serves while the context has no leader, and for a transformation without a record, as during the upgrade from release 0.4. */
+async function fetchFromDashboard(
   server: AdminClient,
   context: string,
   transformationId: string
