@@ -173,7 +173,8 @@ t.test('an aggregate is erased from the disks, with its snapshots, and can still
 
   t.match(await runMyelin([...common, '-a', id], undefined, 'customers\n'), {
     exitCode: 0,
-    output: /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nEarlier backups/
+    output:
+      /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nThe erasure is number 1.*\nNo known copy/
   })
   t.same(filesWith(server.directory, 'secret-address'), [])
   t.equal(await countErased(client), 3)

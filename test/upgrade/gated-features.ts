@@ -113,7 +113,8 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     since: '0.5.0',
     async attempt(server, round) {
       const context = `masked-${round}`
-      await createContext(server, context, { dcbContext: true })
+      const roles = ['node-1', 'node-2', 'node-3'].map(node => ({ node, role: 'PRIMARY' }))
+      await createContext(server, context, { dcbContext: true, roles })
       const event = { type: 'Joined', data: { email: 'ann@example.com' }, tags: { customer: '7' } }
       await withClient(server, context, client => client.events.append([event]))
       const command = [
@@ -132,8 +133,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       return output || errors
     },
     accepted: /^Erased/,
-    refused:
-      /Replacing tagged events cannot be used.*older version.*has been cancelled|Finish the upgrade first/s
+    refused: /Nothing was changed.*Finish the upgrade first/
   },
   {
     name: 'recording erasures',

@@ -1,4 +1,4 @@
-import { sleep, type Throttle, token } from '../../../kernel/index.js'
+import { type Throttle, token } from '../../../kernel/index.js'
 import { checkDeliverableSize } from '../../core/append/append-limits.js'
 import { isTagged } from '../../core/append/stored-event.js'
 import {
@@ -49,7 +49,6 @@ export type TransformationProgress = Pick<
   | 'appliedCount'
   | 'effectiveCount'
   | 'eventsLeft'
-  | 'isCompacting'
   | 'saved'
   | 'finishedCompactions'
   | 'oldContent'
@@ -62,9 +61,6 @@ const DESCRIPTION_CHARACTERS_MAX = 2000
 /** Limits on the changes in one entry. A larger entry would delay the appends that are queued behind it. */
 const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
-/** How long a request waits for a running compaction. Clients cannot tell when a compaction ends, and most end within this time. */
-const COMPACTION_WAIT_MS = 5000
-const POLL_INTERVAL_MS = 20
 const LIST_PAGE_SIZE = 64
 
 /** Implements the RPCs of EventTransformationService. All except `list` require the leader. A rejected request changes nothing. */
@@ -122,7 +118,6 @@ export class TransformationApi {
       throw transformationError(
         `The description of a transformation may have at most ${DESCRIPTION_CHARACTERS_MAX} characters, but has ${description.length}`
       )
-    await this.#awaitReadiness()
     const id = this.store.options.randomId()
     const filesVersion = this.#state.context.segments
       .summaries()
@@ -190,23 +185,11 @@ export class TransformationApi {
 
   /** Requests erasure of the old content. Resolves once the request is committed; each replica then erases in the background. */
   async compact(): Promise<void> {
-    await this.#awaitReadiness()
     await proposeStep(this.store, { kind: 'compact' })
   }
 
   get #state(): TransformationState {
     return this.state.current
-  }
-
-  async #awaitReadiness(): Promise<void> {
-    const { store } = this
-    for (let waitedMs = 0; this.#state.isCompacting; waitedMs += POLL_INTERVAL_MS) {
-      if (waitedMs >= COMPACTION_WAIT_MS)
-        throw transformationError(
-          `Context ${store.name} is being compacted: ${this.#state.obstacle ?? 'try again later'}`
-        )
-      await sleep(store.options.clock, POLL_INTERVAL_MS)
-    }
   }
 }
 

@@ -1,12 +1,12 @@
 /** Finds and erases the copies of the selected data: snapshots of both kinds, and scheduled events. */
 import { createHash } from 'node:crypto'
-import { type AggregatePosition, type Client, rpcs } from '../../../../client/index.js'
+import { type AggregatePosition, type Client, MyelinError, rpcs } from '../../../../client/index.js'
 import type { StoredItem } from '../../../../wire/generated/erasure.js'
 import { type EventContent, type InterceptedMessage, READ, readEventContent } from '../../../../wire/index.js'
 import type { Progress } from '../../../progress.js'
 import { responsesOf } from '../grpc-connection.js'
 import { BLANK_TYPE, blankEvent, fieldOf, type Literal, literalsOf, maskEvent } from './masking.js'
-import { isUnimplemented, type Masking } from './stored-events.js'
+import type { Masking } from './stored-events.js'
 
 const CONCURRENCY = 16
 const NAMED_MAX = 100
@@ -77,7 +77,7 @@ export async function findCopies(
     for await (const item of client.call(rpcs.Erasure.ListCopies, [request], { signal }))
       INSPECTORS[item.content!.$case](item, search, copies)
   } catch (error) {
-    if (!isUnimplemented(error)) throw error
+    if (!(error instanceof MyelinError && error.code === 'AXONIQ-1002')) throw error
     copies.isComplete = false
   }
   return copies

@@ -5,9 +5,10 @@ import { type Transformation, TransformationState } from '../../../../wire/gener
 import type { Terminal } from '../../../cli-command.js'
 import type { ParsedArguments } from '../../../options.js'
 import { counted, Progress } from '../../../progress.js'
-import type { AdminClient } from '../admin-client.js'
+import { type AdminClient, explainMissingRoute } from '../admin-client.js'
+import { describeRecord, fetchErasures } from '../erasures.js'
 import { promptForName } from '../prompts.js'
-import { type CopySearch, eraseCopies, findCopies, type Subject } from './copies.js'
+import { type Copies, type CopySearch, eraseCopies, findCopies, type Subject } from './copies.js'
 import {
   applyErasure,
   cancelErasure,
@@ -32,8 +33,8 @@ const RETRY_MS = 30_000
 /** An event is too large, the upgrade is not complete, or a plugin has refused an event. */
 const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311', 'AXONIQ-3004']
 const POSITIONS_PER_NOTICE = 1000
-const REMAINING_COPIES =
-  "Earlier backups and exports still hold it: create a new backup, and delete those that are not the last copy of other data. Also remove it from your applications' read models and caches. See docs/how-to/forget-a-person.md."
+const READ_MODELS =
+  "Also remove it from your applications' read models and caches; see docs/how-to/forget-a-person.md."
 
 /** Printed if no event matches. The previous erasure may be unrelated, so this must not claim that the selected data is gone. */
 const PREVIOUS_IS_COMPLETE = 'It is complete on every member, but it may have been about other events.'
@@ -68,6 +69,7 @@ export async function eraseCommand(
   if (conditions[0] !== undefined) await checkConditions(conditions[0])
   const context = args.nonEmpty('context', 'default')
   const waitMs = 1000 * (args.integer('wait') ?? DEFAULT_WAIT_SECONDS)
+  if (fields.length > 0 || subjects[0]?.key !== undefined) await requireUpgrade(server, context)
   const client = await server.connect(context)
   try {
     const run = new EraseRun({
@@ -85,6 +87,15 @@ export async function eraseCommand(
   } finally {
     await client.close()
   }
+}
+
+async function requireUpgrade(server: AdminClient, context: string): Promise<void> {
+  const problem =
+    'Nothing was changed, because --field and --tag need release 0.5 or later on all members. Finish the upgrade first'
+  const list = await fetchErasures(server, context, { limit: 1, copies: false }).catch(
+    explainMissingRoute(problem)
+  )
+  if (!list.isRecording) throw new Error(problem)
 }
 
 function readSubjects(args: ParsedArguments): Subject[] {
@@ -175,6 +186,7 @@ class EraseRun {
           ? [`Not erased: ${counted(skipped, 'event')} ${masking ? 'that cannot be read' : 'with DCB tags'}.`]
           : []),
         ...(isMatching || unfinished?.length !== 0 ? describeMembers(unfinished) : [PREVIOUS_IS_COMPLETE]),
+        ...(isMatching ? [...(await describeRecord(server, context, id)), READ_MODELS] : []),
         ...(warnings.length > 0 ? ['Some of the data may remain; see the warnings above.'] : [])
       ]
       // A search no longer matches what it has erased, which is no failure for the run that finishes the work.
@@ -252,26 +264,36 @@ class EraseRun {
 
   /** Erases the events and their copies, and returns the id of the last transformation. */
   async #execute({ selection, copies, search, resumed }: Plan, signal: AbortSignal): Promise<string> {
+    const { client, server, context } = this.deps
+    // Even an erasure of copies alone gets a transformation, which records it and lets the members report their progress.
+    let id = await this.#transform(resumed ?? selection.tokens, copies, signal)
+    if (resumed !== undefined && resumed.length < selection.tokens.length)
+      id = await this.#transform(selection.tokens.slice(resumed.length), undefined, signal)
+
+    // Applications may have made new copies of the old content in the meantime.
+    const progress = this.#progress('Erasing', 'copies')
+    const late = await this.#retrying(() => findCopies(client, search, progress, signal), signal)
+    if (late.snapshotCount + late.scheduled.length === 0) return id
+    await this.#retrying(() => eraseCopies(client, late, progress, signal), signal)
+    // A compaction that began earlier does not cover them, yet it would complete the record.
+    return isCompacted(await fetchMemberProgress(server, context, id))
+      ? this.#transform([], undefined, signal)
+      : id
+  }
+
+  async #transform(
+    tokens: readonly number[],
+    copies: Copies | undefined,
+    signal: AbortSignal
+  ): Promise<string> {
     const { client, fields } = this.deps
     const retrying = <T>(step: () => Promise<T>) => this.#retrying(step, signal)
-    const erasing = this.#progress('Erasing', 'copies')
-    // Even an erasure of copies alone gets a transformation, which records it and lets the members report their progress.
-    const batches = [resumed ?? selection.tokens]
-    if (resumed !== undefined && resumed.length < selection.tokens.length)
-      batches.push(selection.tokens.slice(resumed.length))
-    let id = ''
-    for (const tokens of batches) {
-      const preparing = this.#progress('Preparing', 'events')
-      id = await retrying(() => prepareErasure(client, { tokens, fields }, preparing, signal))
-      // Copies go first. Once the events are erased, a repeated run would no longer know their aggregates and values.
-      if (tokens === batches[0]) await retrying(() => eraseCopies(client, copies, erasing, signal))
-      await retrying(() => applyErasure(client, id, tokens.length, signal))
-      await retrying(() => this.#awaitApplied(id, signal))
-    }
-    // Applications may have made new copies of the old content in the meantime.
-    await retrying(async () =>
-      eraseCopies(client, await findCopies(client, search, erasing, signal), erasing, signal)
-    )
+    const preparing = this.#progress('Preparing', 'events')
+    const id = await retrying(() => prepareErasure(client, { tokens, fields }, preparing, signal))
+    // Copies go first. Once the events are erased, a repeated run would no longer know their aggregates and values.
+    if (copies) await retrying(() => eraseCopies(client, copies, this.#progress('Erasing', 'copies'), signal))
+    await retrying(() => applyErasure(client, id, tokens.length, signal))
+    await retrying(() => this.#awaitApplied(id, signal))
     return id
   }
 
@@ -339,8 +361,7 @@ class EraseRun {
     const { client, server, context, terminal, waitMs } = this.deps
     let members = await fetchMemberProgress(server, context, id)
     const wasFinished = members?.every(({ oldContent }) => oldContent === 'erased') === true
-    if (!members?.some(({ oldContent }) => oldContent === 'erasing' || oldContent === 'erased'))
-      await startCompaction(client, signal)
+    if (!isCompacted(members)) await startCompaction(client, signal)
     for (
       const endMs = performance.now() + waitMs;
       ;
@@ -364,13 +385,15 @@ class EraseRun {
   }
 }
 
+function isCompacted(members: readonly MemberProgress[] | undefined): boolean {
+  return members?.some(({ oldContent }) => oldContent === 'erasing' || oldContent === 'erased') === true
+}
+
 function describeMembers(unfinished: readonly MemberProgress[] | undefined): string[] {
-  if (unfinished?.length === 0)
-    return ['Every member has erased the old content from its disks.', REMAINING_COPIES]
+  if (unfinished?.length === 0) return ['Every member has erased the old content from its disks.']
   if (unfinished === undefined)
     return [
-      'The members erase the old content from their disks in the background, until their metric myelin.transformation.old.content is 0. This node cannot report their progress without the plugin dashboard.',
-      REMAINING_COPIES
+      'The members erase the old content from their disks in the background, until their metric myelin.transformation.old.content is 0. This node cannot report their progress without the plugin dashboard.'
     ]
   return [
     ...unfinished.map(

@@ -39,20 +39,11 @@ export async function* readEvents(
   for (let start = 0; start < tokens.length; start += TOKENS_PER_READ) {
     progress?.update(start, tokens.length)
     const request = { token: tokens.slice(start, start + TOKENS_PER_READ).map(token => ({ token })) }
-    try {
-      for await (const { token, content, isTagged } of client.call(rpcs.Erasure.ReadEvents, [request], {
-        signal
-      }))
-        yield { token, event: content!.value, isTagged }
-    } catch (error) {
-      if (!isUnimplemented(error)) throw error
-      throw new Error('--field and --tag need Myelin 0.5 or later on all nodes. Finish the upgrade first')
-    }
+    for await (const { token, content, isTagged } of client.call(rpcs.Erasure.ReadEvents, [request], {
+      signal
+    }))
+      yield { token, event: content!.value, isTagged }
   }
-}
-
-export function isUnimplemented(error: unknown): boolean {
-  return error instanceof MyelinError && error.code === 'AXONIQ-1002'
 }
 
 /** Selects the events with these tokens for erasing them as a whole. */
