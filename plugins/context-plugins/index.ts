@@ -6,6 +6,7 @@ import {
 } from '../../src/activation/index.js'
 import { ClusterToken } from '../../src/cluster/index.js'
 import {
+  Clock,
   contribute,
   definePlugin,
   HealthCheck,
@@ -60,8 +61,11 @@ export default definePlugin({
         })
       })
     ),
-    contribute(HealthCheck, { cluster: ClusterToken, settings: Settings }, ({ cluster, settings }) =>
-      pluginHealth(cluster, settings.list('myelin.node-local-plugins'))
+    contribute(
+      HealthCheck,
+      { cluster: ClusterToken, settings: Settings, clock: Clock },
+      ({ cluster, settings, clock }) =>
+        pluginHealth(cluster, settings.list('myelin.node-local-plugins'), clock)
     )
   ],
   inject: PluginHostToken,

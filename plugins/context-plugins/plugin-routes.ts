@@ -6,9 +6,11 @@ import {
   perContextOf
 } from '../../src/activation/index.js'
 import {
+  AllContexts,
   CHANGE_ERRORS,
   ConfigurePluginBody,
   ContextName,
+  ForcePluginChange,
   PluginChangeResult,
   PluginJson,
   PluginName,
@@ -41,10 +43,20 @@ const TARGET = {
   targetContext: Type.Optional(
     Type.String({
       ...ContextName,
-      description: 'Defaults to every context for which the plugin is registered, or else to `default`'
+      description: 'Defaults to the context for which the plugin is registered, or else to `default`'
+    })
+  ),
+  all: AllContexts,
+  force: ForcePluginChange
+}
+const REMOVAL = Type.Object({
+  ...TARGET,
+  forget: Type.Optional(
+    Type.Boolean({
+      description: 'Do not keep listing a plugin that has state, and do not warn of its absence'
     })
   )
-}
+})
 const JSON_TYPES = { int: 'LONG', float: 'DOUBLE', boolean: 'BOOLEAN' } as const
 /** Clients of Axon Server send this back for a password that has not changed. */
 const UNCHANGED = '!DUMMY_PASSWORD!'
@@ -62,7 +74,7 @@ export function pluginRoutes({
   host,
   isEnabled
 }: PluginRouteDeps): HttpRoute[] {
-  const respond = async (change: Promise<string[]>) => ({ json: { warnings: await change } })
+  const respond = async (change: Promise<PluginChangeResult>) => ({ json: await change })
   const routes = [
     defineRoute({
       ...COMMON,
@@ -93,10 +105,10 @@ export function pluginRoutes({
       method: 'DELETE',
       path: '/v1/plugins',
       operation: 'DELETE_PLUGIN',
-      summary: 'Unregister a plugin from all contexts',
+      summary: 'Unregister a plugin from its contexts',
       details: 'The plugin stays installed.',
-      query: Type.Object(PLUGIN),
-      handle: ({ query }) => respond(administration.unregister(targetOf(query)))
+      query: REMOVAL,
+      handle: ({ query }) => respond(administration.unregister(targetOf(query), query))
     }),
     defineRoute({
       ...CHANGE,
@@ -104,8 +116,8 @@ export function pluginRoutes({
       path: '/v1/plugins/context',
       operation: 'UNREGISTER_PLUGIN',
       summary: 'Unregister a plugin from a context, and drop its configuration',
-      query: Type.Object(TARGET),
-      handle: ({ query }) => respond(administration.unregister(targetOf(query)))
+      query: REMOVAL,
+      handle: ({ query }) => respond(administration.unregister(targetOf(query), query))
     }),
     defineRoute({
       ...CHANGE,
@@ -157,12 +169,9 @@ function refuse(): never {
 }
 
 /** Scripts often pass an empty string for an unused parameter. */
-function targetOf(query: {
-  name: string
-  version?: string | undefined
-  targetContext?: string | undefined
-}): PluginTarget {
-  return { name: query.name, version: query.version || undefined, context: query.targetContext || undefined }
+function targetOf(query: PluginTarget & { targetContext?: string | undefined }): PluginTarget {
+  const { name, version, targetContext, all, force } = query
+  return { name, version: version || undefined, context: targetContext || undefined, all, force }
 }
 
 function valuesOf({ name, properties }: ConfigurePluginBody): Record<string, string | null> {

@@ -54,6 +54,13 @@ export default definePlugin({
       clock: Clock
     },
     validate: config => void parseRules(config.list('fields')),
+    weakens(before, after) {
+      const dropped = before.list('fields').filter(field => !after.list('fields').includes(field))
+      const losses = dropped.length > 0 ? [`these fields will be stored in clear: ${dropped.join(', ')}`] : []
+      if (after.boolean('ignore-lost-keys') && !before.boolean('ignore-lost-keys'))
+        losses.push('fields whose key is lost will read as null, and applications will act on that')
+      return losses.join('; and ') || undefined
+    },
     async intercept({ config, context, state, scheduler, clock }) {
       const secret = config.string('key')!
       if (secret.length < SECRET_LENGTH_MIN)

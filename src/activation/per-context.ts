@@ -21,6 +21,11 @@ export interface PerContext<Injected extends Dependency = Dependency> {
   /** Throws if the configuration is invalid. Runs before a change is stored, so sensitive properties hold their references. Not async. */
   validate?(config: ContextConfig): void
   /**
+   * Returns what would be protected less after a change of the configuration, as a clause such as "card numbers will no longer be masked",
+   * or undefined. The operator is told, and must force the change if the plugin has state in the context. Like `validate`, it gets no secrets.
+   */
+  weakens?(before: ContextConfig, after: ContextConfig): string | undefined
+  /**
    * Throws if this node cannot run with the configuration, for example because a secret is malformed. Runs before `intercept` and `lead`,
    * and in the trial before a change is accepted. Sensitive properties hold their secrets.
    */
@@ -70,7 +75,8 @@ export const ContextInfo = perContextToken<ContextInfo>('ContextInfo@1')
 
 /**
  * A plugin's key-value store in one context. It is replicated and backed up with the context's events, and is kept when the plugin is
- * unregistered. A key has at most 1 KiB, a value at most 64 KiB, and a write at most 1 MiB in total.
+ * unregistered. A key has at most 1 KiB, a value at most 64 KiB, and a write at most 1 MiB in total. Stored events may depend on the state of
+ * a plugin with interceptors, so while it has any, such a plugin is paused or unregistered only by force.
  */
 export interface PluginState {
   /**

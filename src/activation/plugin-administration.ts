@@ -1,9 +1,10 @@
 import validRange from 'semver/ranges/valid.js'
+import type { PluginChangeResult } from '../api/index.js'
 import type { Cluster, ContextRecord } from '../cluster/index.js'
 import { type ContextPlugins, type PluginRecord, pluginFeature } from '../eventstore/index.js'
 import { formatList, reasonOf } from '../kernel/index.js'
 import { defineRpc, type NodeService } from '../peers/index.js'
-import { ServerError, unknownOutcomeError } from '../wire/index.js'
+import { checkScope, ServerError, unknownOutcomeError } from '../wire/index.js'
 import { Activation, type ActivationDeps, findPlugin, matchesVersion } from './activation.js'
 import { checkConfiguration, perContextOf } from './configuration.js'
 import { ContextCalls } from './context-calls.js'
@@ -19,22 +20,38 @@ export interface PluginTarget {
   readonly name: string
   /** A version or a semver range. */
   readonly version?: string | undefined
-  /** Defaults to every context for which the plugin is registered. */
+  /** Defaults to the contexts for which the plugin is registered. If there are several, `all` must be set. */
   readonly context?: string | undefined
+  readonly all?: boolean | undefined
+  /** Permits a change that lowers the protection of a plugin with state in the context. */
+  readonly force?: boolean | undefined
 }
 
-type Edit = (existing: PluginRecord | undefined) => PluginRecord | undefined
+/** The new record of a plugin in one context, and what is protected less because of it, as a clause. */
+interface Edited {
+  readonly record: PluginRecord | undefined
+  readonly loss?: string | undefined
+}
+
+/** `mayHaveState` is false only if the context's leader has said that the plugin has stored nothing. */
+type Edit = (existing: PluginRecord | undefined, mayHaveState: boolean) => Edited
 
 const TRY = defineRpc<{ context: string; record: PluginRecord }, { failure?: string | undefined }>(
   '/myelin.Plugins/Try'
 )
-const STORED = defineRpc<{ context: string }, ContextPlugins>('/myelin.Plugins/Stored')
+/** A 0.4 node knows neither `plugin` nor `hasState`. */
+const STORED = defineRpc<{ context: string; plugin?: string }, ContextPlugins & { hasState?: boolean }>(
+  '/myelin.Plugins/Stored'
+)
+const UNINTERCEPTED =
+  'events will be stored and served without it, so it will not encrypt, decrypt, mask or refuse any'
 /** How long a change waits for the members of a context to run it, apart from the time that a plugin may take to start. */
 const CONFIRMATION_MS = 5000
 
 /**
  * Changes the plugins of contexts. Each method resolves once the change is in force, with a warning for each node that has not confirmed it
- * or cannot run the plugin. Errors: AXONIQ-2700 for an unknown plugin, and AXONIQ-2701 if it is misconfigured or cannot run.
+ * or cannot run the plugin. Errors: AXONIQ-2700 for an unknown plugin, and AXONIQ-2701 if it is misconfigured or cannot run, or if the
+ * change needs `force`.
  */
 export class PluginAdministration implements NodeService {
   readonly methods: NodeService['methods']
@@ -47,17 +64,21 @@ export class PluginAdministration implements NodeService {
       this.#calls.serve(TRY, async ({ context, record }) => ({
         failure: await this.#tryLocally(context, record)
       })),
-      this.#calls.serve(STORED, async ({ context }) => {
+      this.#calls.serve(STORED, async ({ context, plugin = '' }) => {
         const store = cluster.view.eventStore.get(context)
         await store.caughtUp()
-        const { revision, records } = store.feature(pluginFeature).plugins
-        return { revision, records }
+        const api = store.feature(pluginFeature)
+        const { revision, records } = api.plugins
+        return { revision, records, hasState: await api.hasValues(plugin) }
       })
     ]
   }
 
   /** Sets some properties, and resets those that are null. Registers the plugin if necessary, but does not activate it. */
-  configure(target: PluginTarget, properties: Readonly<Record<string, string | null>>): Promise<string[]> {
+  configure(
+    target: PluginTarget,
+    properties: Readonly<Record<string, string | null>>
+  ): Promise<PluginChangeResult> {
     return this.#register(target, record => {
       const merged = Object.entries({ ...record.config, ...properties })
       return {
@@ -68,23 +89,32 @@ export class PluginAdministration implements NodeService {
   }
 
   /** Requires a majority of each context's primaries to be able to run the plugin. */
-  activate(target: PluginTarget): Promise<string[]> {
+  activate(target: PluginTarget): Promise<PluginChangeResult> {
     return this.#register(target, record => ({ ...record, isActive: true }))
   }
 
   /** Keeps the configuration. Like `unregister`, it needs no node that has the plugin. */
-  async pause(target: PluginTarget): Promise<string[]> {
-    return this.#change(
-      target.name,
-      this.#registered(target),
-      'optional',
-      existing => existing && { ...existing, isActive: false }
-    )
+  async pause(target: PluginTarget): Promise<PluginChangeResult> {
+    return this.#change(target, this.#registered(target), 'optional', existing => ({
+      record: existing && { ...existing, isActive: false },
+      loss: existing?.intercepts && existing.isActive ? UNINTERCEPTED : undefined
+    }))
   }
 
-  /** Drops the configuration, but keeps the plugin's state. */
-  async unregister(target: PluginTarget): Promise<string[]> {
-    return this.#change(target.name, this.#registered(target), 'optional', () => undefined)
+  /**
+   * Drops the configuration, but keeps the plugin's state. An interceptor with state stays listed as inactive, which is what the status warns
+   * of, unless `forget` is set.
+   */
+  async unregister(target: PluginTarget, { forget = false } = {}): Promise<PluginChangeResult> {
+    return this.#change(target, this.#registered(target), 'optional', (existing, mayHaveState) => {
+      if (!existing?.intercepts) return { record: undefined }
+      if (!mayHaveState || forget)
+        return { record: undefined, loss: existing.isActive || mayHaveState ? UNINTERCEPTED : undefined }
+      return {
+        record: { ...existing, isActive: false, config: {} },
+        loss: `${UNINTERCEPTED}. It stays listed until you unregister it with --force --forget`
+      }
+    })
   }
 
   /** Returns a plugin's record in a context. Throws AXONIQ-1302 if the context does not exist. */
@@ -92,23 +122,28 @@ export class PluginAdministration implements NodeService {
     return this.deps.host.pluginsOf(this.#calls.find(context)).records.find(record => record.name === name)
   }
 
-  async #register(target: PluginTarget, edit: (record: PluginRecord) => PluginRecord): Promise<string[]> {
+  async #register(
+    target: PluginTarget,
+    edit: (record: PluginRecord) => PluginRecord
+  ): Promise<PluginChangeResult> {
     const { name, context } = target
     const registered = context === undefined ? this.#contextsWith(name) : [this.#calls.find(context)]
     const contexts = registered.length > 0 ? registered : [this.#calls.find('default')]
-    return this.#change(name, contexts, 'required', existing => {
+    return this.#change(target, contexts, 'required', existing => {
       const plugin = this.#loaded(name, target.version ?? existing?.version)
       const version = target.version ?? existing?.version ?? plugin.manifest.version
-      const intercepts = perContextOf(plugin).intercept !== undefined
+      const { intercept, weakens } = perContextOf(plugin)
       const record = edit({
         name,
         version,
         isActive: existing?.isActive ?? false,
-        intercepts,
+        intercepts: intercept !== undefined,
         config: existing?.config ?? {}
       })
       checkConfiguration(plugin, record)
-      return record
+      if (existing?.intercepts && !record.intercepts) return { record, loss: UNINTERCEPTED }
+      const settingsOf = ({ config }: PluginRecord) => plugin.configure(config).settings
+      return { record, loss: existing && weakens?.(settingsOf(existing), settingsOf(record)) }
     })
   }
 
@@ -147,26 +182,25 @@ export class PluginAdministration implements NodeService {
    * while after a restore. `leader` says whether the change needs that.
    */
   async #change(
-    name: string,
+    { name, all, force }: PluginTarget,
     contexts: readonly ContextRecord[],
     leader: 'required' | 'optional',
     edit: Edit
-  ): Promise<string[]> {
+  ): Promise<PluginChangeResult> {
     const { host, cluster, clock } = this.deps
+    const names = contexts.map(context => context.name)
+    checkScope(names, all)
+    const losses: string[] = []
     const changes: { context: ContextRecord; plugins: ContextPlugins; isActive: boolean }[] = []
     for (const context of contexts) {
-      try {
-        host.learn(context, await this.#calls.callLeader(STORED, { context: context.name }))
-      } catch (error) {
-        if (leader === 'required')
-          throw new ServerError(
-            'AXONIQ-2701',
-            `Nothing was changed, because the leader of context ${context.name} must report its plugins first: ${reasonOf(error)}. See "myelin status"`
-          )
-      }
+      const hasState = await this.#askLeader(name, context, leader)
       const { revision, records } = host.pluginsOf(context)
       const existing = records.find(record => record.name === name)
-      const changed = edit(existing)
+      const { record: changed, loss } = edit(existing, hasState !== false)
+      if (loss !== undefined && hasState !== false && !force)
+        throw unforcedError(name, context, loss, hasState)
+      if (loss !== undefined)
+        losses.push(`Plugin ${name} now protects less in context ${context.name}: ${loss}.`)
       if (changed?.isActive) await this.#requireMajority(context, changed)
       const edited =
         existing === undefined
@@ -190,7 +224,22 @@ export class PluginAdministration implements NodeService {
     const warnings = await Promise.all(
       changes.map(change => this.#confirm(name, change.context, change.plugins.revision, change.isActive))
     )
-    return warnings.flat()
+    return { contexts: names, warnings: [...losses, ...warnings.flat()] }
+  }
+
+  /** Learns the plugins in a context's log. Returns whether `plugin` has state there, or undefined if the leader did not say. */
+  async #askLeader(plugin: string, context: ContextRecord, leader: 'required' | 'optional') {
+    try {
+      const { hasState, ...plugins } = await this.#calls.callLeader(STORED, { context: context.name, plugin })
+      this.deps.host.learn(context, plugins)
+      return hasState
+    } catch (error) {
+      if (leader === 'optional') return undefined
+      throw new ServerError(
+        'AXONIQ-2701',
+        `Nothing was changed, because the leader of context ${context.name} must report its plugins first: ${reasonOf(error)}. See "myelin status"`
+      )
+    }
   }
 
   async #requireMajority(context: ContextRecord, record: PluginRecord): Promise<void> {
@@ -277,4 +326,14 @@ export class PluginAdministration implements NodeService {
       context => this.recordOf(name, context.name) !== undefined
     )
   }
+}
+
+function unforcedError(plugin: string, context: ContextRecord, loss: string, hasState: true | undefined) {
+  const why = hasState
+    ? `plugin ${plugin} has state, such as keys, in context ${context.name}`
+    : `no leader of context ${context.name} has confirmed that plugin ${plugin} has no state there, such as keys`
+  return new ServerError(
+    'AXONIQ-2701',
+    `Nothing was changed, because ${why}. After this change, ${loss}. To accept that, add --force (force=true over HTTP)`
+  )
 }

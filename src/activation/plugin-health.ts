@@ -1,11 +1,25 @@
 import type { Cluster } from '../cluster/index.js'
-import { formatList, groupBy, type HealthCheck, healthOf, type Problem } from '../kernel/index.js'
+import { pluginFeature, scheduleFeature } from '../eventstore/index.js'
+import { type Clock, formatList, groupBy, type HealthCheck, healthOf, type Problem } from '../kernel/index.js'
+
+/** How long the status reports that a scheduled event was refused. */
+const REFUSAL_SHOWN_MS = 3_600_000
 
 /** Creates the `plugins` component of /actuator/health. `nodeLocal` names the plugins that may differ between nodes. */
-export function pluginHealth(cluster: Pick<Cluster, 'view'>, nodeLocal: readonly string[]): HealthCheck {
+export function pluginHealth(
+  cluster: Pick<Cluster, 'view'>,
+  nodeLocal: readonly string[],
+  clock: Clock
+): HealthCheck {
   return {
     name: 'plugins',
-    check: () => healthOf([...unavailablePlugins(cluster), ...differingPlugins(cluster, nodeLocal)])
+    check: async () =>
+      healthOf([
+        ...unavailablePlugins(cluster),
+        ...(await inactivePlugins(cluster)),
+        ...refusedSchedules(cluster, clock.now()),
+        ...differingPlugins(cluster, nodeLocal)
+      ])
   }
 }
 
@@ -36,9 +50,51 @@ function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem>
         context,
         title: `The plugin ${plugin} is not working in context ${context}`,
         meaning: `Cause: ${reason}. ${isBlocking ? blocked : 'Its work is not done while this node leads the context'}`,
-        remedy: 'Install the plugin and its secrets on this node, fix the cause, or pause the plugin',
+        remedy: 'Install the plugin and its secrets on this node, or fix the cause',
         command: ['plugins']
       }
+    }
+  }
+}
+
+/** Stored events may depend on the state of an interceptor. Finding that out takes a replica, but not the plugin. */
+async function inactivePlugins({ view }: Pick<Cluster, 'view'>): Promise<Problem[]> {
+  const problems: Problem[] = []
+  for (const record of view.metadata().contexts) {
+    for (const { name: plugin, intercepts, isActive } of record.plugins?.records ?? []) {
+      if (isActive || !intercepts) continue
+      // The replica may be closing.
+      const hasState = view.eventStore.find(record)?.feature(pluginFeature).hasValues(plugin)
+      if (!(await hasState?.catch(() => false))) continue
+      problems.push({
+        kind: 'pluginInactive',
+        severity: 'degraded',
+        context: record.name,
+        isClusterWide: true,
+        title: `The plugin ${plugin} is not active in context ${record.name}`,
+        meaning:
+          'It has state there, such as keys, but events are stored and served without it. What it would encrypt or mask is stored in clear, and readers get what it would decrypt',
+        remedy: 'Configure it if necessary, and run activate-plugin. To list the plugins',
+        command: ['plugins']
+      })
+    }
+  }
+  return problems
+}
+
+/** The client that scheduled the event cannot be told any longer. */
+function* refusedSchedules({ view }: Pick<Cluster, 'view'>, nowMs: number): Iterable<Problem> {
+  for (const record of view.metadata().contexts) {
+    const refusal = record.plugins && view.eventStore.find(record)?.feature(scheduleFeature).lastRefusal
+    if (refusal === undefined || nowMs - refusal.atMs > REFUSAL_SHOWN_MS) continue
+    yield {
+      kind: 'scheduleRefused',
+      severity: 'degraded',
+      context: record.name,
+      title: `A plugin has refused a scheduled event of context ${record.name}`,
+      meaning: `The event was scheduled before the plugin was activated or reconfigured, and will not be published. Its schedule token is ${refusal.token}`,
+      remedy:
+        "See the node's log for the reason and for other such events, and have the application schedule them again"
     }
   }
 }
@@ -67,7 +123,8 @@ function* differingPlugins({ view }: Pick<Cluster, 'view'>, nodeLocal: readonly 
       isClusterWide: true,
       title: `The plugin ${plugin} differs between nodes`,
       meaning: `${plugin}: ${states.join('; ')}. What it does therefore depends on the node that serves a call`,
-      remedy: 'Install the same version on all nodes, or list the plugin in myelin.node-local-plugins',
+      remedy:
+        'Install the same version on all nodes. To accept the difference instead, list the plugin in myelin.node-local-plugins',
       command: ['plugins']
     }
   }

@@ -1,7 +1,14 @@
 import type { Cluster, ContextPluginReport, ContextRecord, LoadedPluginReport } from '../cluster/index.js'
-import { type ContextPlugins, NO_PLUGINS, pluginFeature } from '../eventstore/index.js'
+import {
+  type ContextPlugins,
+  NO_PLUGINS,
+  pluginFeature,
+  STORED_EVENT,
+  stagedEnvelope
+} from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
 import { unknownContextError } from '../wire/grpc/index.js'
+import { ALL_RIGHTS } from '../wire/index.js'
 import { ContextActivations, type ContextActivationsDeps } from './context-activations.js'
 
 export interface PluginHostDeps extends Omit<ContextActivationsDeps, 'node' | 'changed'> {
@@ -43,6 +50,11 @@ export class PluginHost {
         // This runs within `apply`, which must not propose.
         clock.defer(() => this.#refresh())
       },
+      interceptAgain: (context, { kind, event, ...plugins }) =>
+        this.deps.interception.repeat({ context, rights: ALL_RIGHTS }, event, {
+          ...plugins,
+          envelopes: { read: STORED_EVENT, written: stagedEnvelope(kind, event) }
+        }),
       lacksPlugins: name => {
         const context = this.#contexts.get(name)
         return context !== undefined && reports.plugins.lacks(node, context.contextId)

@@ -4,6 +4,11 @@ export const NodeName = Type.String({ description: 'Node name', examples: ['node
 export const ContextName = Type.String({ description: 'Context name', examples: ['default'] })
 export const EpochMs = Type.Int64({ description: 'Milliseconds since the epoch', examples: [1766486400000] })
 
+/** The parameter `all` of a change that names no context. */
+export const AllContexts = Type.Optional(
+  Type.Boolean({ description: 'Must be true if the change affects several contexts' })
+)
+
 /** The header that selects the context of a request. Route handlers read the selected context from `request.context`. */
 export const ContextHeader = Type.Object({
   'AxonIQ-Context': Type.String({

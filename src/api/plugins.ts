@@ -1,4 +1,4 @@
-import { ContextName, NodeName } from './common.js'
+import { AllContexts, ContextName, NodeName } from './common.js'
 import type { Infer } from './infer.js'
 import * as Type from './type.js'
 
@@ -56,10 +56,19 @@ export const PluginPropertyGroup = Type.Object({
 })
 export type PluginPropertyGroup = Infer<typeof PluginPropertyGroup>
 
+export const ForcePluginChange = Type.Optional(
+  Type.Boolean({
+    description:
+      'Must be true to lower the protection of a plugin that has state, such as keys, in the context'
+  })
+)
+
 export const ConfigurePluginBody = Type.Object({
   name: PluginName,
   version: Type.Optional(PluginVersion),
   context: Type.Optional(ContextName),
+  all: AllContexts,
+  force: ForcePluginChange,
   properties: Type.Dictionary(Type.Dictionary(Type.Unknown()), {
     description:
       "The values to change, under the plugin's name. A list may be an array. `null` or an empty string resets a property",
@@ -69,8 +78,10 @@ export const ConfigurePluginBody = Type.Object({
 export type ConfigurePluginBody = Infer<typeof ConfigurePluginBody>
 
 export const PluginChangeResult = Type.Object({
+  contexts: Type.Array(ContextName, { description: 'The contexts that were changed' }),
   warnings: Type.Array(Type.String(), {
-    description: 'The nodes that have not confirmed the change, or cannot run the plugin'
+    description:
+      'The protections that were lowered, and the nodes that have not confirmed the change or cannot run the plugin'
   })
 })
 export type PluginChangeResult = Infer<typeof PluginChangeResult>

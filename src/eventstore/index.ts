@@ -11,7 +11,8 @@ export {
   encodeWithEmptyTags,
   inStoredEvent,
   isTagged,
-  STORED_EVENT
+  STORED_EVENT,
+  stagedEnvelope
 } from './core/append/stored-event.js'
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'

@@ -30,7 +30,7 @@ export const CLUSTER_FINDING_KINDS = {
     meaning:
       'An active backup that must acknowledge every append is unavailable or far behind, so appends are blocked.',
     remedy:
-      'Start the node, or make it a passive backup with `myelin set-node-role -r PASSIVE_BACKUP`, or in one replication group with `myelin add-node-to-context`.'
+      'Start the node, or make it a passive backup with `myelin set-node-role -r PASSIVE_BACKUP`, or in one replication group with `myelin add-node-to-context`. Appends are then acknowledged before that node has them, so they can be lost with the primaries.'
   },
   backupNotEnforced: {
     meaning:
@@ -261,14 +261,24 @@ export const PROBLEM_KINDS = {
   interceptorFailing: {
     meaning:
       "A hook of a plugin threw an error or timed out within the last minute, so some of the context's calls were rejected.",
-    remedy:
-      "See the node's log for the error. Fix the plugin or its configuration, or [pause it](../how-to/activate-a-plugin.md#pause-a-plugin)."
+    remedy: "See the node's log for the error. Fix the plugin or its configuration."
   },
   pluginUnavailable: {
     meaning:
       'A plugin is active in a context, but cannot run on a node, or its work on the leader keeps failing, or its client has been retrying a stream or a handler for 30 seconds. If the plugin has interceptors, that node does not serve the context, and if no primary can run it, this is critical.',
     remedy:
-      'Install the plugin or its secret on that node, fix its configuration, or [pause it](../how-to/activate-a-plugin.md#pause-a-plugin).'
+      'Install the plugin or its secret on that node, or fix its configuration. [Pausing it](../how-to/activate-a-plugin.md#pause-a-plugin) is a last resort, because whatever it encrypts or masks is then stored in clear.'
+  },
+  pluginInactive: {
+    meaning:
+      'A plugin with interceptors has state in a context, such as encryption keys, but is not active there. Events are stored and served without it.',
+    remedy:
+      'Activate it. To give up its protection for good instead, [unregister it](../how-to/activate-a-plugin.md#pause-a-plugin) with `--force --forget`.'
+  },
+  scheduleRefused: {
+    meaning:
+      'Within the last hour, a plugin has refused an event that was [scheduled before its activation](interceptors.md#scheduled-events-and-replacements) or its last change. The event is kept, but not published.',
+    remedy: "See the node's log for the reason, and have the application schedule the event again."
   },
   pluginsDiffer: {
     meaning:

@@ -35,6 +35,7 @@ export {
 export { fileDescriptorLimit, maxConnectionsForPort, maxOpenContexts } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages, type LoginLink } from './http/browser-pages.js'
+export { checkScope } from './http/context-scope.js'
 export { defineRoute, type RouteRequest } from './http/define-route.js'
 export { type Html, html } from './http/html.js'
 export {
@@ -91,7 +92,8 @@ export {
   peekEnvelopeField,
   peekField,
   readEmbeddedMessage,
-  readRepeated
+  readRepeated,
+  readStringField
 } from './scan/field-reader.js'
 export { copyRange, FieldWriter } from './scan/field-writer.js'
 export { LastFields } from './scan/last-fields.js'

@@ -98,6 +98,9 @@ t.test('no node accepts or serves the data of a context without its plugin', asy
     async () => (await post(lacking)).status === 200
   )
   await cluster.kill('node-2')
+  t.match(await cluster.run('node-1', 'pause-plugin', '-p', 'mask'), {
+    errors: /no leader of context default has confirmed that plugin mask has no state.*--force/
+  })
   await cluster.start('node-2')
   await until('the context is reported as unavailable', async () =>
     /No connected primary can run it/.test(await status())

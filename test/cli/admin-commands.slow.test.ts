@@ -76,7 +76,10 @@ t.test('a cluster can be formed, listed and shrunk as the manual describes', asy
   )
   const json = await run('contexts', '-o', 'json')
   t.same(JSON.parse(json.output), JSON.parse(JSON.stringify(administration.contexts())))
-  t.same(await run('unregister-node', '-n', 'node-2'), done())
+  t.same(
+    await run('unregister-node', '-n', 'node-2'),
+    done('Node node-2 removed. Affected contexts: _admin, default\n')
+  )
   t.same(
     administration.nodes().map(({ name }) => name),
     ['node-1', 'node-3']
@@ -203,7 +206,10 @@ t.test('context commands pass every option to the server', async t => {
   )
   const removals = t.capture(administration, 'removeMember', administration.removeMember)
   const deletions = t.capture(administration, 'deleteContext', administration.deleteContext)
-  t.same(await run('delete-node-from-context', '-c', 'orders', '-n', 'a'), done())
+  t.same(
+    await run('delete-node-from-context', '-c', 'orders', '-n', 'a'),
+    done('Node a removed from context orders\n')
+  )
   t.same(
     orders()?.roles.map(({ node }) => node),
     ['b', 'd', 'e', 'c']
@@ -236,8 +242,23 @@ t.test('replication groups can be created, changed, listed and deleted', async t
     )
   )
   listing.restore()
-  t.same(await run('delete-node-from-replication-group', '-g', 'sales', '-n', 'a'), done())
-  t.same(await run('delete-replication-group', '-g', 'sales'), done())
+  await administration.createContext({ context: 'returns', replicationGroup: 'sales' })
+  const both = 'Affected contexts: orders, returns\n'
+  t.same(
+    await run('add-node-to-context', '-c', 'orders', '-n', 'b'),
+    done(`Node b added to context orders as PRIMARY. ${both}`)
+  )
+  t.same(
+    await run('delete-node-from-replication-group', '-g', 'sales', '-n', 'a'),
+    done(`Node a removed from replication group sales. ${both}`)
+  )
+  t.match(await run('delete-replication-group', '-g', 'sales'), {
+    errors: /contexts orders and returns.*--all/
+  })
+  t.same(
+    await run('delete-replication-group', '-g', 'sales', '--all'),
+    done(`Replication group sales removed. ${both}`)
+  )
   t.notOk(administration.contexts().some(({ context }) => context === 'orders'))
 })
 

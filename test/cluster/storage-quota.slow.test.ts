@@ -105,7 +105,7 @@ t.test('schedules count, but can still be published and cancelled, which frees s
   const schedule = async (n: number) =>
     tokens.push(await schedules.schedule(IN_A_YEAR_MS, event(`s${n}`, 0, 1, TEXT)))
   await fillWith(t, schedule)
-  t.equal(await schedules.fire(tokens.pop()!), undefined)
+  t.same(await schedules.fire([tokens.pop()!]), [undefined])
   for (const token of tokens) await schedules.cancel(token)
   await until('the space is free', () => store.quota.usedBytes < QUOTA_BYTES / 2)
   await t.resolves(schedule(99))

@@ -2,7 +2,12 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  builtInSchema,
+  pluginFeature,
+  scheduleFeature
+} from '../../src/eventstore/index.js'
 import { MemoryKeyValueStore, NodeFileSystem, type OpenFile } from '../../src/storage/index.js'
 import { append as appendTagged, dcbDisk } from './dcb/dcb-fixture.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
@@ -261,7 +266,7 @@ for (const isCopy of [false, true]) {
     await append(node, 0, 1)
     const copy = join(options.directory, 'copy')
     cpSync(journalOf(options), copy, { recursive: true })
-    for (const token of tokens) await node.store.feature(scheduleFeature).fire(token)
+    await node.store.feature(scheduleFeature).fire(tokens)
     await append(node, 1, 2)
     await kill(node)
     if (isCopy) replaceDirectory(journalOf(options), copy)
@@ -269,10 +274,43 @@ for (const isCopy of [false, true]) {
     const again = await StoreFixture.open(options)
     t.equal((await again.readStream()).length, 4)
     t.equal(again.store.feature(scheduleFeature).count, 0)
-    for (const token of tokens) t.equal(await again.store.feature(scheduleFeature).fire(token), undefined)
+    t.same(await again.store.feature(scheduleFeature).fire(tokens), [undefined, undefined])
     t.equal((await again.readStream()).length, 4)
     await again.eventStore.close()
   })
+}
+
+for (const isCopy of [false, true]) {
+  t.test(
+    `an event that was intercepted at its publication is published once: journal ${isCopy ? 'older' : 'lost'}`,
+    async t => {
+      const options = newNode(t)
+      const node = await StoreFixture.open(options)
+      const schedules = node.store.feature(scheduleFeature)
+      node.store.state.featureVersion = builtInSchema().featureVersionMax
+      const token = await schedules.schedule(0, event('', 0, 5, 'plain'))
+      const records = [{ name: 'mask', version: '*', isActive: true, intercepts: true, config: {} }]
+      const activated = node.store.feature(pluginFeature).setPlugins({ revision: 1, records })
+      await t.rejects(
+        schedules.fire([token]),
+        { code: 'AXONIQ-1400' } as never,
+        'the activation comes first in the log'
+      )
+      await activated
+      await node.eventStore.checkpointer.run()
+      const copy = join(options.directory, 'copy')
+      cpSync(journalOf(options), copy, { recursive: true })
+      node.eventStore.pluginHost = { interceptAgain: async () => event('', 0, 5, 'masked') }
+      await schedules.fire([token])
+      await kill(node)
+      if (isCopy) replaceDirectory(journalOf(options), copy)
+      else lose(journalOf(options))
+      const again = await StoreFixture.open(options)
+      t.match((await again.readStream()).map(String), ['masked'])
+      t.equal(again.store.feature(scheduleFeature).count, 0)
+      await again.eventStore.close()
+    }
+  )
 }
 
 t.test('a context opens without its oldest event file, and rejects reads of those events', async t => {
@@ -356,7 +394,7 @@ t.test('an outdated journal recovers the schedules that it has moved or cancelle
   const token = await schedules.schedule(1, later, replaced)
   const copy = join(options.directory, 'copy')
   cpSync(journalOf(options), copy, { recursive: true })
-  await schedules.fire(token)
+  await schedules.fire([token])
   await kill(node)
   replaceDirectory(journalOf(options), copy)
   const again = await StoreFixture.open(options)

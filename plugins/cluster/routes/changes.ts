@@ -37,6 +37,11 @@ export function acceptedResponse(message: string) {
   return { status: 202, ...succeededResponse(message) }
 }
 
+/** Returns the end of a message that names the contexts which a change has affected, unless that is only the one `named`. */
+export function affectedNote(contexts: readonly string[], named?: string): string {
+  return contexts.every(context => context === named) ? '' : `. Affected contexts: ${contexts.join(', ')}`
+}
+
 /** Fills in the default role. The cluster validates the roles. */
 export function withDefaultRoles(
   members: readonly { node: string; role?: string | undefined }[]

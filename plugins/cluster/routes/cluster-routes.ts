@@ -12,6 +12,7 @@ import { BadRequest, defineRoute, type HttpRoute, ServerError } from '../../../s
 import {
   ACCEPTED,
   acceptedResponse,
+  affectedNote,
   MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
   SUCCEEDED,
@@ -119,7 +120,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       async handle({ params: { node }, body: { role, futureOnly } }) {
         await administration.setNodeRole({ node, role }, { futureOnly })
         return acceptedResponse(
-          `Node ${node} now has the role ${role}${futureOnly ? ', but its existing contexts are unchanged' : ''}`
+          `Node ${node} now has the role ${role}${futureOnly ? ', but its existing contexts are unchanged' : ' in all contexts'}`
         )
       }
     }),
@@ -146,8 +147,11 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       responses: SUCCEEDED,
       errors: ['AXONIQ-1301', 'AXONIQ-2310', ...CHANGE_ERRORS],
       async handle({ params: { node } }) {
+        const joined = administration.groups().filter(({ roles }) => roles.some(one => one.node === node))
         await administration.removeNode(node)
-        return succeededResponse(`Node ${node} removed`)
+        return succeededResponse(
+          `Node ${node} removed${affectedNote(joined.flatMap(({ contexts }) => contexts))}`
+        )
       }
     }),
     defineRoute({

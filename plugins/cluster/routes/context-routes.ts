@@ -21,10 +21,11 @@ import {
 import { STORAGE_QUOTA_PROPERTY } from '../../../src/eventstore/index.js'
 import { formatList } from '../../../src/kernel/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
-import { getContextOrThrow } from '../lookups.js'
+import { getContextOrThrow, getGroupOrThrow } from '../lookups.js'
 import {
   ACCEPTED,
   acceptedResponse,
+  affectedNote,
   MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
   RemovalQuerystring,
@@ -89,6 +90,8 @@ export function contextRoutes(
   options: { readonly developmentMode: boolean }
 ): HttpRoute[] {
   const groupOf = (context: string) => getContextOrThrow(administration, context).replicationGroup
+  const siblingsNote = (context: string) =>
+    affectedNote(getGroupOrThrow(administration, groupOf(context)).contexts, context)
   const purge = defineRoute({
     ...CHANGE,
     method: 'DELETE',
@@ -238,7 +241,7 @@ export function contextRoutes(
       query: Type.Object({ role: NodeRole }),
       async handle({ params: { context, node }, query: { role } }) {
         await administration.setMember(groupOf(context), { node, role })
-        return acceptedResponse(`Node ${node} added to context ${context} as ${role}`)
+        return acceptedResponse(`Node ${node} added to context ${context} as ${role}${siblingsNote(context)}`)
       }
     }),
     defineRoute({
@@ -249,7 +252,7 @@ export function contextRoutes(
       query: RemovalQuerystring,
       async handle({ params: { context, node }, query }) {
         await administration.removeMember(groupOf(context), node, query)
-        return acceptedResponse(`Node ${node} removed from context ${context}`)
+        return acceptedResponse(`Node ${node} removed from context ${context}${siblingsNote(context)}`)
       }
     }),
     ...(options.developmentMode ? [purge] : [])

@@ -1,10 +1,18 @@
-import { CHANGE_ERRORS, CreateGroupBody, GroupJson, NodeRole, Type } from '../../../src/api/index.js'
+import {
+  AllContexts,
+  CHANGE_ERRORS,
+  CreateGroupBody,
+  GroupJson,
+  NodeRole,
+  Type
+} from '../../../src/api/index.js'
 import { type Administration, NODE_ROLES } from '../../../src/cluster/index.js'
-import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { checkScope, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { getGroupOrThrow } from '../lookups.js'
 import {
   ACCEPTED,
   acceptedResponse,
+  affectedNote,
   MEMBERSHIP_CHANGE_ERRORS,
   NodeParameter,
   RemovalQuerystring,
@@ -25,6 +33,8 @@ const CHANGE_MEMBER = {
 
 /** Returns the routes that manage replication groups, their members and their leaders. */
 export function groupRoutes(administration: Administration): HttpRoute[] {
+  const contextsOf = (group: string) =>
+    administration.groups().find(({ name }) => name === group)?.contexts ?? []
   return [
     defineRoute({
       ...COMMON,
@@ -71,12 +81,14 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       operation: 'DELETE_REPLICATION_GROUP',
       summary: 'Delete a replication group and its contexts',
       params: Type.Object({ group: GroupParameter }),
-      query: RemovalQuerystring,
+      query: Type.Object({ ...RemovalQuerystring.properties, all: AllContexts }),
       responses: ACCEPTED,
       errors: ['AXONIQ-2108', 'AXONIQ-2304', ...CHANGE_ERRORS],
-      async handle({ params: { group }, query }) {
-        await administration.deleteGroup(group, query)
-        return acceptedResponse(`Replication group ${group} removed`)
+      async handle({ params: { group }, query: { all, ...removal } }) {
+        const contexts = contextsOf(group)
+        checkScope(contexts, all)
+        await administration.deleteGroup(group, removal)
+        return acceptedResponse(`Replication group ${group} removed${affectedNote(contexts)}`)
       }
     }),
     defineRoute({
@@ -87,7 +99,9 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       query: Type.Object({ role: NodeRole }),
       async handle({ params: { group, node }, query: { role } }) {
         await administration.setMember(group, { node, role })
-        return acceptedResponse(`Node ${node} added to replication group ${group} as ${role}`)
+        return acceptedResponse(
+          `Node ${node} added to replication group ${group} as ${role}${affectedNote(contextsOf(group), group)}`
+        )
       }
     }),
     defineRoute({
@@ -98,7 +112,9 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       query: RemovalQuerystring,
       async handle({ params: { group, node }, query }) {
         await administration.removeMember(group, node, query)
-        return acceptedResponse(`Node ${node} removed from replication group ${group}`)
+        return acceptedResponse(
+          `Node ${node} removed from replication group ${group}${affectedNote(contextsOf(group), group)}`
+        )
       }
     }),
     defineRoute({

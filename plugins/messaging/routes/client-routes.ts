@@ -1,9 +1,17 @@
-import { ClientId, ClientJson, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
-import { groupBy } from '../../../src/kernel/index.js'
+import {
+  AllContexts,
+  ClientId,
+  ClientJson,
+  ComponentName,
+  ContextName,
+  NodeName,
+  Type
+} from '../../../src/api/index.js'
+import { formatList, groupBy } from '../../../src/kernel/index.js'
 import type { ClientListEntry, Messaging } from '../../../src/messaging/index.js'
 import {
-  ALL_RIGHTS,
   type CallRights,
+  checkScope,
   clusterWideResponse,
   defineRoute,
   type HttpRoute,
@@ -20,9 +28,8 @@ const StreamIds = Type.Dictionary(Type.String(), { examples: [{ '1@shop.4e3b': '
 /** Returns the routes for listing the clients of all nodes and for asking a client to reconnect. */
 export function clientRoutes(messaging: Messaging): HttpRoute[] {
   const { activity } = messaging
-  /** Returns the contexts of a client in which the caller has the route's permission. Undefined stands for all contexts. */
-  const contextsOf = async (client: string, rights: CallRights): Promise<(string | undefined)[]> => {
-    if (rights === ALL_RIGHTS) return [undefined]
+  /** Returns the contexts of a client in which the caller has the route's permission. */
+  const contextsOf = async (client: string, rights: CallRights): Promise<string[]> => {
     const { rows } = await activity.list('clients')
     const own = rows.filter(({ clientId, context }) => clientId === client && rights.may(context))
     return [...new Set(own.map(({ context }) => context))]
@@ -104,10 +111,10 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
         client: ClientId,
         context: Type.Optional(
           Type.String({
-            description:
-              "The client's context. By default, all contexts in which the caller has the permission."
+            description: "The client's context. By default, the one in which the caller has the permission."
           })
-        )
+        ),
+        all: AllContexts
       }),
       responses: {
         200: {
@@ -116,14 +123,18 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
           schema: Type.String({ examples: ['1@shop: requested reconnect'] })
         }
       },
-      async handle({ query: { client, context }, rights }) {
+      async handle({ query: { client, context, all }, rights }) {
         if (context) rights.check(context)
         const contexts = context ? [context] : await contextsOf(client, rights)
+        checkScope(contexts, all)
         const found = await Promise.all(
           contexts.map(context => messaging.requestReconnect(client, 'requested by an operator', context))
         )
         const isConnected = found.includes(true)
-        return { body: `${client}: ${isConnected ? 'requested reconnect' : 'not connected to this server'}` }
+        const where = contexts.length > 1 ? ` in ${formatList(contexts)}` : ''
+        return {
+          body: `${client}: ${isConnected ? `requested reconnect${where}` : 'not connected to this server'}`
+        }
       }
     })
   ]

@@ -55,7 +55,7 @@ export class OutboundHandshake {
     const transcript = { hello: this.hello, challenge: decodeChallenge(body), binding }
     if (this.#tokens.length === 0)
       throw new Error(
-        'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Enable or disable access control on both nodes'
+        'The peer has access control enabled and requires the internal token, but access control is disabled on this node. Enable access control on this node too'
       )
     this.#transcript = transcript
     return encodeProofs(this.#tokens.map(token => computeProof(token, 'caller', transcript)))

@@ -291,7 +291,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         : ['add-node-to-context', '-c', context]
       return {
         why,
-        remedy: `Start ${names} again, or change the role: ${formatAdminCommand([...demote, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
+        remedy: `Start ${names} again. Or change the role, and accept that appends are acknowledged before that backup has them: ${formatAdminCommand([...demote, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
       }
     }
     case 'disksFull':

@@ -13,6 +13,7 @@ import type { ContextPlugins } from './interceptor-fence.js'
 import type { Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
+import type { RepeatedInterception } from './staged-events.js'
 import type { StateSchema } from './state-schema.js'
 
 /** Options of the event store's core. `assemble.ts` adds the options of the features. */
@@ -115,6 +116,10 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, Co
   readonly lacksPlugins?: ((context: string) => boolean) | undefined
   /** Resolves once the content that a context has served so far has reached its readers' connections, or has been discarded. */
   readonly flushReaders?: ((context: string) => Promise<void> | undefined) | undefined
+  /** Passes a staged event through some of the context's plugins. Returns undefined if this node runs no plugins. */
+  readonly interceptAgain?:
+    | ((context: string, request: RepeatedInterception) => Promise<Buffer> | undefined)
+    | undefined
   readonly tail: TailNotifier
   /**
    * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while

@@ -23,7 +23,7 @@ export interface ContextPlugins {
 export const NO_PLUGINS: ContextPlugins = { revision: 0, records: [] }
 
 /** Returns the plugins without which no node may serve the context. */
-function requiredPlugins({ records }: ContextPlugins): PluginRecord[] {
+export function requiredPlugins({ records }: ContextPlugins): PluginRecord[] {
   return records.filter(({ isActive, intercepts }) => isActive && intercepts)
 }
 
@@ -45,16 +45,18 @@ export interface InterceptorFence {
   readonly key: string
   /** 0 until the context first has such a plugin. It then changes with the key, and wraps around to 1. */
   readonly epoch: number
+  /** What staged events record of these plugins. See `staged-events.ts`. */
+  readonly stamp: string
 }
 
-export const NO_INTERCEPTORS: InterceptorFence = { key: '', epoch: 0 }
+export const NO_INTERCEPTORS: InterceptorFence = { key: '', epoch: 0, stamp: '' }
 
 /** The result of applying an entry from another epoch. */
 export const FENCED_OFF = Symbol('fenced off')
 
-/** Returns the fence after the plugins have become those with this key. */
-export function advanceFence(fence: InterceptorFence, key: string): InterceptorFence {
-  return key === fence.key ? fence : { key, epoch: (fence.epoch % (ANY_EPOCH - 1)) + 1 }
+/** Returns the epoch after the plugins have become those with this key. */
+export function nextEpoch(fence: InterceptorFence, key: string): number {
+  return key === fence.key ? fence.epoch : (fence.epoch % (ANY_EPOCH - 1)) + 1
 }
 
 export function isFencedOff({ epoch = 0 }: EntryHeader, fence: InterceptorFence): boolean {

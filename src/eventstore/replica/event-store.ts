@@ -63,7 +63,7 @@ export class EventStore {
   /** Returns the current storage quota of a context, in bytes. The cluster layer sets it before opening any context. */
   quotaOf: ContextOptions['quotaOf']
   /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
-  pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins'> = {}
+  pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins' | 'interceptAgain'> = {}
   /** It may be set after contexts have been opened, but before clients are served. */
   flushReaders: ContextOptions['flushReaders']
   readonly directories: ContextDirectories
@@ -381,6 +381,7 @@ export class EventStore {
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
       quotaOf: this.quotaOf,
       onPluginsChanged: (changed, plugins) => this.pluginHost.onPluginsChanged?.(changed, plugins),
+      interceptAgain: (name, request) => this.pluginHost.interceptAgain?.(name, request),
       lacksPlugins: name => this.pluginHost.lacksPlugins?.(name) === true,
       flushReaders: name => this.flushReaders?.(name),
       onStorageFailure: error => this.#fail(definition, error),

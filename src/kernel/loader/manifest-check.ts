@@ -62,6 +62,7 @@ const PER_CONTEXT: Checks = {
   roles: arrayOf('role names', item => typeof item === 'string'),
   inject: dependency,
   validate: fn,
+  weakens: fn,
   preflight: fn,
   intercept: fn,
   lead: fn

@@ -15,7 +15,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     summary: 'Access control is enabled, but the request has no token.',
-    remedy: 'Configure the client with a token, or disable access control.'
+    remedy: 'Configure the client with a token.'
   },
   'AXONIQ-1001': {
     name: 'AUTHENTICATION_INVALID_TOKEN',
@@ -66,7 +66,8 @@ export const GENERAL_ERRORS = {
     name: 'INVALID_PLUGIN_CONFIGURATION',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    summary: 'The configuration of a plugin is invalid, or too few nodes can run the plugin with it.',
+    summary:
+      'The configuration of a plugin is invalid, too few nodes can run the plugin with it, or the change would lower a protection and was not forced.',
     remedy:
       'Nothing was changed. Correct the properties or secrets that the message names ([Activate a plugin](../how-to/activate-a-plugin.md)).'
   },
@@ -77,14 +78,14 @@ export const GENERAL_ERRORS = {
     summary:
       'A hook of an interceptor threw an error, or missed its deadline (`myelin.interceptor.timeout`).',
     remedy:
-      'Nothing was stored or routed, unless the hook was one for responses. Check the server log, then fix or pause the plugin.'
+      'Nothing was stored or routed, unless the hook was one for responses. Check the server log, then fix the plugin or its configuration.'
   },
   'AXONIQ-6101': {
     name: 'POST_COMMIT_HOOK_EXCEPTION',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     summary: 'The events were stored, but a post-commit hook of a plugin failed.',
-    remedy: 'Do not repeat the append. Check the server log, then fix or pause the plugin.'
+    remedy: 'Do not repeat the append. Check the server log, then fix the plugin or its configuration.'
   },
   'AXONIQ-9301': {
     name: 'PLUGINS_DISABLED',

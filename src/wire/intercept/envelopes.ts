@@ -70,6 +70,7 @@ export const WRITTEN = {
   replacement: received('replacement'),
   taggedEvent: inTaggedEvent({ ...receivedDcb('event'), hasFixedType: true }),
   taggedReplacement: inTaggedEvent({ ...receivedDcb('replacement'), hasFixedType: true }),
+  taggedScheduled: inTaggedEvent({ ...receivedDcb('scheduled'), hasFixedType: true }),
   dcbScheduled: at({ ...receivedDcb('scheduled'), hasFixedType: true }),
   dcbSnapshot: at({ ...DCB_SNAPSHOT, schema: messageSchema('event.dcb.Snapshot') })
 } satisfies Record<string, Envelope>

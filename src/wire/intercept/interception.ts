@@ -1,6 +1,6 @@
 import { Mutex, token } from '../../kernel/index.js'
 import { overloadError } from '../admission.js'
-import type { ServerError } from '../server-error.js'
+import { ServerError } from '../server-error.js'
 import type { Envelope } from './envelopes.js'
 import {
   andThen,
@@ -10,7 +10,7 @@ import {
   type MessageOrigin,
   waitingBytes
 } from './intercepted-call.js'
-import type { Interceptor } from './interceptor.js'
+import type { HookName, Interceptor } from './interceptor.js'
 import {
   type CallKind,
   checkHooks,
@@ -26,6 +26,17 @@ export type InterceptionOptions = Omit<InterceptedCallOptions, 'chainOf' | 'read
 
 /** Stores messages that the chain with this key has intercepted. */
 export type Commit<Result> = (messages: readonly Buffer[], key: string) => Promise<Result>
+
+/** Selects the hooks for a message that was accepted under other interceptors. */
+export interface Repetition {
+  /** The key of the chain that must be in force. */
+  readonly key: string
+  /** The interceptors whose `append` and `beforeCommit` hooks run. */
+  readonly redo: readonly string[]
+  /** The interceptors whose `read` hooks first undo what their `append` hooks have done. */
+  readonly undo: readonly string[]
+  readonly envelopes: { readonly read: Envelope; readonly written: Envelope }
+}
 
 /**
  * The interceptors that are in force on this node: the node-wide ones, followed by those of each context's active plugins (ADR 42).
@@ -155,6 +166,37 @@ export class Interception {
     return this.applies(origin.context, 'read')
       ? this.begin(origin).edit('read', envelope, messages)
       : messages
+  }
+
+  /** Intercepts a message again, and returns it with its changes. Fails with AXONIQ-1400 if another chain is in force. */
+  async repeat(
+    origin: MessageOrigin,
+    message: Buffer,
+    { key, redo, undo, envelopes }: Repetition
+  ): Promise<Buffer> {
+    const call = this.begin(origin)
+    try {
+      const chain = await call.withChain(current => current)
+      if (chain.key !== key)
+        throw new ServerError(
+          'AXONIQ-1400',
+          `The plugins of context ${origin.context} are being changed. Try again`
+        )
+      const stepsOf = (hook: HookName, names: readonly string[]) =>
+        chain.steps[hook]?.filter(({ stats }) => names.includes(stats.interceptor))
+      // Without an `append` hook there is nothing to undo, and what `read` hides from readers must not be lost.
+      const undoing = undo.filter(name => stepsOf('append', [name])?.length)
+      const read = envelopes.read(message)
+      await call.run('read', stepsOf('read', undoing), [read])
+      const written = envelopes.written(read.seal())
+      await call.run('append', stepsOf('append', redo), [written])
+      written.message?.makeReadOnly()
+      await call.run('beforeCommit', stepsOf('beforeCommit', redo), [written])
+      return written.seal()
+    } catch (error) {
+      call.compensate(error)
+      throw error
+    }
   }
 
   async #write<Result>(

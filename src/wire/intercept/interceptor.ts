@@ -68,7 +68,10 @@ export interface InterceptedMessage<Kind extends string = string, Head = unknown
 
 export type ReadonlyMessage<Message> = Omit<Message, 'setMetaData' | 'setPayload'>
 
-/** A `scheduled` event is intercepted when it is scheduled, not when it is published. A `replacement` belongs to a transformation. */
+/**
+ * A `replacement` belongs to a transformation. Like a `scheduled` event, it is intercepted when the client sends it, and again before it is
+ * stored if a plugin has been activated or reconfigured since.
+ */
 export type EventKind = 'event' | 'snapshot' | 'scheduled' | 'replacement'
 
 export interface InterceptedEvent extends InterceptedMessage<EventKind, InterceptedEventHead> {

@@ -374,6 +374,14 @@ t.test('a source that does not tell its contexts apart, or does not list them', 
   })
 })
 
+t.test('a source with several contexts needs -c or --all', async t => {
+  await Context.create(t, source, 'second')
+  const run = (...more: string[]) =>
+    runInProcess(['import', '--from', source.address, '-S', target.url, '--dry-run', ...more])
+  t.match(await run(), { exitCode: 1, errors: /has the contexts .*second.*--all/ })
+  t.notMatch((await run('--all')).errors, '--all')
+})
+
 t.test('--until recovers to a point in time, and shows the cut', async t => {
   const original = await Context.create(t, source, 'history')
   await original.append(

@@ -38,7 +38,7 @@ await t.test('a copy of an encrypted context is not stored in plaintext by accid
   t.match(await run('import -c personal --into safe --until 0'), { exitCode: 0 })
   t.same(filesWith(directory, 'ada@example.com'), [])
 
-  await run('pause-plugin -p encryption -c personal')
+  await run('pause-plugin -p encryption -c personal --force')
   t.match(await run('import -c personal --into plain'), {
     exitCode: 1,
     errors: /not active in context personal/

@@ -99,7 +99,7 @@ export async function failingComponents(
   ]
 }
 
-/** Node b cannot run the plugin of `x`, and lacks a node-wide plugin of node a. */
+/** Node b cannot run the plugin of `x`, and lacks a node-wide plugin of node a. Another plugin is paused, and one has refused a schedule. */
 function failingPlugins(): HealthCheck {
   const plugins = new PluginReports()
   const failing = [{ plugin: 'mask', reason: 'it is missing', isBlocking: true }]
@@ -108,10 +108,18 @@ function failingPlugins(): HealthCheck {
     contexts: []
   })
   plugins.set('b', { loaded: [], contexts: [{ contextId: 1, running: 1, stored: 1, failing }] })
-  const metadata = { findById: () => ({ name: 'x' }), membersOf: () => [{ node: 'b', role: 'PRIMARY' }] }
+  const records = [{ name: 'paused', isActive: false, intercepts: true }]
+  const features = { hasValues: async () => true, lastRefusal: { token: 't', atMs: Date.now() } }
+  const eventStore = { find: () => ({ feature: () => features }) }
+  const metadata = {
+    contexts: [{ name: 'x', plugins: { records } }],
+    findById: () => ({ name: 'x' }),
+    membersOf: () => [{ node: 'b', role: 'PRIMARY' }]
+  }
   const reports = { plugins, leaderOf: () => 'b' }
   return pluginHealth(
-    { view: { node: 'b', metadata: () => metadata, reports, connected: () => ['a'] } } as never,
-    []
+    { view: { node: 'b', metadata: () => metadata, reports, eventStore, connected: () => ['a'] } } as never,
+    [],
+    systemClock
   )
 }

@@ -186,7 +186,7 @@ t.test(
     await store.propose(encodeAppendEntry(store.header(AggregateEntry.append), [event('a', 3)]))
     t.equal(store.lastToken(), head, 'an append from a node that is unaware of the conversion is not stored')
     await snapshots.append(event('a', 1))
-    await schedules.fire(scheduled)
+    await schedules.fire([scheduled])
     await append(store, [tagged('new', 'Order=a', `Order=${AGGREGATES[0]}`)])
     await leader.checkpoint()
 

@@ -22,7 +22,7 @@ export async function start(t: Test, options: TestServerOptions = {}, fields = F
   await server.activate('encryption', { key: 'secret:master', fields })
   const configure = (property: string) =>
     server.run('configure-plugin', '-p', 'encryption', '-prop', property)
-  const pause = () => server.run('pause-plugin', '-p', 'encryption')
+  const pause = () => server.run('pause-plugin', '-p', 'encryption', '--force')
   const get = async (path: string) => (await fetch(server.url + path)).text()
   const shred = (...args: string[]) => server.run('shred', '--yes', ...args)
   const read = (count: number) => collect(server.client.events.stream(), count)

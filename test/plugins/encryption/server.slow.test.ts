@@ -148,7 +148,7 @@ t.test('shredding', async t => {
     outcomes: ['already-shredded', 'shredded'],
     unfinished: []
   })
-  await server.run('unregister-plugin', '-p', 'encryption')
+  await server.run('unregister-plugin', '-p', 'encryption', '--force')
   await server.activate('encryption', { key: 'secret:master' })
   t.strictSame(
     (await read(5)).map(({ data }) => (data as { email: unknown }).email),

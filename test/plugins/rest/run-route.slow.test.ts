@@ -240,5 +240,6 @@ t.test('with access control, a reconnect request applies only to the context tha
   }
   const written = () => clients.map(({ out }) => out.written.length)
   t.same([await reconnect('client=client&context=own'), written()], [200, [1, 0]])
-  t.same([await reconnect('client=client'), written()], [200, [2, 1]], 'by default, to all permitted ones')
+  t.same([await reconnect('client=client'), written()], [400, [1, 0]], 'several contexts need all=true')
+  t.same([await reconnect('client=client&all=true'), written()], [200, [2, 1]])
 })

@@ -7,7 +7,7 @@ import { formatNames, formatPairs, roleName } from '../format.js'
 import { navigate } from '../route.js'
 import { sendMutation, url } from '../server.js'
 import { ROLES } from './member-forms.js'
-import { PreserveStoreField, preserveQueryString } from './preserve-field.js'
+import { PreserveStoreField, withPreserveQuery } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
@@ -71,7 +71,7 @@ export function DeleteContext({ name }: { name: string }) {
 
 export function DeleteGroup({ group: { name, contexts } }: { group: Group }) {
   return (
-    <Delete noun="group" name={name} path={url`v1/replicationgroups/${name}`}>
+    <Delete noun="group" name={name} path={url`v1/replicationgroups/${name}?all=true`}>
       {contexts.length === 0
         ? 'It has no contexts.'
         : `Its contexts will be deleted with all their events: ${formatNames(contexts)}. This cannot be undone.`}
@@ -91,7 +91,7 @@ export function DcbField() {
 /** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
   const run = async (values: FormValues) => {
-    const message = await sendMutation('DELETE', path + preserveQueryString(values))
+    const message = await sendMutation('DELETE', withPreserveQuery(path, values))
     navigate('contexts')
     return message
   }

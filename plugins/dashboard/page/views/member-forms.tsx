@@ -3,7 +3,7 @@ import { DialogButton } from '../components/dialog.js'
 import { type FormValues, Select } from '../components/form.js'
 import { formatNames, roleName } from '../format.js'
 import { sendMutation, url } from '../server.js'
-import { PreserveStoreField, preserveQueryString } from './preserve-field.js'
+import { PreserveStoreField, withPreserveQuery } from './preserve-field.js'
 
 export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY', 'SECONDARY']
 
@@ -36,7 +36,7 @@ export function MemberActions({ group, member, couldLead }: MemberProps & { coul
   const lead = () =>
     sendMutation('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
-    sendMutation('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQueryString(values))
+    sendMutation('DELETE', withPreserveQuery(url`v1/replicationgroups/${group.name}/${node}`, values))
   return (
     <>
       {couldLead && (
@@ -79,6 +79,9 @@ export function ChangeRole({ label, group, member: { node, role } }: MemberProps
       run={values => setRole(group, node, values.role!)}
     >
       <Select label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
+      {role === 'PASSIVE_BACKUP' && (
+        <p>Appends do not wait for a passive backup, so it may lack the newest events.</p>
+      )}
       <Scope group={group} />
     </DialogButton>
   )

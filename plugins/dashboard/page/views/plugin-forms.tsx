@@ -46,11 +46,11 @@ export function AddToContext({ plugin, contexts }: { plugin: string; contexts: r
 export function RegistrationActions({ registration, node }: { registration: Registration; node: string }) {
   const { plugin, context, active, intercepts, versionRange, isInstalled, isInRange } = registration
   const target = url`name=${plugin}&targetContext=${context}`
-  const setActive = (isActive: boolean) =>
+  const setActive = (isActive: boolean, values: FormValues) =>
     change(
       `${plugin} is ${isActive ? 'active' : 'paused'} in ${context}`,
       'POST',
-      `status?${target}&active=${isActive}`
+      `status?${target}&active=${isActive}&force=${'force' in values}`
     )
   const unintercepted = active && intercepts && (
     <p class="callout degraded">
@@ -58,6 +58,13 @@ export function RegistrationActions({ registration, node }: { registration: Regi
       served unchanged: whatever {plugin} encrypts, masks or rejects passes through. Activating it again does
       not change the events that were stored in the meantime.
     </p>
+  )
+  const forceField = intercepts && (
+    <label class="check">
+      <input type="checkbox" name="force" />
+      Force the change, even if it lowers the protection of a context in which {plugin} has state, such as
+      keys
+    </label>
   )
   return (
     <>
@@ -80,6 +87,7 @@ export function RegistrationActions({ registration, node }: { registration: Regi
             defaultValue={versionRange}
           />
           <PropertyFields plugin={plugin} context={context} />
+          {forceField}
         </DialogButton>
       )}
       {!active && isInRange && (
@@ -87,7 +95,7 @@ export function RegistrationActions({ registration, node }: { registration: Regi
           label="Activate"
           title={`Activate ${plugin} in ${context}`}
           submit="Activate plugin"
-          run={() => setActive(true)}
+          run={values => setActive(true, values)}
         >
           <p>
             A majority of the context's primaries must be able to run the plugin.
@@ -102,10 +110,11 @@ export function RegistrationActions({ registration, node }: { registration: Regi
           title={`Pause ${plugin} in ${context}`}
           submit="Pause plugin"
           {...(intercepts && { confirm: context })}
-          run={() => setActive(false)}
+          run={values => setActive(false, values)}
         >
           <p>The plugin stops working in {context}, but keeps its configuration.</p>
           {unintercepted}
+          {forceField}
         </DialogButton>
       )}
       <DialogButton
@@ -113,13 +122,20 @@ export function RegistrationActions({ registration, node }: { registration: Regi
         title={`Unregister ${plugin} from ${context}`}
         submit="Unregister plugin"
         confirm={context}
-        run={() => change(`${plugin} was unregistered from ${context}`, 'DELETE', `context?${target}`)}
+        run={values =>
+          change(
+            `${plugin} was unregistered from ${context}`,
+            'DELETE',
+            `context?${target}&force=${'force' in values}`
+          )
+        }
       >
         <p>
           The plugin's configuration for {context} will be lost. The plugin stays installed, and its state,
           such as encryption keys, is kept.
         </p>
         {unintercepted}
+        {forceField}
       </DialogButton>
       {!isInstalled && <small>To configure or activate it, use a node that has it.</small>}
       {isInstalled && !isInRange && <small>The version on {node} is outside the configured range.</small>}
@@ -181,6 +197,7 @@ function configure(name: string, context: string, values: FormValues, message: s
   return change(message, 'POST', 'configuration', {
     name,
     context,
+    force: 'force' in values,
     ...(values.version && { version: values.version }),
     properties: { [name]: Object.fromEntries(properties) }
   })

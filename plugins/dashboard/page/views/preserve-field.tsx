@@ -10,7 +10,7 @@ export function PreserveStoreField({ noun }: { noun: string }) {
   )
 }
 
-/** Returns the query string for a removal whose form has a `PreserveStoreField`. */
-export function preserveQueryString(values: FormValues): string {
-  return 'preserve' in values ? '?preserveEventStore=true' : ''
+/** Returns the URL for a removal whose form has a `PreserveStoreField`. */
+export function withPreserveQuery(path: string, values: FormValues): string {
+  return 'preserve' in values ? `${path}${path.includes('?') ? '&' : '?'}preserveEventStore=true` : path
 }

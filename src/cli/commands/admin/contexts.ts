@@ -10,8 +10,8 @@ import {
   NODE_OPTION,
   PRESERVE_STORE_OPTION,
   parseMembers,
-  preserveEventStoreQuery,
   ROLE_OPTION,
+  removalQuery,
   removeMember
 } from './members.js'
 import { confirmName, YES_OPTION } from './prompts.js'
@@ -108,7 +108,7 @@ export const contextCommands: readonly AdminCommand[] = [
     run: async (args, client) => {
       const name = args.required('context')
       await confirmName(args, name, `This deletes the context ${name}. ${describeEventDeletion(args)}`)
-      await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`)
+      await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${removalQuery(args)}`)
     }
   },
   {

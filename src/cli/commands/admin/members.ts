@@ -17,6 +17,11 @@ export const CONTEXT_OPTION: OptionDefinition = {
   isRequired: true
 }
 
+export const ALL_OPTION: OptionDefinition = {
+  flags: '--all',
+  description: 'confirm a change that affects several contexts'
+}
+
 export const NODE_OPTION: OptionDefinition = {
   flags: '-n, --node <name>',
   description: 'name of the node',
@@ -65,8 +70,7 @@ export async function addMember(path: string, name: string, args: ParsedArgument
 
 /** Like `addMember`, but removes the node. */
 export async function removeMember(path: string, name: string, args: ParsedArguments, client: AdminClient) {
-  await client.change('DELETE', memberPath(path, name, args) + preserveEventStoreQuery(args))
-  return ''
+  return `${await client.change('DELETE', memberPath(path, name, args) + removalQuery(args))}\n`
 }
 
 function memberPath(path: string, name: string, args: ParsedArguments): string {
@@ -79,9 +83,15 @@ export function queryString(values: Readonly<Record<string, string | undefined>>
   return defined.length === 0 ? '' : `?${new URLSearchParams(defined)}`
 }
 
-/** Returns the query string for `--preserve-event-store`. */
-export function preserveEventStoreQuery(args: ParsedArguments): string {
-  return queryString({ preserveEventStore: args.has('preserve-event-store') ? 'true' : undefined })
+/** Returns the flags among `names` that were given, as query parameters. */
+export function flagsOf(args: ParsedArguments, ...names: readonly string[]): Record<string, string> {
+  return Object.fromEntries(names.filter(name => args.has(name)).map(name => [name, 'true']))
+}
+
+/** Returns the query string for `--preserve-event-store` and `--all`. */
+export function removalQuery(args: ParsedArguments): string {
+  const preserveEventStore = args.has('preserve-event-store') ? 'true' : undefined
+  return queryString({ preserveEventStore, ...flagsOf(args, 'all') })
 }
 
 /** Returns a sentence that tells the user what a deletion does to the events. */

@@ -129,7 +129,7 @@ export const unregisterNode: AdminCommand = {
   options: [{ flags: '-n, --node <name>', description: 'name of the node to remove', isRequired: true }],
   example: 'unregister-node -n node-3',
   run: async (args, client) => {
-    await client.change('DELETE', `/v1/cluster/${encodeURIComponent(args.required('node'))}`)
+    return `${await client.change('DELETE', `/v1/cluster/${encodeURIComponent(args.required('node'))}`)}\n`
   }
 }
 

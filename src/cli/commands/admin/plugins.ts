@@ -3,22 +3,31 @@ import type { ConfigurePluginBody, PluginChangeResult, PluginJson } from '../../
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import { HttpStatusError } from './admin-client.js'
-import { queryString } from './members.js'
+import { ALL_OPTION, flagsOf, queryString } from './members.js'
 import { fixedWidthTable } from './table.js'
 
 const PATH = '/v1/plugins'
-const PLUGIN_OPTIONS = [
+const TARGET_OPTIONS = [
   { flags: '-p, --plugin <name>', description: 'name of the plugin', isRequired: true },
   {
     flags: '-v, --version <range>',
     description: 'version or semver range (default: the registered one, or else the one on the node)'
-  }
-]
-const TARGET_OPTIONS = [
-  ...PLUGIN_OPTIONS,
+  },
   {
     flags: '-c, --context <name>',
-    description: 'name of the context (default: all for which the plugin is registered, or else default)'
+    description: 'name of the context (default: the one for which the plugin is registered, or else default)'
+  },
+  ALL_OPTION,
+  {
+    flags: '--force',
+    description: 'lower the protection of a plugin that has state, such as keys, in the context'
+  }
+]
+const REMOVAL_OPTIONS = [
+  ...TARGET_OPTIONS,
+  {
+    flags: '--forget',
+    description: 'with --force: do not keep listing the plugin, and do not warn in the status'
   }
 ]
 
@@ -56,9 +65,11 @@ export const pluginCommands: readonly AdminCommand[] = [
         name,
         ...(version && { version }),
         ...(context && { context }),
+        all: args.has('all'),
+        force: args.has('force'),
         properties
       }
-      return printWarnings(await client.change('POST', `${PATH}/configuration`, body), warn)
+      return report('configured', args, await client.change('POST', `${PATH}/configuration`, body), warn)
     }
   },
   {
@@ -69,7 +80,12 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: TARGET_OPTIONS,
     example: 'activate-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('POST', `${PATH}/status${queryOf(args)}&active=true`), warn)
+      report(
+        'activated',
+        args,
+        await client.change('POST', `${PATH}/status${queryOf(args)}&active=true`),
+        warn
+      )
   },
   {
     name: 'pause-plugin',
@@ -79,25 +95,25 @@ export const pluginCommands: readonly AdminCommand[] = [
     options: TARGET_OPTIONS,
     example: 'pause-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('POST', `${PATH}/status${queryOf(args)}&active=false`), warn)
+      report('paused', args, await client.change('POST', `${PATH}/status${queryOf(args)}&active=false`), warn)
   },
   {
     name: 'unregister-plugin',
     summary: 'deactivate a plugin in a context, and drop its configuration',
     description: "The plugin's state in the context, such as encryption keys, is kept.",
-    options: TARGET_OPTIONS,
+    options: REMOVAL_OPTIONS,
     example: 'unregister-plugin -p webhook -c orders',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('DELETE', `${PATH}/context${queryOf(args)}`), warn)
+      report('unregistered', args, await client.change('DELETE', `${PATH}/context${queryOf(args)}`), warn)
   },
   {
     name: 'delete-plugin',
-    summary: 'unregister a plugin from all contexts',
+    summary: 'the same as unregister-plugin',
     description: 'The plugin stays installed until you remove it from myelin.plugins on each node.',
-    options: PLUGIN_OPTIONS,
-    example: 'delete-plugin -p webhook',
+    options: REMOVAL_OPTIONS,
+    example: 'delete-plugin -p webhook --all',
     run: async (args, client, warn) =>
-      printWarnings(await client.change('DELETE', `${PATH}${queryOf(args)}`), warn)
+      report('unregistered', args, await client.change('DELETE', `${PATH}${queryOf(args)}`), warn)
   },
   {
     name: 'upload-plugin',
@@ -117,12 +133,19 @@ function queryOf(args: ParsedArguments): string {
   return queryString({
     name: args.required('plugin'),
     version: args.text('version'),
-    targetContext: args.text('context')
+    targetContext: args.text('context'),
+    ...flagsOf(args, 'all', 'force', 'forget')
   })
 }
 
-function printWarnings(response: string, warn: (text: string) => void): undefined {
-  for (const warning of (JSON.parse(response) as PluginChangeResult).warnings) warn(warning)
+/** Prints the warnings of a change, and returns what was changed. A 0.4 node does not name the contexts. */
+function report(done: string, args: ParsedArguments, response: string, warn: (text: string) => void): string {
+  const { contexts = [args.text('context') ?? 'all its contexts'], warnings } = JSON.parse(
+    response
+  ) as PluginChangeResult
+  for (const warning of warnings) warn(warning)
+  if (args.text('output') === 'json') return `${response}\n`
+  return `Plugin ${args.required('plugin')} was ${done} in ${contexts.join(', ')}.\n`
 }
 
 /** Parses `[group:]key=value`. The items were split at commas, so one that does not start a property continues the previous value. */

@@ -2,15 +2,16 @@ import type { CreateGroupBody, GroupJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { OptionDefinition } from '../../options.js'
 import {
+  ALL_OPTION,
   addMember,
   describeEventDeletion,
   MEMBER_OPTIONS,
   NODE_OPTION,
   PRESERVE_STORE_OPTION,
   parseMembers,
-  preserveEventStoreQuery,
   queryString,
   ROLE_OPTION,
+  removalQuery,
   removeMember
 } from './members.js'
 import { confirmName, YES_OPTION } from './prompts.js'
@@ -56,7 +57,7 @@ export const groupCommands: readonly AdminCommand[] = [
   {
     name: 'delete-replication-group',
     summary: 'delete a replication group, its contexts and all of their events',
-    options: [GROUP_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
+    options: [GROUP_OPTION, ALL_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
     example: 'delete-replication-group -g sales',
     run: async (args, client) => {
       const name = args.required('replication-group')
@@ -65,10 +66,8 @@ export const groupCommands: readonly AdminCommand[] = [
         name,
         `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
       )
-      await client.change(
-        'DELETE',
-        `/v1/replicationgroups/${encodeURIComponent(name)}${preserveEventStoreQuery(args)}`
-      )
+      const path = `/v1/replicationgroups/${encodeURIComponent(name)}${removalQuery(args)}`
+      return `${await client.change('DELETE', path)}\n`
     }
   },
   {

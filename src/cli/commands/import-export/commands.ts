@@ -35,8 +35,9 @@ export const importCommand: AdminCommand = {
     {
       flags: '-c, --context <names...>',
       description:
-        'the contexts to copy (default: all of the source). With --file, the context to write to (default: default)'
+        'the contexts to copy (default: the only one of the source). With --file, the context to write to (default: default)'
     },
+    { flags: '--all', description: 'copy all contexts of the source' },
     { flags: '--into <name>', description: 'write to this context instead of the one with the same name' },
     {
       flags: '--follow',
@@ -61,7 +62,7 @@ export const importCommand: AdminCommand = {
     { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
     GRPC_OPTION
   ],
-  example: 'import --from axonserver:8124 --follow',
+  example: 'import --from axonserver:8124 --all --follow',
   failureCode: 1,
   run: async (args, server, warn, terminal) =>
     (await import('./run-import.js')).runImport(args, { server, warn, terminal })

@@ -49,6 +49,8 @@ export class Planner {
       throw new Error(
         `--into, --file and --until apply to one context. Choose one of ${names.join(', ')} with -c`
       )
+    if (names.length > 1 && !args.isGiven('context') && !args.has('all'))
+      throw new Error(`The source has the contexts ${names.join(', ')}. Choose some with -c, or add --all`)
     for (const name of names) {
       const context = args.nonEmpty('into', name)
       if (!/^[a-zA-Z][\w-]*$/.test(context))

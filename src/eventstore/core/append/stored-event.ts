@@ -10,6 +10,7 @@ import {
   scanEvent,
   toClassicEvent,
   toDcbEvent,
+  WRITTEN,
   withEmbeddedMessage,
   withInt64,
   withTimestamp,
@@ -116,6 +117,13 @@ export function inStoredEvent(inner: Envelope): Envelope {
 /** The envelope of a stored event of any form, for read hooks. */
 export const STORED_EVENT: Envelope = stored =>
   (isClassic(stored) ? READ.event : inStoredEvent(isTagged(stored) ? READ.taggedEvent : READ.event))(stored)
+
+/** Returns the envelope of a scheduled event or a replacement in stored form, for write hooks. */
+export function stagedEnvelope(kind: 'scheduled' | 'replacement', stored: Buffer): Envelope {
+  if (isClassic(stored)) return WRITTEN[kind]
+  const tagged = kind === 'scheduled' ? WRITTEN.taggedScheduled : WRITTEN.taggedReplacement
+  return inStoredEvent(isTagged(stored) ? tagged : WRITTEN[kind])
+}
 
 function withMarker(marker: number, message: Buffer): Buffer {
   const stored = Buffer.allocUnsafe(1 + message.length)

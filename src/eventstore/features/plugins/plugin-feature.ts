@@ -46,6 +46,11 @@ export class PluginApi {
     return this.state.read(state => Promise.all(keys.map(key => state.get(plugin, key))))
   }
 
+  /** Returns whether a plugin has stored any value, without a read barrier. */
+  hasValues(plugin: string): Promise<boolean> {
+    return this.state.read(state => state.hasValues(plugin))
+  }
+
   /** Changes values, and returns those that the keys then have. The keys must be distinct. Requires the leader. */
   async change(change: ValueChange): Promise<(string | null)[]> {
     await this.requireSupport()

@@ -2,12 +2,8 @@ import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
-import {
-  advanceFence,
-  type ContextPlugins,
-  interceptorKey,
-  NO_PLUGINS
-} from '../../core/interceptor-fence.js'
+import { type ContextPlugins, interceptorKey, NO_PLUGINS, nextEpoch } from '../../core/interceptor-fence.js'
+import { interceptorStamp } from '../../core/staged-events.js'
 import { bucketForAggregate } from '../../core/state/keys.js'
 
 /** The log entry kinds of the plugin feature. */
@@ -71,6 +67,10 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     return value?.toString() ?? null
   }
 
+  async hasValues(plugin: string): Promise<boolean> {
+    return (await this.context.overlay.range(this.#bucket(plugin), { limit: 1 })).length > 0
+  }
+
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     if (kind !== PluginEntry.changeValues) return undefined
     const { plugin, entries, ifAbsent } = decode<ValueChange>(data)
@@ -85,7 +85,7 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     const { revision, records } = decode<ContextPlugins>(data)
     if (revision <= this.plugins.revision) return undefined
 
-    const { epoch } = advanceFence(this.context.fence, interceptorKey({ revision, records }))
+    const epoch = nextEpoch(this.context.fence, interceptorKey({ revision, records }))
     this.#use({ revision, records, epoch })
     return undefined
   }
@@ -96,7 +96,7 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
 
   #use(saved: SavedPlugins): void {
     this.saved = saved
-    this.context.fence = { key: interceptorKey(saved), epoch: saved.epoch }
+    this.context.fence = { key: interceptorKey(saved), epoch: saved.epoch, stamp: interceptorStamp(saved) }
     const { options } = this.context
     options.onPluginsChanged?.(options, saved)
   }

@@ -7,9 +7,12 @@ import {
 import { encodeAggregateApiEvent, encodeWithEmptyTags } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
+import { pluginsChangedError } from '../../core/interceptor-fence.js'
+import { interceptStaged, pendingPlugins, STAMP_FEATURE_VERSION } from '../../core/staged-events.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { recoverSchedules } from './schedule-recovery.js'
 import {
+  digestOf,
   encodeScheduleBody,
   type ScheduleBody,
   type ScheduledEvent,
@@ -25,6 +28,8 @@ const TOKEN_CHARACTERS_MAX = 255
 const UPDATE_FEATURE_VERSION = 7
 /** Small, because any event may be large. */
 const PAGE_SIZE = 8
+/** How long an event is postponed if a hook has failed on it. */
+const HOOK_RETRY_MS = 10_000
 const DCB_EVENT = messageSchema('event.dcb.Event')
 
 export interface ScheduleDeps {
@@ -33,6 +38,10 @@ export interface ScheduleDeps {
 
 /** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
 export class ScheduleApi {
+  /** The last schedule that this node has marked as failed because a plugin refused its event. `atMs` is wall-clock time. */
+  lastRefusal: { readonly token: string; readonly atMs: number } | undefined
+  #upgraded: Promise<void> | undefined
+
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<ScheduleState>,
@@ -103,12 +112,58 @@ export class ScheduleApi {
     if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, [Buffer.from(token)])
   }
 
-  /** Publishes a due event. Returns an error if the event can never be published. */
-  async fire(token: string): Promise<ServerError | undefined> {
-    const result = await this.#propose(ScheduleEntry.fire, [Buffer.from(token)])
+  /**
+   * Publishes due events in order. For each, returns an error if it can never be published. Retrying never publishes an event twice. Rejects
+   * with AXONIQ-1400 if the plugins change meanwhile, or cannot run on this node.
+   */
+  async fire(tokens: readonly string[]): Promise<(ServerError | undefined)[]> {
+    const { key } = this.store.fence
+    if (key !== '') {
+      // A node that has just been upgraded publishes overdue events at once. Wait for it to adopt stamps, but not for a rolling upgrade.
+      this.#upgraded ??= this.store.requireFeatureVersion(STAMP_FEATURE_VERSION, 'Stamps').catch(() => {})
+      await this.#upgraded
+    }
+    const proposals = await Promise.all(tokens.map(token => this.#preparePublication(token, key)))
+    if (this.store.fence.key !== key) throw pluginsChangedError(this.store.name)
+    // Propose the entries without waiting for each, so that they share fsyncs.
+    return Promise.all(proposals.map(propose => propose()))
+  }
+
+  /** Lets the plugins intercept a due event if it has not passed them yet. Returns the function that proposes the outcome. */
+  async #preparePublication(token: string, key: string): Promise<() => Promise<ServerError | undefined>> {
+    const scheduled = key === '' ? undefined : await this.state.read(({ stored }) => stored.get(token))
+    if (scheduled === undefined || pendingPlugins(scheduled, this.store).length === 0)
+      return () => this.#publish(ScheduleEntry.fire, [Buffer.from(token)])
+    try {
+      const event = await interceptStaged(this.store, 'scheduled', scheduled)
+      const body = encodeScheduleBody({ token: digestOf(scheduled.event), replaces: token, dueMs: 0, event })
+      return () => this.#publish(ScheduleEntry.publish, body, key)
+    } catch (error) {
+      if (!(error instanceof ServerError) || error.code === 'AXONIQ-1400') throw error
+      return () => this.#reject(token, error, key)
+    }
+  }
+
+  async #publish(kind: number, body: readonly Buffer[], key?: string): Promise<ServerError | undefined> {
+    const result = await this.#propose(kind, body, key)
     if (result instanceof ServerError) return result
     this.store.stats.appends.rate.mark()
     return undefined
+  }
+
+  /** A refusal is final, as it is for a client. A hook that has failed gets another try, but must not hold up the other events. */
+  async #reject(token: string, error: ServerError, key: string): Promise<ServerError | undefined> {
+    const atMs = this.store.options.clock.now()
+    const isRefused = error.code === 'AXONIQ-3004'
+    const dueMs = isRefused ? 0 : atMs + HOOK_RETRY_MS
+    const reason = Buffer.from(`[${error.code}] ${error.message}`)
+    await this.#propose(
+      ScheduleEntry.reject,
+      encodeScheduleBody({ token: '', replaces: token, dueMs, event: reason }),
+      key
+    )
+    if (isRefused) this.lastRefusal = { token, atMs }
+    return isRefused ? error : undefined
   }
 
   /** Not `async`, because a suspended function would keep its copy of the event until the entry is applied. */
@@ -137,13 +192,18 @@ export class ScheduleApi {
 export const scheduleFeature = defineFeature({
   name: 'schedules',
   entryKinds: ScheduleEntry,
-  interceptedKinds: [ScheduleEntry.schedule, ScheduleEntry.update],
+  interceptedKinds: [
+    ScheduleEntry.schedule,
+    ScheduleEntry.update,
+    ScheduleEntry.publish,
+    ScheduleEntry.reject
+  ],
   keyKinds: ScheduleKeyKind,
   eventKeyKinds: [ScheduleKeyKind.schedule],
   featureVersion: UPDATE_FEATURE_VERSION,
   initial: 0,
   open: (context, count: number, deps: ScheduleStateDeps) => new ScheduleState(context, count, deps),
   serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),
-  lead: ({ store, state, api }) => new SchedulePublisher(store, state, token => api.fire(token)),
+  lead: ({ store, state, api }) => new SchedulePublisher(store, state, tokens => api.fire(tokens)),
   recover: recoverSchedules
 })

@@ -1,9 +1,18 @@
-import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
-import { withoutFormatByte, withPublishTime } from '../../core/append/stored-event.js'
+import { readStringField } from '../../../wire/index.js'
+import { asClassicEvent, withoutFormatByte, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureRecovery, RecoveryInput } from '../../core/feature.js'
-import { decodeScheduleBody, ScheduleEntry, ScheduleStore } from './schedule-state.js'
+import {
+  decodeScheduleBody,
+  digestOf,
+  encodeScheduleBody,
+  ScheduleEntry,
+  ScheduleStore
+} from './schedule-state.js'
+
+/** Field number of `Event.message_identifier` in event.proto. */
+const IDENTIFIER_FIELD = 1
 
 /**
  * Recovers the schedules after the log has lost entries. If a lost entry published a scheduled event, the event is already in the event
@@ -17,15 +26,20 @@ export async function recoverSchedules(
   for await (const { data } of lost.remaining()) await replay(schedules, data)
   if (schedules.count === 0) return undefined
   const pending = await tokensByEvent(schedules, lost.newestAtMs)
-  const published: string[] = []
+  const published = new Set<string>()
   return {
     claim(record) {
       // A schedule publishes exactly one event.
       const [event] = record.count === 1 ? iterateEvents(record.events) : []
-      const token = event === undefined ? undefined : pending.get(fingerprint(event))?.shift()
+      if (event === undefined) return undefined
+      const unclaimed = (key: string) => pending.get(key)?.find(token => !published.has(token))
+      const same = unclaimed(fingerprint(event))
+      const token = same ?? unclaimed(identifierOf(event))
       if (token === undefined) return undefined
-      published.push(token)
-      return { kind: ScheduleEntry.fire, body: Buffer.from(token) }
+      published.add(token)
+      if (same !== undefined) return { kind: ScheduleEntry.fire, body: Buffer.from(token) }
+      const body = encodeScheduleBody({ token: '', replaces: token, dueMs: 0, event })
+      return { kind: ScheduleEntry.publish, body: Buffer.concat(body) }
     },
     async finish() {
       for (const token of published) await remove(schedules, token)
@@ -41,17 +55,18 @@ async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
     const schedule = decodeScheduleBody(body)
     await schedules.prepare(schedule.replaces)
     schedules.replace(schedule, kind === ScheduleEntry.move)
-  } else if (kind === ScheduleEntry.update) {
+  } else if (kind === ScheduleEntry.update || kind === ScheduleEntry.reject) {
     const schedule = decodeScheduleBody(body)
     await schedules.prepare(schedule.replaces)
-    schedules.update(schedule)
-  } else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
+    schedules[kind === ScheduleEntry.update ? 'update' : 'reject'](schedule)
+  } else if (kind === ScheduleEntry.publish) await remove(schedules, decodeScheduleBody(body).replaces)
+  else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
     await remove(schedules, body.toString())
 }
 
 /**
- * Returns the tokens of all schedules that are due by `dueMs`, grouped by event. An event has several tokens if the client lost the first
- * response and scheduled the event again.
+ * Returns the tokens of all schedules that are due by `dueMs`, by fingerprint and by identifier. An event has several tokens if the client
+ * lost the first response and scheduled the event again.
  */
 async function tokensByEvent(
   schedules: ScheduleStore,
@@ -62,10 +77,13 @@ async function tokensByEvent(
     await schedules.prepare(token)
     const scheduled = schedules.find(token)
     if (scheduled === undefined) continue
-    const event = fingerprint(scheduled.event)
-    const same = tokens.get(event)
-    if (same === undefined) tokens.set(event, [token])
-    else same.push(token)
+    for (const key of [fingerprint(scheduled.event), identifierOf(scheduled.event)].filter(
+      key => key !== ''
+    )) {
+      const same = tokens.get(key)
+      if (same === undefined) tokens.set(key, [token])
+      else same.push(token)
+    }
   }
   return tokens
 }
@@ -77,7 +95,10 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
 
 /** Hashes an event without its timestamp and format marker, because those may be added only at publication. */
 function fingerprint(event: Buffer): string {
-  return createHash('sha256')
-    .update(withoutFormatByte(withPublishTime(event, 0)))
-    .digest('base64')
+  return digestOf(withoutFormatByte(withPublishTime(event, 0)))
+}
+
+/** Plugins may have changed the content of an event at its publication, but not its identifier. */
+function identifierOf(event: Buffer): string {
+  return readStringField(asClassicEvent(event, 0), IDENTIFIER_FIELD)
 }

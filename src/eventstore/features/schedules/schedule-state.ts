@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
@@ -8,8 +9,16 @@ import {
   withPublishTime
 } from '../../core/append/stored-event.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
-import { type EntryHeader, entryBody } from '../../core/entry.js'
+import { ANY_EPOCH, type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices, Transaction } from '../../core/feature.js'
+import { FENCED_OFF } from '../../core/interceptor-fence.js'
+import {
+  currentStamp,
+  decodeStaged,
+  encodeStaged,
+  pendingPlugins,
+  type StagedEvent
+} from '../../core/staged-events.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 
 /** The log entry kinds of the schedule feature. */
@@ -22,7 +31,14 @@ export const ScheduleEntry = {
   /** Like `schedule`, but reuses the event of the schedule that it replaces. Used only in DCB contexts. */
   move: 13,
   /** Like `schedule`, but only replaces the event of the pending or failed schedule in `replaces`, which keeps its token and due time. */
-  update: 15
+  update: 15,
+  /**
+   * Like `fire` for the schedule in `replaces`, but publishes `event`, which is what newer plugins have made of the scheduled one. `token`
+   * is the `digestOf` that one, so that an `update` in between is not overwritten. It is empty in an entry that recovery has restored.
+   */
+  publish: 16,
+  /** The plugins did not accept the schedule in `replaces`. Postpones it until `dueMs`, or if that is 0, fails it. `event` is the reason. */
+  reject: 17
 } as const
 
 export interface ScheduleBody {
@@ -33,7 +49,7 @@ export interface ScheduleBody {
   readonly event: Buffer
 }
 
-/** Encodes the body of a `schedule`, `move` or `update` entry: `token` and `replaces` (each with a `u16` length), `f64 dueMs`, and the event. */
+/** Encodes the body of an entry other than `cancel` and `fire`: `token` and `replaces` (each with a `u16` length), `f64 dueMs`, and the event. */
 export function encodeScheduleBody(body: ScheduleBody): Buffer[] {
   const due = Buffer.allocUnsafe(8)
   due.writeDoubleBE(body.dueMs, 0)
@@ -49,6 +65,10 @@ export function decodeScheduleBody(body: Buffer): ScheduleBody {
     dueMs: body.readDoubleBE(replaces.end),
     event: body.subarray(replaces.end + 8)
   }
+}
+
+export function digestOf(event: Buffer): string {
+  return createHash('sha256').update(event).digest('base64')
 }
 
 function encodeText(text: string): Buffer[] {
@@ -88,17 +108,31 @@ export class ScheduleState implements FeatureState<number> {
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     const body = entryBody(data)
     if (kind === ScheduleEntry.fire) return this.#prepareFire(body.toString())
+    if (kind === ScheduleEntry.publish) return this.#prepareFire(decodeScheduleBody(body).replaces)
     return this.stored.prepare(
       kind === ScheduleEntry.cancel ? body.toString() : decodeScheduleBody(body).replaces
     )
   }
 
-  apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
+  apply({ kind, storedAtMs, epoch }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
     if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
-    if (kind === ScheduleEntry.update) return this.stored.update(decodeScheduleBody(body))
+    if (kind === ScheduleEntry.update)
+      return this.stored.update(decodeScheduleBody(body), currentStamp(this.context))
+    if (kind === ScheduleEntry.reject) return this.#reject(decodeScheduleBody(body))
     if (kind === ScheduleEntry.cancel) return this.stored.remove(body.toString()) !== undefined
-    return this.#fire(entry, storedAtMs, body.toString())
+    if (kind === ScheduleEntry.publish) {
+      const { token: digest, replaces, event } = decodeScheduleBody(body)
+      const scheduled = this.stored.find(replaces)
+      if (scheduled === undefined) return undefined
+      if (digest !== '' && digest !== digestOf(scheduled.event)) return FENCED_OFF
+      return this.#fire(entry, storedAtMs, { ...scheduled, event, stamp: currentStamp(this.context) })
+    }
+    const scheduled = this.stored.find(body.toString())
+    if (scheduled === undefined) return undefined
+    // A plugin may have been activated since the leader proposed the entry.
+    if (epoch !== ANY_EPOCH && pendingPlugins(scheduled, this.context).length > 0) return FENCED_OFF
+    return this.#fire(entry, storedAtMs, scheduled)
   }
 
   save(): number {
@@ -107,9 +141,14 @@ export class ScheduleState implements FeatureState<number> {
 
   #schedule(kind: number, body: Buffer): boolean {
     const schedule = decodeScheduleBody(body)
-    const isStored = this.stored.replace(schedule, kind === ScheduleEntry.move)
+    const isStored = this.stored.replace(schedule, kind === ScheduleEntry.move, currentStamp(this.context))
     if (isStored) this.onScheduled?.(schedule.dueMs)
     return isStored
+  }
+
+  #reject(rejection: ScheduleBody): void {
+    this.stored.reject(rejection)
+    if (rejection.dueMs > 0) this.onScheduled?.(rejection.dueMs)
   }
 
   async #prepareFire(token: string): Promise<void> {
@@ -121,9 +160,7 @@ export class ScheduleState implements FeatureState<number> {
   }
 
   /** A single entry both publishes the event and removes its schedule, so a crash cannot cause a duplicate. */
-  #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
-    const scheduled = this.stored.find(token)
-    if (scheduled === undefined) return undefined
+  #fire(entry: CommittedEntry, storedAtMs: number, scheduled: ScheduledEvent): ServerError | undefined {
     const event = withPublishTime(scheduled.event, storedAtMs)
     const isConverted = isClassic(event) && this.deps.aggregates.classicEnd !== undefined
     const frames = encodeEventFrames([isConverted ? encodeAggregateApiEvent(event) : event])
@@ -132,7 +169,7 @@ export class ScheduleState implements FeatureState<number> {
       this.stored.fail(scheduled, result.message)
       return result
     }
-    this.stored.remove(token)
+    this.stored.remove(scheduled.token)
     return undefined
   }
 }
@@ -145,10 +182,9 @@ export const ScheduleKeyKind = {
   due: 0x44
 } as const
 
-export interface ScheduledEvent {
+export interface ScheduledEvent extends StagedEvent {
   readonly token: string
   readonly dueMs: number
-  readonly event: Buffer
   /** Why publishing failed permanently, or an empty string. A failed schedule is retained for the operator and never retried. */
   readonly failure: string
 }
@@ -203,19 +239,32 @@ export class ScheduleStore {
    * Stores a schedule and removes the one that it replaces. Call `prepare` for the replaced schedule first. Returns false if `keepsEvent`
    * is set but the replaced schedule is no longer pending.
    */
-  replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
+  replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean, stamp?: string): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)
-    const toStore = keepsEvent ? replaced?.event : event
-    if (toStore !== undefined) this.put({ token, dueMs, event: toStore, failure: '' })
+    const toStore = keepsEvent ? replaced : { event, stamp }
+    if (toStore !== undefined) this.put({ ...toStore, token, dueMs, failure: '' })
     return toStore !== undefined
   }
 
   /** Replaces the event of a prepared schedule, whether it is pending or has failed. Returns false if there is no such schedule. */
-  update({ replaces: token, event }: ScheduleBody): boolean {
+  update({ replaces: token, event }: ScheduleBody, stamp?: string): boolean {
     const found = this.#findAny(token)
     if (found !== undefined)
-      this.context.overlay.put(this.#bucket(), Buffer.from(token, 'utf8'), encode({ ...found, event }))
+      this.context.overlay.put(this.#bucket(), Buffer.from(token, 'utf8'), encode({ ...found, event, stamp }))
     return found !== undefined
+  }
+
+  /** Postpones or fails a prepared schedule. See `ScheduleEntry.reject`. */
+  reject({ replaces, dueMs, event: reason }: ScheduleBody): void {
+    const scheduled = this.remove(replaces)
+    if (scheduled !== undefined)
+      this.put(dueMs > 0 ? { ...scheduled, dueMs } : { ...scheduled, failure: `${reason}` })
+  }
+
+  /** Reads a pending or failed schedule outside `apply`. */
+  async get(token: string): Promise<ScheduledEvent | undefined> {
+    const value = await this.context.overlay.get(this.#bucket(), Buffer.from(token, 'utf8'))
+    return value ? decode(token, value) : undefined
   }
 
   fail(scheduled: ScheduledEvent, failure: string): void {
@@ -267,13 +316,13 @@ function dueSuffix(scheduled: ScheduledEvent): Buffer {
   return Buffer.concat([encodeSortable(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
 }
 
-/** Layout: `f64 dueMs, u16 length`, the failure message, the event. */
+/** Layout: `f64 dueMs, u16 length`, the failure message, the staged event. */
 function encode(scheduled: ScheduledEvent): Buffer {
   const failure = Buffer.from(scheduled.failure.slice(0, FAILURE_CHARACTERS_MAX), 'utf8')
   const head = Buffer.allocUnsafe(10)
   head.writeDoubleBE(scheduled.dueMs, 0)
   head.writeUInt16BE(failure.length, 8)
-  return Buffer.concat([head, failure, scheduled.event])
+  return Buffer.concat([head, failure, encodeStaged(scheduled)])
 }
 
 function decode(token: string, value: Buffer): ScheduledEvent {
@@ -282,6 +331,6 @@ function decode(token: string, value: Buffer): ScheduledEvent {
     token,
     dueMs: value.readDoubleBE(0),
     failure: value.toString('utf8', 10, end),
-    event: value.subarray(end)
+    ...decodeStaged(value.subarray(end))
   }
 }

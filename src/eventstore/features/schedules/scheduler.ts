@@ -8,6 +8,8 @@ const SLEEP_MS_MAX = 10_000
 const RETRY_MS_MAX = 60_000
 const RETRY_MS_MIN = 100
 const BATCH = 256
+/** In a context with interceptors, the events of a batch are in memory at once. */
+const INTERCEPTED_BATCH = 32
 
 /** Runs on a context's leader and publishes scheduled events when they are due. It uses a single timer and reads due events in batches. */
 export class SchedulePublisher implements LeaderTask {
@@ -20,9 +22,9 @@ export class SchedulePublisher implements LeaderTask {
 
   /** Starts the scheduler. Its first run picks up all events that are already due. */
   constructor(
-    private readonly store: Pick<ApiServices, 'name' | 'options'>,
+    private readonly store: Pick<ApiServices, 'name' | 'options' | 'fence'>,
     private readonly state: Pick<ScheduleState, 'stored' | 'onScheduled'>,
-    private readonly fire: (token: string) => Promise<ServerError | undefined>
+    private readonly fire: (tokens: readonly string[]) => Promise<(ServerError | undefined)[]>
   ) {
     this.#clock = store.options.clock
     this.#nextRun = new DelayedTask(this.#clock, () => void this.#run())
@@ -65,17 +67,17 @@ export class SchedulePublisher implements LeaderTask {
   /** Publishes all due events, and returns the due time of the next scheduled event, if any. */
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
-      const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
+      const limit = this.store.fence.key === '' ? BATCH : INTERCEPTED_BATCH
+      const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, limit)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
       if (this.#nextRun.isStopped) return undefined
-      // Propose the entries in order, without waiting for each, so that they share fsyncs. Retrying never publishes an event twice.
-      await Promise.all(due.map(({ token }) => this.#publish(token)))
+      const failures = await this.fire(due.map(({ token }) => token))
+      for (const [i, { token }] of due.entries()) this.#logFailure(token, failures[i])
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
     }
   }
 
-  async #publish(token: string): Promise<void> {
-    const failure = await this.fire(token)
+  #logFailure(token: string, failure: ServerError | undefined): void {
     if (failure === undefined) return
     this.store.options.log.error(
       { context: this.store.name, token, reason: failure.message },

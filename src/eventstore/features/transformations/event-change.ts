@@ -86,6 +86,11 @@ function checkReplacement(token: number, original: Buffer, replacement: Buffer, 
   }
 }
 
+/** Returns whether a change deletes its event. */
+export function isDeletion({ token, event }: EventChange): boolean {
+  return !isTagged(event) && asClassicReplacement(token, event, undefined).equals(event)
+}
+
 function withContent(event: Buffer, content: Buffer): Buffer {
   return replaceFields(event, tag => tag >>> 3 >= PAYLOAD_FIELD, content)
 }

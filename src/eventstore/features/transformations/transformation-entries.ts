@@ -24,6 +24,8 @@ export type TransformationStep =
       readonly tokens: readonly number[]
       readonly extent: ChangeBounds
       readonly keepsNames?: boolean
+      /** Set if the events are earlier changes that have passed newer plugins, and so are not requests of their own. */
+      readonly isRepeated?: boolean
     })
   | (RequestPrecondition & { readonly kind: 'cancel' })
   | (RequestPrecondition & { readonly kind: 'apply'; readonly requester: string })

@@ -1,6 +1,7 @@
 import { type Throttle, token } from '../../../kernel/index.js'
+import { ServerError } from '../../../wire/index.js'
 import { checkDeliverableSize } from '../../core/append/append-limits.js'
-import { isTagged } from '../../core/append/stored-event.js'
+import { asClassicEvent, isTagged } from '../../core/append/stored-event.js'
 import {
   type ApiServices,
   defineFeature,
@@ -8,16 +9,18 @@ import {
   throwIfServerError
 } from '../../core/feature.js'
 import { appendAwareThrottle } from '../../core/pacing/append-aware-throttle.js'
+import { interceptStaged } from '../../core/staged-events.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import { checkSpaceToApply } from './disk-space.js'
 import { ERASURE_FEATURE_VERSION, type Erasure } from './erasure.js'
-import { type CheckedChange, prepareChange } from './event-change.js'
+import { type CheckedChange, isDeletion, prepareChange } from './event-change.js'
 import { removeTemporaryFile } from './segment-rewrite.js'
 import {
   checkPrecondition,
   mergeChangeBounds,
   NO_CHANGE_BOUNDS,
+  type RequestPrecondition,
   type Transformation,
   transformationError
 } from './transformation.js'
@@ -27,7 +30,7 @@ import {
   TransformationState,
   type TransformationStateDeps
 } from './transformation-state.js'
-import { TransformationKeyKind } from './transformation-store.js'
+import { type EventChange, TransformationKeyKind } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
 
 /** A decoded `TransformRequest` (event.proto). */
@@ -153,15 +156,7 @@ export class TransformationApi {
     )
     if (changes.some(({ event }) => isTagged(event)))
       await this.store.requireFeatureVersion(ERASURE_FEATURE_VERSION, 'Replacing tagged events')
-    const keepsNames = changes.every(change => change.keepsName)
-    const tokens = changes.map(({ token }) => token)
-    const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
-    const events = changes.map(({ event }) => event)
-    await proposeStep(
-      this.store,
-      { kind: 'change', ...expected, tokens, extent: bounds, keepsNames },
-      { events, interceptedBy }
-    )
+    await this.#stage(changes, expected, interceptedBy)
     this.#throttle.charge(clock.monotonicMs() - startedMs)
     return changes.length
   }
@@ -172,15 +167,25 @@ export class TransformationApi {
     await proposeStep(this.store, { kind: 'cancel', id })
   }
 
-  /** Starts applying a transformation, and resolves once it is APPLYING. Rejects with AXONIQ-9100 if this node lacks disk space. */
+  /**
+   * Starts applying a transformation, and resolves once it is APPLYING. Its changes first pass the plugins that have been activated or
+   * reconfigured since they were made. Rejects with AXONIQ-9100 if this node lacks disk space, and with the error of a plugin's hook.
+   */
   async apply(id: string, lastSequence: number, requester: string): Promise<void> {
     // The erasure goes ahead either way, but must not miss its record merely because the context is new.
     await this.isRecording()
     await this.store.caughtUp()
     const { newest } = this.#state.saved
     throwIfServerError(checkPrecondition(newest, { id, lastSequence }))
-    await checkSpaceToApply(this.#state.context, newest!)
-    await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
+    const { key } = this.store.fence
+    for (let from = newest!.extent.from; key !== '' && from < newest!.extent.to; ) {
+      const page = await this.state.read(({ stored }) => stored.changes(newest!, from, newest!.extent.to))
+      await Promise.all(page.changes.map(change => this.#interceptAgain(change, { id, lastSequence }, key)))
+      from = page.next
+    }
+    await checkSpaceToApply(this.#state.context, this.#state.saved.newest!)
+    const step = { kind: 'apply', id, lastSequence, requester } as const
+    await proposeStep(this.store, step, { events: [], interceptedBy: key })
   }
 
   /** Requests erasure of the old content. Resolves once the request is committed; each replica then erases in the background. */
@@ -190,6 +195,39 @@ export class TransformationApi {
 
   get #state(): TransformationState {
     return this.state.current
+  }
+
+  #stage(
+    changes: readonly CheckedChange[],
+    fields: RequestPrecondition & { readonly isRepeated?: true },
+    interceptedBy: string | undefined
+  ): Promise<void> {
+    const keepsNames = changes.every(change => change.keepsName)
+    const tokens = changes.map(({ token }) => token)
+    const extent = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
+    const events = changes.map(({ event }) => event)
+    return proposeStep(
+      this.store,
+      { kind: 'change', ...fields, tokens, extent, keepsNames },
+      { events, interceptedBy }
+    )
+  }
+
+  /** Replaces a stored change with what the plugins with this `key` make of it. Hooks never see a deletion. */
+  async #interceptAgain(change: EventChange, expected: RequestPrecondition, key: string): Promise<void> {
+    const { token } = change
+    if (isDeletion(change)) return
+    const event = await interceptStaged(this.store, 'replacement', change).catch((error: unknown) => {
+      if (!(error instanceof ServerError) || error.code !== 'AXONIQ-3004') throw error
+      throw new ServerError(
+        error.code,
+        `The transformation was not applied, because a plugin now refuses the replacement for event ${token}: ${error.message}. Send another replacement, or cancel the transformation`
+      )
+    })
+    if (event.equals(change.event)) return
+    const original = await this.state.read(({ context }) => storedEvent(context, token))
+    const checked = prepareChange(token, original, asClassicEvent(event, token))
+    await this.#stage([checked], { ...expected, isRepeated: true }, key)
   }
 }
 

@@ -2,6 +2,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { BackgroundServices, FeatureState, StateServices } from '../../core/feature.js'
+import { currentStamp } from '../../core/staged-events.js'
 import { TransformationBacklog } from './backlog.js'
 import { ERASURE_FEATURE_VERSION, type Erasure, erasureKindOf } from './erasure.js'
 import {
@@ -216,10 +217,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
         this.#start(step)
         break
       case 'change': {
-        this.stored.putChanges(active, step.tokens, events)
+        this.stored.putChanges(active, step.tokens, events, currentStamp(this.context))
         const extent = mergeChangeBounds(active.extent, step.extent)
         const { keepsNames, ...others } = active
-        const newest = { ...others, sequence: active.sequence + events.length, extent }
+        const sequence = active.sequence + (step.isRepeated ? 0 : events.length)
+        const newest = { ...others, sequence, extent }
         this.saved = {
           ...this.saved,
           newest: keepsNames && step.keepsNames ? { ...newest, keepsNames } : newest

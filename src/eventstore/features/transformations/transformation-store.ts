@@ -1,4 +1,5 @@
 import type { StateServices } from '../../core/feature.js'
+import { decodeStaged, encodeStaged, type StagedEvent } from '../../core/staged-events.js'
 import { bucketForContext, decodeSortable, encodeSortable, writeKey } from '../../core/state/keys.js'
 import type { Erasure } from './erasure.js'
 import type { Transformation } from './transformation.js'
@@ -9,7 +10,7 @@ export const TransformationKeyKind = { transformation: 0x78 } as const
 const Section = {
   /** Suffix: transformation number. Value: the finished transformation, as JSON. */
   ended: 1,
-  /** Suffix: transformation number and token. Value: the replacement event. */
+  /** Suffix: transformation number and token. Value: the replacement, as a staged event. */
   change: 2,
   /** No suffix. Value: a marker for the last compaction that this replica has finished. */
   erased: 3,
@@ -18,10 +19,8 @@ const Section = {
 } as const
 
 /** The replacement for one stored event. */
-export interface EventChange {
+export interface EventChange extends StagedEvent {
   readonly token: number
-  /** The new event, in stored form. */
-  readonly event: Buffer
 }
 
 /** All changes from the start of a range up to the token `next` (exclusive). */
@@ -58,10 +57,19 @@ export class TransformationStore {
     return this.#recordsBefore(Section.erasure, number, limit)
   }
 
-  putChanges({ number }: Transformation, tokens: readonly number[], events: readonly Buffer[]): void {
+  putChanges(
+    { number }: Transformation,
+    tokens: readonly number[],
+    events: readonly Buffer[],
+    stamp?: string
+  ): void {
     const bucket = this.#bucket(Section.change)
     for (const [i, token] of tokens.entries())
-      this.context.overlay.put(bucket, changeSuffix(number, token), Buffer.from(events[i]!))
+      this.context.overlay.put(
+        bucket,
+        changeSuffix(number, token),
+        encodeStaged({ event: events[i]!, stamp })
+      )
   }
 
   /** Returns the first page of changes with `from` ≤ token < `to`. */
@@ -69,7 +77,10 @@ export class TransformationStore {
     const limit = Math.min(PAGE_CHANGES_MAX, Math.ceil(PAGE_BYTES_MAX / extent.eventBytesMax))
     const range = { gte: changeSuffix(number, from), lt: changeSuffix(number, to), limit }
     const items = await this.context.overlay.range(this.#bucket(Section.change), range)
-    const changes = items.map(({ suffix, value }) => ({ token: decodeSortable(suffix, 8), event: value }))
+    const changes = items.map(({ suffix, value }) => ({
+      token: decodeSortable(suffix, 8),
+      ...decodeStaged(value)
+    }))
     return { changes, next: changes.length < limit ? to : changes.at(-1)!.token + 1 }
   }
 

@@ -20,7 +20,7 @@ export function startPluginOperator(world: ClusterWorld): () => Promise<void> {
     endPeriod.delete(context)
     if (random.chance(0.25)) {
       await console.send(`pause the plugin in ${context}`, ({ plugins }) =>
-        plugins!.administration.pause(target)
+        plugins!.administration.pause({ ...target, force: true })
       )
       return
     }

@@ -1,0 +1,95 @@
+import { createHash } from 'node:crypto'
+import type { ApiServices, StateServices } from './feature.js'
+import { type ContextPlugins, pluginsChangedError, requiredPlugins } from './interceptor-fence.js'
+
+/** An event that has been accepted, but enters the event files later: a scheduled event, or a change in a transformation (ADR 42). */
+export interface StagedEvent {
+  /** In stored form. */
+  readonly event: Buffer
+  /** The `interceptorStamp` of the plugins that it has passed. Undefined if it was staged before that was recorded. */
+  readonly stamp?: string | undefined
+}
+
+/** Asks the plugins of a context to intercept a staged event. */
+export interface RepeatedInterception {
+  readonly kind: 'scheduled' | 'replacement'
+  readonly event: Buffer
+  /** The key of the `InterceptorFence`. The request fails with AXONIQ-1400 if this node runs other plugins. */
+  readonly key: string
+  /** The plugins whose write hooks must run. */
+  readonly redo: readonly string[]
+  /** Those of them that may have changed the event before. Their read hooks run first. */
+  readonly undo: readonly string[]
+}
+
+/** From this feature version on, staged events have a stamp, and are stored only if they have passed the current plugins. */
+export const STAMP_FEATURE_VERSION = 7
+/** No stored event starts with this byte. */
+const STAMPED = 2
+const HEAD_BYTES = 3
+
+/** Lists the intercepting plugins in order, each as `NAME:DIGEST` of its configuration. It is stored, so every release must agree on it. */
+export function interceptorStamp(plugins: ContextPlugins): string {
+  const digest = (config: object) =>
+    createHash('sha256')
+      .update(JSON.stringify(Object.entries(config).sort()))
+      .digest('hex')
+      .slice(0, 16)
+  return requiredPlugins(plugins)
+    .map(({ name, config }) => `${name}:${digest(config)}`)
+    .join('\n')
+}
+
+/** Returns the stamp for the events of the entry that is being applied. */
+export function currentStamp(context: Pick<StateServices, 'featureVersion' | 'fence'>): string | undefined {
+  return context.featureVersion >= STAMP_FEATURE_VERSION ? context.fence.stamp : undefined
+}
+
+/**
+ * Returns the plugins that a staged event has yet to pass: the first one that is new or reconfigured, and all that follow it, because each
+ * must see what the earlier ones have made of the event.
+ */
+export function pendingPlugins(
+  { stamp = '' }: StagedEvent,
+  context: Pick<StateServices, 'featureVersion' | 'fence'>
+): string[] {
+  const current = currentStamp(context)
+  if (!current || current === stamp) return []
+  const [required, passed] = [current.split('\n'), stamp.split('\n')]
+  const first = required.findIndex(plugin => !passed.includes(plugin))
+  return first < 0 ? [] : required.slice(first).map(nameOf)
+}
+
+/** Passes a staged event through its pending plugins, and returns it in stored form. Rejects like the interception of any write. */
+export async function interceptStaged(
+  store: Pick<ApiServices, 'name' | 'options' | 'featureVersion' | 'fence'>,
+  kind: RepeatedInterception['kind'],
+  staged: StagedEvent
+): Promise<Buffer> {
+  const redo = pendingPlugins(staged, store)
+  if (redo.length === 0) return staged.event
+  const passed = staged.stamp?.split('\n').map(nameOf) ?? redo
+  const undo = redo.filter(name => passed.includes(name))
+  const request = { kind, event: staged.event, key: store.fence.key, redo, undo }
+  const event = await store.options.interceptAgain?.(store.name, request)
+  if (event === undefined) throw pluginsChangedError(store.name)
+  return event
+}
+
+/** Layout: the byte `STAMPED`, `u16 length`, the stamp, and the event. Without a stamp, just the event. Always returns a copy. */
+export function encodeStaged({ event, stamp }: StagedEvent): Buffer {
+  if (stamp === undefined) return Buffer.from(event)
+  const head = Buffer.of(STAMPED, 0, 0)
+  head.writeUInt16BE(Buffer.byteLength(stamp), 1)
+  return Buffer.concat([head, Buffer.from(stamp), event])
+}
+
+export function decodeStaged(value: Buffer): StagedEvent {
+  if (value[0] !== STAMPED) return { event: value }
+  const end = HEAD_BYTES + value.readUInt16BE(1)
+  return { event: value.subarray(end), stamp: value.toString('utf8', HEAD_BYTES, end) }
+}
+
+function nameOf(stamped: string): string {
+  return stamped.slice(0, stamped.lastIndexOf(':'))
+}
