@@ -93,7 +93,15 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   t.has(await runMyelin(['export', ...unverified, '-f', 'courses.jsonl'], root), { exitCode: 0 })
   t.match(readFileSync(join(root, 'courses.jsonl'), 'utf8'), '"tags":[{"key":"course","value":"logic"}]')
 
-  const command = new RunningCommand(root, ...from, '--from-token', 'source-admin-token', ...to, '--follow')
+  const command = new RunningCommand(
+    root,
+    ...from,
+    '--from-token',
+    'source-admin-token',
+    ...to,
+    '--all',
+    '--follow'
+  )
   await command.following()
   await target!.crash()
   await orders.append(classicEvent('a', 1))
@@ -108,7 +116,15 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   t.strictSame(await (await target!.open('default')).views(), await orders.views())
   t.strictSame(await (await target!.open('courses', true)).views(), await courses.views())
 
-  const again = new RunningCommand(root, ...from, '--from-token', 'source-admin-token', ...to, '--follow')
+  const again = new RunningCommand(
+    root,
+    ...from,
+    '--from-token',
+    'source-admin-token',
+    ...to,
+    '--all',
+    '--follow'
+  )
   await again.following()
   await source!.admin('register-context', '-c', 'late')
   t.match(await again.signal('SIGINT'), { exitCode: 1, errors: /new contexts: late. Do not switch over/ })
