@@ -13,6 +13,8 @@ export {
   ContextInfo,
   definePlugin,
   type PerContext,
+  type PluginActivation,
+  PluginActivations,
   PluginState,
   PluginStates
 } from './activation/per-context.js'

@@ -29,7 +29,9 @@ export class ActivationServices implements ActivationDeps {
   readonly readSecret = async (name: string): Promise<string> => {
     const file = join(this.settings.string('myelin.secrets.directory')!, name)
     const content = await readFile(file, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
-      throw new Error(`the secret ${name} cannot be read from ${file} (${code})`)
+      throw new Error(
+        `the secret ${name} cannot be read from ${file} (${code}). Install that file, or configure another secret`
+      )
     })
     // Editors and `echo` add a line break.
     const secret = content.replace(/\r?\n$/, '')

@@ -1,4 +1,5 @@
 import {
+  PluginActivations,
   PluginAdministration,
   PluginHost,
   PluginHostToken,
@@ -47,6 +48,7 @@ export default definePlugin({
       { ...NODE, host: PluginHostToken },
       ({ services, ...others }) => new PluginAdministration({ ...services, ...others })
     ),
+    provide(PluginActivations, PluginHostToken),
     contribute(NodeService, PluginAdministration),
     contribute(
       HttpRoutes,

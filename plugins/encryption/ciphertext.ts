@@ -4,6 +4,9 @@ import type { Field } from './fields.js'
 /** The metadata entry of a stored event that has encrypted fields. Its value is the event's marker. */
 export const MARKER_KEY = 'myelin.encryption'
 
+/** The metadata entry that readers get with an event that has a shredded field. It is never stored. */
+export const SHREDDED_KEY = 'myelin.shredded'
+
 /** The length of a key id: 128 bits in base64url. */
 export const KEY_ID_LENGTH = 22
 
@@ -17,7 +20,8 @@ export interface EncryptedField {
 
 export interface SubjectKey {
   readonly id: string
-  readonly bytes: Buffer
+  /** Undefined if the key has been shredded. */
+  readonly bytes: Buffer | undefined
 }
 
 const ALGORITHM = 'aes-256-gcm'
@@ -50,7 +54,10 @@ export function unseal(key: Buffer, sealed: string, binding: string): Buffer | u
   }
 }
 
-/** Encrypts the fields, and leaves every other byte as it is. The marker is random, so the client's own strings cannot contain it. */
+/**
+ * Encrypts the fields, and leaves every other byte as it is. The marker is random, so the client's own strings cannot contain it. Of a field
+ * whose key is shredded, only the key's id is kept.
+ */
 export function encryptFields(
   text: string,
   fields: readonly Field[],
@@ -59,7 +66,7 @@ export function encryptFields(
   const marker = `enc1:${randomBytes(12).toString('base64url')}`
   const chunks = fields.map(({ start, end, subject }, i) => {
     const { id, bytes } = keyOf(subject)
-    const sealed = seal(bytes, Buffer.from(text.slice(start, end)), marker)
+    const sealed = bytes === undefined ? '' : seal(bytes, Buffer.from(text.slice(start, end)), marker)
     return `${text.slice(fields[i - 1]?.end ?? 0, start)}"${marker}:${id}:${sealed}"`
   })
   return { marker, data: Buffer.from(chunks.join('') + text.slice(fields.at(-1)?.end ?? 0)) }
@@ -84,11 +91,11 @@ export function findEncryptedFields(data: Buffer, marker: string): EncryptedFiel
 export function replaceFields(
   data: Buffer,
   fields: readonly EncryptedField[],
-  decrypt: (field: EncryptedField) => Buffer
+  decrypt: (field: EncryptedField, index: number) => Buffer
 ): Buffer {
   const chunks = fields.flatMap((field, i) => [
     data.subarray(fields[i - 1]?.end ?? 0, field.start),
-    decrypt(field)
+    decrypt(field, i)
   ])
   return Buffer.concat([...chunks, data.subarray(fields.at(-1)?.end ?? 0)])
 }

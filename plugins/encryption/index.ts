@@ -5,25 +5,36 @@ import {
   contribute,
   definePlugin,
   HttpRoutes,
+  lazy,
+  PluginActivations,
   PluginState,
   PluginStates,
   Scheduler,
+  sleep,
   withTimeout
 } from '../../src/plugin-api.js'
 import { encryptionHooks } from './hooks.js'
 import { KeyStore } from './key-store.js'
+import { Replacements } from './replacements.js'
+import { advanceRotation } from './rotation.js'
+import { rotationRoutes } from './rotation-routes.js'
 import { parseRules } from './rules.js'
 import { shredRoute } from './shred-route.js'
 
 const SECRET_LENGTH_MIN = 32
 const HEADER_TIMEOUT_MS = 1000
+const ROTATION_POLL_MS = 1000
 
 /** Encrypts the personal data in events and snapshots with one key per data subject, so that destroying the key erases the data. */
 export default definePlugin({
   name: 'encryption',
   version: '1.0.0',
   kernel: '*',
-  services: [contribute(HttpRoutes, PluginStates, states => ({ routes: [shredRoute(states)] }))],
+  services: [
+    contribute(HttpRoutes, { states: PluginStates, activations: lazy(PluginActivations) }, deps => ({
+      routes: [shredRoute(deps), ...rotationRoutes(deps)]
+    }))
+  ],
   perContext: {
     config: [
       {
@@ -31,7 +42,14 @@ export default definePlugin({
         type: 'string',
         required: true,
         sensitive: true,
-        doc: `The master secret: at least ${SECRET_LENGTH_MIN} random characters. It cannot be changed once a field has been encrypted.`
+        doc: `The master secret: at least ${SECRET_LENGTH_MIN} random characters. To change it, list the old one in former-keys.`
+      },
+      {
+        name: 'former-keys',
+        type: 'list',
+        sensitive: true,
+        needsUpgradedCluster: true,
+        doc: 'The former master secrets that keys are still wrapped with, until "myelin rotate-secret" has finished.'
       },
       {
         name: 'fields',
@@ -40,10 +58,17 @@ export default definePlugin({
         doc: 'The fields to encrypt, each as TYPE:SUBJECT:FIELD, such as Joined:$.id:$.email.'
       },
       {
+        name: 'replacements',
+        type: 'string',
+        default: '',
+        needsUpgradedCluster: true,
+        doc: 'What shredded fields read as instead of null: a JSON object by TYPE:FIELD, such as {"Joined:$.email": "unknown"}.'
+      },
+      {
         name: 'ignore-lost-keys',
         type: 'boolean',
         default: 'false',
-        doc: 'Whether a field whose key is lost, rather than shredded, reads as null. Otherwise the read fails.'
+        doc: 'Whether a field whose key is lost, rather than shredded, reads as null or as its replacement. Otherwise the read fails.'
       }
     ],
     inject: {
@@ -53,7 +78,7 @@ export default definePlugin({
       scheduler: Scheduler,
       clock: Clock
     },
-    validate: config => void parseRules(config.list('fields')),
+    validate: config => void parseFields(config),
     weakens(before, after) {
       const dropped = before.list('fields').filter(field => !after.list('fields').includes(field))
       const losses = dropped.length > 0 ? [`these fields will be stored in clear: ${dropped.join(', ')}`] : []
@@ -62,25 +87,38 @@ export default definePlugin({
       return losses.join('; and ') || undefined
     },
     async intercept({ config, context, state, scheduler, clock }) {
-      const secret = config.string('key')!
-      if (secret.length < SECRET_LENGTH_MIN)
+      if (config.string('key')!.length < SECRET_LENGTH_MIN)
         throw new Error(
           `the master secret has fewer than ${SECRET_LENGTH_MIN} characters. Create one with "openssl rand -base64 32"`
         )
-      const keyStore = new KeyStore(state, secret, context.fail)
+      const keyStore = openKeyStore(config, state, context)
+      context.publish(keyStore.secrets.fingerprints.join(' '))
       // A node with the wrong secret should not serve the context. But one without a replica must not wait for a leader before it routes
       // commands, so this check may be skipped. Each batch repeats it.
       const header = await withTimeout({ clock, timeoutMs: HEADER_TIMEOUT_MS }, () =>
         keyStore.readHeader().catch(() => undefined)
       )
       if (typeof header === 'string') keyStore.unlock(header)
-      const rules = parseRules(config.list('fields'))
       return encryptionHooks({
-        rules,
+        ...parseFields(config),
         keyStore,
         scheduler,
         ignoresLostKeys: config.boolean('ignore-lost-keys')
       })
+    },
+    async lead({ config, context, state, clock }, signal) {
+      const keyStore = openKeyStore(config, state, context)
+      while (!signal.aborted)
+        if (!(await advanceRotation(state, keyStore))) await sleep(clock, ROTATION_POLL_MS, signal)
     }
   }
 })
+
+function parseFields(config: ContextConfig) {
+  const rules = parseRules(config.list('fields'))
+  return { rules, replacements: new Replacements(config.string('replacements') ?? '', rules) }
+}
+
+function openKeyStore(config: ContextConfig, state: PluginState, context: ContextInfo): KeyStore {
+  return new KeyStore(state, config.string('key')!, config.list('former-keys'), context.fail)
+}

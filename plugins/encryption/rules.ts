@@ -19,6 +19,7 @@ export interface Rule {
 const STEP = /\.([^.[\]:*\s]+)|\[\*\]/g
 const PATH = `\\$(?:\\.[^.[\\]:*\\s]+|\\[\\*\\])+`
 const RULE = new RegExp(`^(.+):(aggregate|tag\\.[^:]+|${PATH}):(${PATH})$`)
+const FIELD = new RegExp(`^(.+):(${PATH})$`)
 
 /** Parses the property `fields`, and returns its rules by payload type. Throws if an item is invalid. */
 export function parseRules(items: readonly string[]): Map<string, Rule[]> {
@@ -35,6 +36,12 @@ export function parseRules(items: readonly string[]): Map<string, Rule[]> {
     byType.set(rule.type, [...others, rule])
   }
   return byType
+}
+
+/** Parses `TYPE:FIELD`. Returns undefined if it is invalid. */
+export function parseField(text: string): { type: string; field: string; path: Path } | undefined {
+  const [, type, field = ''] = FIELD.exec(text) ?? []
+  return type === undefined ? undefined : { type, field, path: parsePath(field) }
 }
 
 function parseRule(item: string): Rule {

@@ -51,6 +51,8 @@ export class Activation {
   /** Why the plugin cannot run on this node. */
   failure: string | undefined
   isRunning = false
+  /** What the plugin has passed to `ContextInfo.publish`. */
+  note: string | undefined
   /** Why `lead` has failed, until it has been running for a while. */
   leadFailure: string | undefined
   /** Called if the plugin reports a failure after it has started. */
@@ -118,9 +120,15 @@ export class Activation {
     await perContext.preflight?.(config)
     this.#log = plugin.log.child({ context })
     const logRetry = retryLogger(this.#log, deps.clock)
+    const publish = (note: string) => {
+      this.note = note
+    }
     const injected = plugin.inject([
       { token: ContextConfig, instance: config },
-      { token: ContextInfo, instance: { name: context, versionRange: record.version, fail: this.#fail } },
+      {
+        token: ContextInfo,
+        instance: { name: context, versionRange: record.version, fail: this.#fail, publish }
+      },
       { token: Logger, instance: this.#log },
       ...deps.servicesFor(plugin, {
         context,

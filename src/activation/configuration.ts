@@ -19,7 +19,7 @@ export function checkConfiguration(plugin: ContextPlugin, { config, isActive }: 
   const sensitive = declarations.filter(({ name, sensitive }) => sensitive && Object.hasOwn(config, name))
   // The error does not quote the value, which is probably the secret itself.
   const literals = sensitive
-    .filter(({ name }) => !SECRET_REFERENCE.test(config[name]!))
+    .filter(({ name, type }) => !referencesIn(config[name]!, type).every(one => SECRET_REFERENCE.test(one)))
     .map(
       ({ name }) =>
         `${name} is sensitive: put its value into a file in myelin.secrets.directory on each node, and set it to secret:FILE.`
@@ -48,6 +48,10 @@ export function checkConfiguration(plugin: ContextPlugin, { config, isActive }: 
     )
 }
 
+function referencesIn(value: string, type: string): string[] {
+  return type === 'list' ? value.split(',').map(item => item.trim()) : [value]
+}
+
 function requireSynchronous(result: unknown): void {
   if (!(result instanceof Promise)) return
   // An unhandled rejection would end the process.
@@ -64,12 +68,19 @@ export async function resolveConfiguration(
 ): Promise<ContextConfig> {
   checkConfiguration(plugin, record)
   const values = { ...record.config }
-  for (const { name, sensitive } of perContextOf(plugin).config ?? []) {
+  const lists = new Map<string, string[]>()
+  for (const { name, type, sensitive } of perContextOf(plugin).config ?? []) {
     if (!sensitive || !Object.hasOwn(values, name)) continue
-    values[name] = await readSecret(SECRET_REFERENCE.exec(values[name]!)![1]!)
-    secrets.push(values[name])
+    const names = referencesIn(values[name]!, type).map(one => SECRET_REFERENCE.exec(one)![1]!)
+    const contents = await Promise.all(names.map(one => readSecret(one)))
+    secrets.push(...contents)
+    if (type === 'list') lists.set(name, contents)
+    else values[name] = contents[0]!
   }
-  return plugin.configure(values).settings
+  const { settings } = plugin.configure(values)
+  // A secret may contain commas, so a list of secrets cannot be parsed from a text.
+  const parseList = settings.list.bind(settings)
+  return Object.assign(settings, { list: (name: string) => lists.get(name) ?? parseList(name) })
 }
 
 /** Returns an error without the secrets. It is a copy with only the name, code, message and stack, because any other member may hold one. */

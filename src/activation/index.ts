@@ -1,7 +1,7 @@
 export { type ActivationDeps, type ActivationScope, matchesVersion } from './activation.js'
 export { perContextOf } from './configuration.js'
 export { ContextCalls } from './context-calls.js'
-export { PluginState, PluginStates } from './per-context.js'
+export { PluginActivations, PluginState, PluginStates } from './per-context.js'
 export { PluginAdministration, type PluginTarget } from './plugin-administration.js'
 export { pluginHealth } from './plugin-health.js'
 export { PluginHost, PluginHostToken } from './plugin-host.js'

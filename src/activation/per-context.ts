@@ -12,8 +12,14 @@ import type { Hooks, Role } from '../wire/index.js'
 
 /** The part of a plugin that an operator activates and configures for each context. It needs `intercept`, `lead` or both. */
 export interface PerContext<Injected extends Dependency = Dependency> {
-  /** The properties of an activation. A `sensitive` one must be set to `secret:NAME`, and is read from a file on each node. */
-  readonly config?: readonly (PropertyDeclaration & { readonly required?: boolean })[]
+  /**
+   * The properties of an activation. A `sensitive` one must be set to `secret:NAME`, or to a list of those, and is read from files on each
+   * node. One with `needsUpgradedCluster` cannot be set while a node may still run Myelin 0.4.
+   */
+  readonly config?: readonly (PropertyDeclaration & {
+    readonly required?: boolean
+    readonly needsUpgradedCluster?: boolean
+  })[]
   /** What the activation's `Client` may do in its context. */
   readonly roles?: readonly Role[]
   /** What `intercept` and `lead` receive. Besides the usual dependencies, it can have the services of the activation. */
@@ -69,6 +75,8 @@ export interface ContextInfo {
   readonly versionRange: string
   /** Reports that the plugin cannot run on this node after all. The node then acts as if it had failed to start, and tries again. */
   fail(error: unknown): void
+  /** Sets a short text about this activation, which every node can read from `PluginActivations`. It must not reveal a secret. */
+  publish(note: string): void
 }
 
 export const ContextInfo = perContextToken<ContextInfo>('ContextInfo@1')
@@ -84,21 +92,34 @@ export interface PluginState {
    * `linearizable`, it reflects every write that was acknowledged before the call, at the cost of a round trip to a quorum.
    */
   get(keys: readonly string[], options?: { readonly linearizable?: boolean }): Promise<(string | undefined)[]>
-  /** Atomically sets the keys that have no value yet, and returns the value that each key then has. */
-  putIfAbsent(entries: ReadonlyMap<string, string>): Promise<Map<string, string>>
+  /** Returns the next 100 entries after the key `after`, or the first ones, ordered by their keys' bytes. It is linearizable. */
+  list(after?: string): Promise<Map<string, string>>
+  /**
+   * Atomically sets the keys that have no value yet, and returns the value that each key then has. If the condition fails, it changes nothing
+   * and returns an empty map. The condition is checked only once no member of the context runs Myelin 0.4.
+   */
+  putIfAbsent(entries: ReadonlyMap<string, string>, options?: WriteCondition): Promise<Map<string, string>>
   /**
    * Atomically sets the keys. An undefined value deletes its key. If that makes stored events unreadable, pass the caller's name as
-   * `erasedBy`, and call `purge` afterwards. The change is then listed by `myelin erasures`.
+   * `erasedBy`, and call `purge` afterwards. The change is then listed by `myelin erasures`. If it completes the rotation of
+   * a secret instead, also pass the number of `rotatedKeys`. Returns false if the condition fails, and then changes nothing. A condition is
+   * refused with AXONIQ-2311 while a node may still run Myelin 0.4.
    */
   put(
     entries: ReadonlyMap<string, string | undefined>,
-    options?: { readonly erasedBy?: string }
-  ): Promise<void>
+    options?: WriteCondition & { readonly erasedBy?: string; readonly rotatedKeys?: number }
+  ): Promise<boolean>
   /**
    * Erases overwritten and deleted values from the disks of all replicas, by compacting the context. Resolves with the members that have not
    * finished after `timeoutMs`; they continue in the background. Backups are not changed.
    */
   purge(timeoutMs: number): Promise<{ readonly node: string; readonly reason: string }[]>
+}
+
+/** Makes a write to a `PluginState` conditional. */
+interface WriteCondition {
+  /** The values that keys must have when the write is applied. Undefined expects a key to be absent. */
+  readonly expected?: ReadonlyMap<string, string | undefined>
 }
 
 export const PluginState = perContextToken<PluginState>('PluginState@1')
@@ -109,3 +130,23 @@ export interface PluginStates {
 }
 
 export const PluginStates = token<PluginStates>('activation/PluginStates@1')
+
+/** A plugin in one context, as the context's members have last reported it. */
+export interface PluginActivation {
+  readonly context: string
+  readonly isActive: boolean
+  /** `problem` says why a member does not run the current configuration. Otherwise `note` is what it has passed to `ContextInfo.publish`. */
+  readonly members: readonly {
+    readonly node: string
+    readonly note?: string | undefined
+    readonly problem?: string
+  }[]
+}
+
+/** Shows a plugin's activations on all nodes, for example to a route. A plugin with `perContext` must inject it with `lazy`. */
+export interface PluginActivations {
+  /** Lists every context that has ever had a plugin, because the state outlives a registration. */
+  of(plugin: string): PluginActivation[]
+}
+
+export const PluginActivations = token<PluginActivations>('activation/PluginActivations@1')

@@ -75,10 +75,14 @@ export class PluginAdministration implements NodeService {
   }
 
   /** Sets some properties, and resets those that are null. Registers the plugin if necessary, but does not activate it. */
-  configure(
+  async configure(
     target: PluginTarget,
     properties: Readonly<Record<string, string | null>>
   ): Promise<PluginChangeResult> {
+    const plugin = this.deps.plugins.find(({ manifest }) => manifest.name === target.name)
+    for (const { name, needsUpgradedCluster } of (plugin && perContextOf(plugin).config) ?? [])
+      if (needsUpgradedCluster && properties[name])
+        await this.#calls.requireUpgradedCluster(`The property ${name}`)
     return this.#register(target, record => {
       const merged = Object.entries({ ...record.config, ...properties })
       return {

@@ -10,6 +10,7 @@ import { type Timer, token } from '../kernel/index.js'
 import { unknownContextError } from '../wire/grpc/index.js'
 import { ALL_RIGHTS } from '../wire/index.js'
 import { ContextActivations, type ContextActivationsDeps } from './context-activations.js'
+import type { PluginActivation, PluginActivations } from './per-context.js'
 
 export interface PluginHostDeps extends Omit<ContextActivationsDeps, 'node' | 'changed'> {
   readonly cluster: Cluster
@@ -24,7 +25,7 @@ const POLL_MS = 1000
  * change them and which every node has, and in the context's own log, which orders them with its events. The leader copies the newer
  * revision over the older one, and every node runs the newest one that it knows.
  */
-export class PluginHost {
+export class PluginHost implements PluginActivations {
   /** By name. Only the contexts that have ever had a plugin. */
   readonly #contexts = new Map<string, ContextActivations>()
   /** The contexts for which this node, as their leader, is waiting for a change. */
@@ -85,6 +86,25 @@ export class PluginHost {
   /** Returns the newest revision of a context's plugins that this node knows. */
   pluginsOf({ name }: ContextRecord): ContextPlugins {
     return this.#contexts.get(name)?.plugins ?? NO_PLUGINS
+  }
+
+  of(plugin: string): PluginActivation[] {
+    const { metadata, reports } = this.deps.cluster.view
+    return [...this.#contexts.values()].flatMap(({ name: context, contextId, plugins }) => {
+      const record = metadata().findById(contextId)
+      if (record === undefined) return []
+      const isActive = plugins.records.some(one => one.name === plugin && one.isActive)
+      const describe = ({ node }: { node: string }) => {
+        const report = reports.plugins.contextOn(node, contextId)
+        if (!isActive) return { node, problem: 'the plugin is not active' }
+        if (report === undefined || report.running < plugins.revision)
+          return { node, problem: 'it is not connected, or is still starting the plugin' }
+        const failure = report.failing.find(one => one.plugin === plugin && one.isBlocking)
+        if (failure !== undefined) return { node, problem: failure.reason }
+        return { node, note: report.notes?.find(one => one.plugin === plugin)?.note }
+      }
+      return { context, isActive, members: metadata().membersOf(record).map(describe) }
+    })
   }
 
   #followMetadata(): void {
@@ -157,7 +177,10 @@ export class PluginHost {
         return reason === undefined
           ? []
           : { plugin: name, reason, isBlocking: intercepts && failure !== undefined }
-      })
+      }),
+      notes: current.flatMap(({ record: { name }, note }) =>
+        note === undefined ? [] : { plugin: name, note }
+      )
     }
   }
 

@@ -13,6 +13,10 @@ const GET = defineRpc<Request<{ plugin: string; keys: readonly string[]; lineari
   '/myelin.Plugins/Get',
   OPTIONS
 )
+const LIST = defineRpc<Request<{ plugin: string; after: string | undefined }>, [string, string][]>(
+  '/myelin.Plugins/List',
+  OPTIONS
+)
 const CHANGE = defineRpc<Request<ValueChange>, Values>('/myelin.Plugins/Change', OPTIONS)
 /** Responds with the number of the compaction. */
 const COMPACT = defineRpc<Request, number>('/myelin.Plugins/Compact', OPTIONS)
@@ -22,6 +26,7 @@ const PROGRESS = defineRpc<Request<{ compaction: number }>, string | undefined>(
 const KEY_BYTES_MAX = 1024
 const VALUE_BYTES_MAX = 64 * 1024
 const CHANGE_BYTES_MAX = 1024 * 1024
+const PAGE_ENTRIES = 100
 const POLL_MS = 100
 
 /** Implements `PluginState` on any node. Writes go to the context's leader, and so do the reads of a node without a replica. */
@@ -39,6 +44,10 @@ export class ReplicatedStates implements PluginStates, NodeService {
       this.#calls.serve(GET, async ({ context, plugin, keys, linearizable }) => {
         if (linearizable) await store(context).caughtUp()
         return store(context).feature(pluginFeature).get(plugin, keys)
+      }),
+      this.#calls.serve(LIST, async ({ context, plugin, after }) => {
+        await store(context).caughtUp()
+        return store(context).feature(pluginFeature).list(plugin, after, PAGE_ENTRIES)
       }),
       this.#calls.serve(CHANGE, ({ context, ...change }) =>
         store(context).feature(pluginFeature).change(change)
@@ -59,13 +68,13 @@ export class ReplicatedStates implements PluginStates, NodeService {
     const change = async (
       entries: ReadonlyMap<string, string | undefined>,
       ifAbsent: boolean,
-      erasedBy?: string
+      { expected, erasedBy, rotatedKeys }: Parameters<PluginState['put']>[1] = {}
     ) => {
-      checkEntries(entries)
-      const listed = [...entries].map(([key, value]) => [key, value ?? null] as const)
-      return listed.length === 0
-        ? []
-        : this.#calls.writeOnLeader(CHANGE, { context, plugin, entries: listed, ifAbsent, erasedBy })
+      const request = { context, plugin, entries: encodeEntries(entries), ifAbsent, erasedBy, rotatedKeys }
+      if (entries.size === 0) return []
+      if (expected !== undefined && !ifAbsent)
+        await this.#calls.requireUpgradedCluster(`This feature of the plugin ${plugin}`)
+      return this.#calls.writeOnLeader(CHANGE, { ...request, expected: expected && encodeEntries(expected) })
     }
     return {
       get: async (keys, { linearizable = false } = {}) => {
@@ -77,11 +86,12 @@ export class ReplicatedStates implements PluginStates, NodeService {
           : this.#calls.callLeader(GET, request))
         return values.map(value => value ?? undefined)
       },
-      putIfAbsent: async entries => {
+      list: async after => new Map(await this.#calls.callLeader(LIST, { context, plugin, after })),
+      putIfAbsent: async (entries, options) => {
         const keys = [...entries.keys()]
-        return new Map((await change(entries, true)).map((value, i) => [keys[i]!, value!]))
+        return new Map((await change(entries, true, options)).map((value, i) => [keys[i]!, value!]))
       },
-      put: async (entries, { erasedBy } = {}) => void (await change(entries, false, erasedBy)),
+      put: async (entries, options) => (await change(entries, false, options)).length === entries.size,
       purge: timeoutMs => this.#purge(context, timeoutMs)
     }
   }
@@ -105,8 +115,8 @@ export class ReplicatedStates implements PluginStates, NodeService {
   }
 }
 
-/** A lone surrogate is rejected because it has no UTF-8 encoding: two such keys would be stored as one. */
-function checkEntries(entries: ReadonlyMap<string, string | undefined>): void {
+/** Validates entries, and lists them. A lone surrogate is rejected because it has no UTF-8 encoding: two such keys would be stored as one. */
+function encodeEntries(entries: ReadonlyMap<string, string | undefined>): ValueChange['entries'] {
   let totalBytes = 0
   for (const [key, value = ''] of entries) {
     if (typeof key !== 'string' || typeof value !== 'string' || /\p{Surrogate}/u.test(`${key} ${value}`))
@@ -118,4 +128,5 @@ function checkEntries(entries: ReadonlyMap<string, string | undefined>): void {
         `A plugin may store keys of ${KEY_BYTES_MAX} bytes and values of ${VALUE_BYTES_MAX} bytes, and ${CHANGE_BYTES_MAX} bytes in one write`
       )
   }
+  return [...entries].map(([key, value]) => [key, value ?? null])
 }

@@ -18,13 +18,19 @@ export type MemberErasure = Infer<typeof MemberErasure>
 const ErasureStatus = Type.Object({
   number: Type.Int64({ description: "Counts the context's erasures, from 1", examples: [1] }),
   id: Type.String({ description: 'Unique, even after a restore. For a transformation, this is its ID.' }),
-  kind: Type.StringEnum(['erase', 'shred', 'transformation'], {
-    description: '`myelin erase`, `myelin shred`, or any other transformation'
+  kind: Type.StringEnum(['erase', 'shred', 'rotation', 'transformation'], {
+    description: '`myelin erase`, `myelin shred`, `myelin rotate-secret`, or any other transformation'
   }),
   atMs: EpochMs,
   requester: Type.String({ description: 'The user or application that requested it' }),
-  events: Type.Optional(Type.Int64({ description: 'The number of changed events. Absent for a shred.' })),
-  subjects: Type.Optional(Type.Int64({ description: 'The number of destroyed keys. Only for a shred.' })),
+  events: Type.Optional(
+    Type.Int64({ description: 'The number of changed events. Absent for a shred or a rotation.' })
+  ),
+  subjects: Type.Optional(
+    Type.Int64({
+      description: 'The number of keys that a shred has destroyed, or that a rotation has rewrapped'
+    })
+  ),
   isComplete: Type.Boolean({ description: 'Whether `oldContent` is `erased` on every member' }),
   members: Type.Array(MemberErasure, {
     description:

@@ -185,7 +185,7 @@ function statusOf(erasure: Erasure, reports: readonly MemberReport[]): ErasureSt
   const { number, id, kind, atMs, requester, count } = erasure
   const members = reports.map(report => memberStatusOf(erasure, report))
   const isComplete = members.every(({ oldContent }) => oldContent === 'erased')
-  const size = kind === 'shred' ? { subjects: count } : { events: count }
+  const size = kind === 'shred' || kind === 'rotation' ? { subjects: count } : { events: count }
   return { number, id, kind, atMs, requester, ...size, isComplete, members }
 }
 

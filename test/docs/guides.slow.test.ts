@@ -23,16 +23,20 @@ for (const guide of [
   t.test(`the commands in ${guide} work as shown`, options, async t => {
     const directory = testDirectory(t)
     let httpPort = 0
-    const page = new Walkthrough(`how-to/${guide}`, {
-      directory,
-      localise: text => text.replaceAll('8024', `${httpPort}`),
-      env: { REPO: repository }
-    })
+    const open = (name: string) =>
+      new Walkthrough(`how-to/${name}`, {
+        directory,
+        localise: text => text.replaceAll('8024', `${httpPort}`),
+        env: { REPO: repository }
+      })
+    const page = open(guide)
     await page.runUntil('myelin start')
     const server = await ServerProcess.start({ directory, standalone: false })
     t.teardown(() => server.stop())
     httpPort = server.httpPort
     await t.resolves(page.finish())
+    // This guide continues where the other ends.
+    if (guide === 'encrypt-personal-data.md') await t.resolves(open('rotate-the-master-secret.md').finish())
   })
 }
 

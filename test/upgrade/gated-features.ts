@@ -108,6 +108,31 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     accepted: /"success":true/,
     refused: /Nothing was changed.*updateAdminContext.*upgrade .*node-3/
   },
+  ...['former-keys=secret:master', 'replacements={}'].map(property => ({
+    name: `the property ${property} of encryption`,
+    since: '0.5.0',
+    async attempt(server: ServerProcess, round: string) {
+      const context = `${property.split('=')[0]}-${round}`
+      await createContext(server, context)
+      const command = ['configure-plugin', '-p', 'encryption', '-c', context, '-prop', property]
+      const { exitCode, errors } = await runInProcess([...command, '-S', server.url])
+      return exitCode === 0 ? 'configured' : errors
+    },
+    accepted: /^configured$/,
+    refused: /The property .* older version.*Nothing was changed/
+  })),
+  {
+    name: 'shredding in advance',
+    since: '0.5.0',
+    attempt: server =>
+      rest(server, 'POST', '/v1/encryption/shred?context=personal', {
+        subjects: ['late'],
+        inAdvance: true,
+        waitSeconds: 0
+      }),
+    accepted: /shredded-in-advance|already-shredded/,
+    refused: /older version.*Nothing was changed/
+  },
   {
     name: 'masking tagged events',
     since: '0.5.0',

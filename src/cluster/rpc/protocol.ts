@@ -310,6 +310,8 @@ export interface ContextPluginReport {
     readonly reason: string
     readonly isBlocking: boolean
   }[]
+  /** What the running plugins say about themselves. Release 0.4 sends none. */
+  readonly notes?: readonly { readonly plugin: string; readonly note: string }[]
 }
 
 /** A split brain: two clusters that both claim the same node. */

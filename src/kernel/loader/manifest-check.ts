@@ -56,8 +56,8 @@ const OPTIONAL: Checks = {
 const PER_CONTEXT: Checks = {
   config: value =>
     declarations(value) ??
-    ((value as PropertyDeclaration[]).some(one => one.sensitive && one.type !== 'string')
-      ? 'may have only sensitive properties of type string'
+    ((value as PropertyDeclaration[]).some(one => one.sensitive && !['string', 'list'].includes(one.type))
+      ? 'may have only sensitive properties of type string or list'
       : undefined),
   roles: arrayOf('role names', item => typeof item === 'string'),
   inject: dependency,
@@ -86,7 +86,8 @@ const DECLARATION_OPTIONS: Checks = {
       ? undefined
       : 'must be a string, a number or a boolean. Write a list as a string with commas',
   sensitive: flag,
-  required: flag
+  required: flag,
+  needsUpgradedCluster: flag
 }
 
 /** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */

@@ -52,6 +52,8 @@ ADMIN POST /v1/plugins/configuration {"name":"webhook","context":"orders","prope
 ADMIN DELETE /v1/plugins?name=webhook&version=1.0.0
 TRANSFORM_ADMIN POST /v1/encryption/shred?context=orders {"subjects":["customer-7"]}
 TRANSFORM|TRANSFORM_ADMIN|VIEW_CONFIGURATION|ADMIN GET /v1/erasures?context=orders
+ADMIN GET /v1/encryption/rotation?context=orders
+ADMIN POST /v1/encryption/rotation?context=orders => 400
 ANY GET /v1/roles/user
 ANY GET /v1/roles/application
 ANY GET /v1/replicationgroups/roles

@@ -19,6 +19,10 @@ const FIELDS = [
   ...['Customer:aggregate:$.email', 'Customer:aggregate:$.address'].map(rule => `${MAIN}$${rule}`),
   'Joined:aggregate:$.email'
 ]
+/** The application cannot load a `Registered` without an address. */
+const REPLACEMENTS = Object.fromEntries(
+  ['Registered', 'Customer'].map(type => [`${MAIN}$${type}:$.address`, { city: 'Nowhere, really' }])
+)
 const ADA = 'ada@plaintext.example'
 const BOB = 'bob@plaintext.example'
 const CITY = 'Plaintextville'
@@ -58,7 +62,8 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     'encryption',
     '-prop',
     'key=secret:master',
-    `fields=${FIELDS}`
+    `fields=${FIELDS}`,
+    `replacements=${JSON.stringify(REPLACEMENTS)}`
   )
   await run('node-1', 'activate-plugin', '-p', 'encryption')
 
@@ -137,23 +142,27 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     for (const node of NODES) t.not(filesWithKey(directoryOf(node), bobKey).length, 0, 'other keys remain')
   })
 
-  await t.test('the fields read as null on every node, and the application continues', async t => {
-    for (const node of [...NODES, 'gateway']) {
-      t.strictSame(new Set(await read(node, 'ada')), new Set([null]), node)
-      t.strictSame(new Set(await read(node, 'ada', 'snapshots')), new Set([null]))
-      t.strictSame(await read(node, 'bob'), [BOB])
+  await t.test(
+    'the fields read as null or as their replacements on every node, and the application continues',
+    async t => {
+      for (const node of [...NODES, 'gateway']) {
+        t.strictSame(new Set(await read(node, 'ada')), new Set([null]), node)
+        t.strictSame(new Set(await read(node, 'ada', 'snapshots')), new Set([null]))
+        t.strictSame(await read(node, 'bob'), [BOB])
+      }
+      const snapshots = (await read('node-1', 'ada', 'snapshots')).length
+      const replaced = 'Address[city=Nowhere, really]'
+      const second = startApplication()
+      await second.expect(`projected ada: null ${replaced}`)
+      await second.expect(`projected bob: ${BOB} ${address}`)
+      for (const visit of [4, 5, 6]) await second.send('visit ada', `visit ${visit} of ada: null ${replaced}`)
+      await until(
+        'there is a new snapshot',
+        async () => (await read('node-1', 'ada', 'snapshots')).length > snapshots
+      )
+      await second.end()
     }
-    const snapshots = (await read('node-1', 'ada', 'snapshots')).length
-    const second = startApplication()
-    await second.expect('projected ada: null null')
-    await second.expect(`projected bob: ${BOB} ${address}`)
-    for (const visit of [4, 5, 6]) await second.send('visit ada', `visit ${visit} of ada: null null`)
-    await until(
-      'there is a new snapshot',
-      async () => (await read('node-1', 'ada', 'snapshots')).length > snapshots
-    )
-    await second.end()
-  })
+  )
 
   await t.test('an earlier backup brings the data back, until the shredding is repeated', async t => {
     await run('node-2', 'backup', 'create', 'after')

@@ -6,9 +6,9 @@ export const MASTER = 'jJ3vT0mQ8r5xWc1yLh7uBn4sEa9dKf2gZp6oVi+XtAM='
 export const OTHER_MASTER = 'Qw8eRt2yUi6oPa1sDf5gHj9kLz3xCv7bNm0+/4qWeRs='
 
 /** Installs the master secret in a node's directory, and returns the directory. */
-export function withSecret(directory: string, secret = MASTER): string {
+export function withSecret(directory: string, secret = MASTER, name = 'master'): string {
   mkdirSync(join(directory, 'secrets'), { recursive: true })
-  writeFileSync(join(directory, 'secrets', 'master'), `${secret}\n`)
+  writeFileSync(join(directory, 'secrets', name), `${secret}\n`)
   return directory
 }
 

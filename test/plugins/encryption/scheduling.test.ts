@@ -1,6 +1,7 @@
 import t from 'tap'
 import { encryptionHooks } from '../../../plugins/encryption/hooks.js'
 import { KeyStore } from '../../../plugins/encryption/key-store.js'
+import { Replacements } from '../../../plugins/encryption/replacements.js'
 import { parseRules } from '../../../plugins/encryption/rules.js'
 import type { InterceptedEvent, PluginState, RequestScope } from '../../../src/plugin-api.js'
 import { manualScheduler } from '../../support/scheduler.js'
@@ -26,6 +27,7 @@ for (const hasAccessControl of [true, false])
     } as unknown as PluginState
     const hooks = encryptionHooks({
       rules: parseRules(['Joined:$.id:$.email']),
+      replacements: new Replacements('', new Map()),
       keyStore: new KeyStore(state, MASTER),
       ignoresLostKeys: false,
       scheduler

@@ -8,7 +8,12 @@ import { Time } from '../components/time.js'
 import { formatCount, formatNames, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, navigate, route } from '../route.js'
 
-const KINDS = { erase: 'Erase', shred: 'Shred', transformation: 'Transformation' }
+const KINDS = {
+  erase: 'Erase',
+  shred: 'Shred',
+  rotation: 'Secret rotation',
+  transformation: 'Transformation'
+}
 const COPY_KINDS = {
   backup: 'Backup',
   preserved: 'Preserved store',

@@ -17,6 +17,7 @@ import { purgeEvents } from './purge-events.js'
 import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
 import { groupCommands } from './replication-groups.js'
+import { rotateSecret } from './rotate-secret.js'
 import { repair, scrub } from './scrub.js'
 import { shred } from './shred.js'
 import { streams } from './streams.js'
@@ -45,7 +46,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Events: [events, append, importCommand, exportCommand, streams, erase, erasures, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: userCommands,
-  Plugins: [...pluginCommands, shred],
+  Plugins: [...pluginCommands, shred, rotateSecret],
   Metrics: [metrics]
 }
 

@@ -79,6 +79,12 @@ export async function describeRecord(server: AdminClient, context: string, id?: 
   ]
 }
 
+/** Returns a line for each backup and detached replica that predates an erasure, and for each node that may have more. */
+export function describeOlderCopies(erasure: ErasureStatus, list: ErasureList): string[] {
+  const older = olderThan(erasure, list).filter(({ kind }) => kind !== 'context')
+  return [...older.map(copy => `${nameOf(copy)} on ${copy.nodes.join(', ')}`), ...describeUnchecked(list)]
+}
+
 async function compact(server: AdminClient, context: string): Promise<void> {
   const { rpcs } = await import('../../../client/index.js')
   const client = await server.connect(context)

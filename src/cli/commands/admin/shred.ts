@@ -7,12 +7,14 @@ import { confirmName, YES_OPTION } from './prompts.js'
 interface ShredResult {
   readonly outcomes: readonly (keyof typeof OUTCOMES)[]
   readonly unfinished: readonly { readonly node: string; readonly reason: string }[]
+  readonly isInactive?: boolean
 }
 
 const OUTCOMES = {
   shredded: 'shredded',
   'already-shredded': 'already shredded',
-  unknown: 'has no key, so nothing was shredded. Check the spelling and the context'
+  'shredded-in-advance': 'had no key, and was shredded in advance',
+  unknown: 'has no key, so nothing was shredded. Check the spelling and the context, or pass --in-advance'
 }
 const EXIT_CODES = { unknown: 3, unfinished: 4 }
 
@@ -24,11 +26,15 @@ export const shred: AdminCommand = {
   operands: { usage: '<subjects...>', description: 'the data subjects, at most 1000' },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
+    {
+      flags: '--in-advance',
+      description: 'also shred subjects that have no key yet, so that their later events are refused'
+    },
     { flags: '--wait <seconds>', description: 'how long to wait for the members, at most 60 (default: 30)' },
     YES_OPTION
   ],
   example: 'shred -c orders customer-7 customer-12',
-  async run(args, client) {
+  async run(args, client, warn) {
     const subjects = [...new Set(args.operands)]
     const context = args.text('context') ?? 'default'
     const wait = args.text('wait')
@@ -38,11 +44,22 @@ export const shred: AdminCommand = {
       context,
       `This permanently erases the encrypted fields of ${formatList(subjects)} in context ${context}.`
     )
-    const body = { subjects, ...(wait !== undefined && { waitSeconds: Number(wait) }) }
+    const inAdvance = args.has('in-advance')
+    const body = {
+      subjects,
+      ...(inAdvance && { inAdvance }),
+      ...(wait !== undefined && { waitSeconds: Number(wait) })
+    }
     const response = await client
       .change('POST', `/v1/encryption/shred?${new URLSearchParams({ context })}`, body)
       .catch(explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"'))
-    const { outcomes, unfinished } = JSON.parse(response) as ShredResult
+    const { outcomes, unfinished, isInactive } = JSON.parse(response) as ShredResult
+    if (inAdvance && outcomes.includes('unknown'))
+      throw new Error(
+        'The node runs an older version of Myelin, which shreds only subjects that have a key. Upgrade all nodes, and repeat the command'
+      )
+    if (isInactive)
+      warn(`Until the plugin encryption is active in context ${context}, new events are stored unencrypted`)
     const lines = [
       ...subjects.map((subject, i) => `${subject}: ${OUTCOMES[outcomes[i]!]}`),
       ...unfinished.map(({ node, reason }) => `${node} has not yet erased the keys from its disks: ${reason}`)

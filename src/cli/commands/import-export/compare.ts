@@ -1,9 +1,12 @@
+import { READ, wrapMessage } from '../../../wire/index.js'
 import { counted, formatCount } from '../../progress.js'
 import { describeEvent } from './cut.js'
 import { classicView, EventCursor, type EventLog, type LogEvent, type TokenRange } from './event-log.js'
 import { formatLine } from './format-line.js'
 
 const LISTED_EVENTS_MAX = 20
+/** The metadata entry that the plugin `encryption` adds for readers, and never stores. */
+const SHREDDED_KEY = 'myelin.shredded'
 
 export interface Pair {
   readonly source: LogEvent
@@ -97,5 +100,13 @@ function asClassic(event: LogEvent): LogEvent {
 }
 
 function contentOf(event: LogEvent): string {
-  return formatLine({ ...event, tags: undefined })
+  return formatLine({ ...event, bytes: withoutShreddedFlag(event.bytes, event.api), tags: undefined })
+}
+
+/** Returns an event or snapshot without the flag, which a copy has only if the subject is shredded in its context too. */
+export function withoutShreddedFlag(bytes: Buffer, api: LogEvent['api']): Buffer {
+  if (!bytes.includes(SHREDDED_KEY)) return bytes
+  const { message } = api === 'aggregate' ? READ.event(bytes) : READ.taggedEvent(wrapMessage(1, bytes))
+  message!.setMetaData(SHREDDED_KEY, undefined)
+  return message!.bytes
 }

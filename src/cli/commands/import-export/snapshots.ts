@@ -3,6 +3,7 @@ import { rpcs } from '../../../client/index.js'
 import { GetAggregateSnapshotsRequest } from '../../../wire/generated/event.js'
 import { encodeMessage, readPayloadType, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import type { Progress } from '../../progress.js'
+import { withoutShreddedFlag } from './compare.js'
 import { type Connection, forEachConcurrently, isRefusal } from './connection.js'
 import { printable } from './cut.js'
 import type { TokenRange } from './event-log.js'
@@ -153,5 +154,7 @@ async function digests(connection: Connection, id: string): Promise<Map<number, 
 }
 
 function digestOf(snapshot: Buffer): string {
-  return createHash('sha256').update(withSnapshotFlag(snapshot)).digest('base64')
+  return createHash('sha256')
+    .update(withSnapshotFlag(withoutShreddedFlag(snapshot, 'aggregate')))
+    .digest('base64')
 }

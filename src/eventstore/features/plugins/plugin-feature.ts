@@ -1,9 +1,11 @@
+import { Mutex } from '../../../kernel/index.js'
 import { decodeEntryHeader, encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
 import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
 import {
+  CONDITION_FEATURE_VERSION,
   PluginEntry,
   PluginFeatureState,
   PluginKeyKind,
@@ -18,6 +20,9 @@ const PLUGIN_FEATURE_VERSION = 5
 
 /** Replicates which plugins a context has, and the values that they store. `src/activation` runs them. */
 export class PluginApi {
+  /** Makes erasures and conditional overwrites take turns. Each has a caller that is waiting for it, which bounds the queue. */
+  readonly #overwrites = new Mutex()
+
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<PluginFeatureState>
@@ -51,9 +56,31 @@ export class PluginApi {
     return this.state.read(state => state.hasValues(plugin))
   }
 
-  /** Changes values, and returns those that the keys then have. The keys must be distinct. Requires the leader. */
+  /** Returns up to `limit` entries whose keys follow `after`, from this replica and without a read barrier. */
+  list(plugin: string, after: string | undefined, limit: number): Promise<[string, string][]> {
+    return this.state.read(state => state.list(plugin, after, limit))
+  }
+
+  /**
+   * Changes values, and returns those that the keys then have, or none if the condition does not hold. The keys must be distinct. Requires
+   * the leader.
+   */
   async change(change: ValueChange): Promise<(string | null)[]> {
     await this.requireSupport()
+    if (change.ifAbsent || (change.expected ?? change.erasedBy) === undefined) return this.#propose(change)
+    if (change.expected === undefined) return this.#overwrites.run(() => this.#propose(change))
+    await this.store.requireFeatureVersion(
+      CONDITION_FEATURE_VERSION,
+      "Conditional writes to a plugin's state"
+    )
+    return this.#overwrites.run(async () => {
+      // Even an entry whose condition fails stays in the journal, where it would bring back a value that has just been erased and purged.
+      await this.store.caughtUp()
+      return (await this.state.read(state => state.holds(change))) ? this.#propose(change) : []
+    })
+  }
+
+  async #propose(change: ValueChange): Promise<(string | null)[]> {
     // Overwriting a value must be possible at the quota, because it may erase personal data.
     const rule = change.ifAbsent ? 'limited' : 'headroom'
     const body =
@@ -73,7 +100,7 @@ export const pluginFeature = defineFeature({
   keyKinds: PluginKeyKind,
   // Compacting these keys is what erases an overwritten encryption key.
   eventKeyKinds: [PluginKeyKind.value],
-  featureVersion: PLUGIN_FEATURE_VERSION,
+  featureVersion: CONDITION_FEATURE_VERSION,
   open: (context, saved: SavedPlugins | undefined, deps: PluginStateDeps) =>
     new PluginFeatureState(context, saved, deps),
   serve: (store, state) => new PluginApi(store, state),

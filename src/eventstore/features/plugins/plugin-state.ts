@@ -6,6 +6,9 @@ import { type ContextPlugins, interceptorKey, NO_PLUGINS, nextEpoch } from '../.
 import { interceptorStamp } from '../../core/staged-events.js'
 import { bucketForAggregate } from '../../core/state/keys.js'
 
+/** The feature version that introduced conditional changes. */
+export const CONDITION_FEATURE_VERSION = 7
+
 /** The log entry kinds of the plugin feature. */
 export const PluginEntry = {
   /** Body: `ContextPlugins` as JSON. */
@@ -27,13 +30,17 @@ export interface ValueChange {
   readonly erasedBy?: string | undefined
   /** The id of that erasure, which the leader chooses. One of release 0.4 does not, but then no record is written. */
   readonly erasureId?: string
+  /** Set if that erasure completes the rotation of a secret, to the number of keys that were rewrapped. */
+  readonly rotatedKeys?: number | undefined
+  /** If set, nothing is changed unless these keys have these values. Null expects a key to be absent. */
+  readonly expected?: readonly (readonly [key: string, value: string | null])[] | undefined
 }
 
 export interface PluginStateDeps {
   readonly transformations: {
     recordErasure(erasure: {
       id: string
-      kind: 'shred'
+      kind: 'shred' | 'rotation'
       atMs: number
       requester: string
       count: number
@@ -47,8 +54,8 @@ export interface SavedPlugins extends ContextPlugins {
 
 /** The replicated copy of a context's plugins, and the values that those plugins store. */
 export class PluginFeatureState implements FeatureState<SavedPlugins | undefined> {
-  /** The result of `prepare`: the current values of the keys in the next entry. */
-  #current: readonly (string | null)[] | undefined
+  /** The result of `prepare`: the current values of the keys in the next entry, and whether its condition holds. */
+  #prepared: { readonly current: readonly (string | null)[]; readonly holds: boolean } | undefined
 
   constructor(
     private readonly context: StateServices,
@@ -71,15 +78,29 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     return (await this.context.overlay.range(this.#bucket(plugin), { limit: 1 })).length > 0
   }
 
+  /** Returns up to `limit` entries whose keys follow `after`, in the order of their UTF-8 bytes. */
+  async list(plugin: string, after: string | undefined, limit: number): Promise<[string, string][]> {
+    const gte = Buffer.from(after === undefined ? '' : `${after}\0`)
+    const items = await this.context.overlay.range(this.#bucket(plugin), { gte, limit })
+    return items.map(({ suffix, value }) => [suffix.toString(), value.toString()])
+  }
+
+  /** Returns whether the keys that a change expects have the expected values. */
+  async holds({ plugin, expected = [] }: ValueChange): Promise<boolean> {
+    const values = await Promise.all(expected.map(([key]) => this.get(plugin, key)))
+    return expected.every(([, value], i) => value === values[i])
+  }
+
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     if (kind !== PluginEntry.changeValues) return undefined
-    const { plugin, entries, ifAbsent } = decode<ValueChange>(data)
-    return Promise.all(entries.map(([key]) => (ifAbsent ? this.get(plugin, key) : null))).then(current => {
-      this.#current = current
+    const change = decode<ValueChange>(data)
+    const values = change.entries.map(([key]) => (change.ifAbsent ? this.get(change.plugin, key) : null))
+    return Promise.all([Promise.all(values), this.holds(change)]).then(([current, holds]) => {
+      this.#prepared = { current, holds }
     })
   }
 
-  /** Returns the values that the keys of a `ValueChange` have afterwards. */
+  /** Returns the values that the keys of a `ValueChange` have afterwards, or none if its condition does not hold. */
   apply({ kind, storedAtMs }: EntryHeader, { data }: CommittedEntry): (string | null)[] | undefined {
     if (kind === PluginEntry.changeValues) return this.#change(decode(data), storedAtMs)
     const { revision, records } = decode<ContextPlugins>(data)
@@ -102,13 +123,16 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
   }
 
   #change(
-    { plugin, entries, erasedBy: requester, erasureId: id = '' }: ValueChange,
+    { plugin, entries, erasedBy: requester, erasureId: id = '', rotatedKeys }: ValueChange,
     atMs: number
   ): (string | null)[] {
-    const current = this.#current ?? assert.fail('prepare() must be called before apply()')
-    this.#current = undefined
-    if (requester !== undefined)
-      this.deps.transformations.recordErasure({ id, kind: 'shred', atMs, requester, count: entries.length })
+    const { current, holds } = this.#prepared ?? assert.fail('prepare() must be called before apply()')
+    this.#prepared = undefined
+    // Release 0.4 knows no conditions, and every member must reach the same state.
+    if (!holds && this.context.featureVersion >= CONDITION_FEATURE_VERSION) return []
+    const kind = rotatedKeys === undefined ? 'shred' : 'rotation'
+    const count = rotatedKeys ?? entries.length
+    if (requester !== undefined) this.deps.transformations.recordErasure({ id, kind, atMs, requester, count })
     const { overlay } = this.context
     const bucket = this.#bucket(plugin)
     return entries.map(([key, value], i) => {

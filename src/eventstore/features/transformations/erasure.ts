@@ -7,15 +7,18 @@ export interface Erasure {
   readonly number: number
   /** Random, and therefore never used again. It is the id of the transformation, if there is one. */
   readonly id: string
-  /** `erase` is a transformation by `myelin erase`, and `shred` a destruction of keys by a plugin. */
-  readonly kind: 'erase' | 'transformation' | 'shred'
+  /**
+   * `erase` is a transformation by `myelin erase`, and `shred` a destruction of keys by a plugin. `rotation` has destroyed only their copies
+   * under a former secret.
+   */
+  readonly kind: 'erase' | 'transformation' | 'shred' | 'rotation'
   /** When the change became irreversible, in milliseconds since the epoch. */
   readonly atMs: number
   /** The name of the user or application that requested it. */
   readonly requester: string
   /** The number of changes in the transformation, or of keys. */
   readonly count: number
-  /** The version that rewritten segments get, and the token after the last changed event. Absent for a shred. */
+  /** The version that rewritten segments get, and the token after the last changed event. Absent for a shred or a rotation. */
   readonly rewrite?: { readonly version: number; readonly to: number }
   /** A replica's disks hold none of the old content once its `finishedCompactions` has reached this number. */
   readonly compaction: number

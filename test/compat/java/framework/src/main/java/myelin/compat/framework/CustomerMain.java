@@ -2,6 +2,7 @@ package myelin.compat.framework;
 
 import static org.axonframework.modelling.command.AggregateLifecycle.apply;
 
+import java.util.Objects;
 import java.util.Scanner;
 import java.util.concurrent.TimeUnit;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
@@ -29,6 +30,10 @@ public final class CustomerMain {
     }
 
     record Registered(String id, String email, Address address) {
+
+        Registered {
+            Objects.requireNonNull(address);
+        }
     }
 
     record Visited(String id, String email) {
