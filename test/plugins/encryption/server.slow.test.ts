@@ -143,6 +143,13 @@ t.test('shredding', async t => {
   })
   await events.append([joined('ada-7', null)])
 
+  const head = await events.head()
+  await failure(shred('ada-7', 'typo-2', '--notify'))
+  t.equal(await events.head(), head + 1, 'applications are told only of subjects that are shredded')
+  t.match(await collect(events.stream({ from: head }), 1), [
+    { type: 'myelin.Shredded', data: { subject: 'ada-7' } }
+  ])
+
   await server.pause()
   t.strictSame(JSON.parse(await shred('ada-7', 'bob-8', '-o', 'json')), {
     outcomes: ['already-shredded', 'shredded'],

@@ -1,6 +1,8 @@
 import { formatList } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { explainMissingRoute } from './admin-client.js'
+import { type AdminClient, explainMissingRoute } from './admin-client.js'
+import { describeRecord } from './erasures.js'
+import { GRPC_OPTION } from './grpc-connection.js'
 import { confirmName, YES_OPTION } from './prompts.js'
 
 /** The response of the route in plugins/encryption/shred-route.ts. */
@@ -30,8 +32,14 @@ export const shred: AdminCommand = {
       flags: '--in-advance',
       description: 'also shred subjects that have no key yet, so that their later events are refused'
     },
+    {
+      flags: '--notify',
+      description:
+        'append an event myelin.Shredded for each subject, so that applications can delete their copies (needs PUBLISH_EVENTS)'
+    },
     { flags: '--wait <seconds>', description: 'how long to wait for the members, at most 60 (default: 30)' },
-    YES_OPTION
+    YES_OPTION,
+    GRPC_OPTION
   ],
   example: 'shred -c orders customer-7 customer-12',
   async run(args, client, warn) {
@@ -60,14 +68,16 @@ export const shred: AdminCommand = {
       )
     if (isInactive)
       warn(`Until the plugin encryption is active in context ${context}, new events are stored unencrypted`)
+    const shredded = subjects.filter((_, i) => outcomes[i] !== 'unknown')
+    if (args.has('notify') && shredded.length > 0) await notify(client, context, shredded)
     const lines = [
       ...subjects.map((subject, i) => `${subject}: ${OUTCOMES[outcomes[i]!]}`),
       ...unfinished.map(({ node, reason }) => `${node} has not yet erased the keys from its disks: ${reason}`)
     ]
     if (unfinished.length > 0)
       lines.push('The erasure continues in the background. Repeat the command to check it.')
-    else if (outcomes.some(outcome => outcome !== 'unknown'))
-      lines.push('Every replica has erased the keys from its disks. Earlier backups still hold them.')
+    else if (shredded.length > 0) lines.push('Every replica has erased the keys from its disks.')
+    if (shredded.length > 0 && !client.isJson) lines.push(...(await describeRecord(client, context)))
     return {
       text: `${client.isJson ? response : lines.join('\n')}\n`,
       exitCode: outcomes.includes('unknown')
@@ -76,5 +86,17 @@ export const shred: AdminCommand = {
           ? EXIT_CODES.unfinished
           : 0
     }
+  }
+}
+
+async function notify(server: AdminClient, context: string, subjects: readonly string[]): Promise<void> {
+  try {
+    const client = await server.connect(context)
+    const events = subjects.map(subject => ({ type: 'myelin.Shredded', data: { subject } }))
+    await client.events.append(events).finally(() => client.close())
+  } catch (error) {
+    throw new Error(
+      `The subjects are shredded, but applications may not have been told, so repeat the command. ${(error as Error).message}`
+    )
   }
 }
