@@ -71,13 +71,15 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
     checkDeliverableSize('classicEvent', content.value, messageBytesMax)
     const schedules = eventStore.get(call.context).feature(scheduleFeature)
     const event = isTagged ? toDcbEvent(content.value, { keepsEmptyVersion: true }) : content.value
-    return interception.write(
+    const isFound = await interception.write(
       call,
       isTagged ? WRITTEN.dcbScheduled : WRITTEN.scheduled,
       [event],
       ([edited], key) =>
         schedules.update(scheduleToken, isTagged ? encodeWithEmptyTags(edited!) : edited!, key)
     )
+    if (!isFound)
+      throw new ServerError('AXONIQ-2610', 'The event has been published, cancelled or rescheduled')
   }
 
   async function deleteDcbSnapshots({ keyHash }: StoredItem, call: ServerCall) {

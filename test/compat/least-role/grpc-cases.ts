@@ -25,6 +25,7 @@ PUBLISH_EVENTS myelin.EventImport/AppendAt {"firstToken":"$head","event":[{"payl
 READ_EVENTS|READ event.EventStore/GetTokenAt {}
 PUBLISH_EVENTS|WRITE event.EventScheduler/ScheduleEvent {"instant":9e12,"event":{"payload":{}}}
 PUBLISH_EVENTS|WRITE event.EventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"payload":{}}}
+TRANSFORM_ADMIN myelin.Erasure/UpdateScheduledEvent {"scheduleToken":"$token","event":""}
 PUBLISH_EVENTS event.EventScheduler/CancelScheduledEvent {"token":"$token"}
 PUBLISH_EVENTS|WRITE event.dcb.DcbEventStore/Append {"event":[{"event":{"identifier":"1","name":"T"}}]}
 READ_EVENTS|READ event.dcb.DcbEventStore/Source {}
@@ -58,7 +59,6 @@ TRANSFORM_ADMIN event.EventTransformationService/ApplyTransformation {"transform
 TRANSFORM_ADMIN event.EventTransformationService/Compact {}
 TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ReadEvents {"token":[{"token":0}]}
 TRANSFORM_ADMIN+READ_EVENTS myelin.Erasure/ListCopies {}
-TRANSFORM_ADMIN myelin.Erasure/UpdateScheduledEvent {"scheduleToken":"none","event":""}
 TRANSFORM_ADMIN myelin.Erasure/DeleteDcbSnapshots {"keyHash":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/PauseEventProcessor PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT admin.EventProcessorAdminService/StartEventProcessor PROCESSOR

@@ -5,16 +5,25 @@ import type { StoredItem } from '../../../../wire/generated/erasure.js'
 import { type EventContent, type InterceptedMessage, READ, readEventContent } from '../../../../wire/index.js'
 import type { Progress } from '../../../progress.js'
 import { responsesOf } from '../grpc-connection.js'
-import { BLANK_TYPE, blankEvent, fieldOf, type Literal, literalsOf, maskEvent } from './masking.js'
+import type { Field } from './fields.js'
+import {
+  BLANK_TYPE,
+  blankEvent,
+  ErasedValues,
+  fieldOf,
+  isEncrypted,
+  type Literal,
+  literalsOf,
+  maskEvent
+} from './masking.js'
+import type { Subject } from './selection.js'
 import type { Masking } from './stored-events.js'
 
 const CONCURRENCY = 16
-const NAMED_MAX = 100
-
-/** Whose data is erased: the value of `--tag` with its key, or that of `--aggregate`. */
-export interface Subject {
-  readonly key: string | undefined
-  readonly id: string
+/** Why the server may leave a scheduled event as it is, by error code. */
+const UPDATE_FAILURES: Record<string, string> = {
+  'AXONIQ-2610': 'published or cancelled in the meantime',
+  'AXONIQ-3004': 'a plugin has refused its new content'
 }
 
 export interface CopySearch {
@@ -26,6 +35,8 @@ export interface CopySearch {
   readonly keepsSnapshots: boolean
   /** Whether retention has deleted events. Only then can a snapshot be more than a cache. */
   readonly hasLostEvents: boolean
+  /** Collects the descriptions of the copies that may hold the data, but stay as they are. */
+  readonly remaining: Set<string>
 }
 
 export class Copies {
@@ -35,23 +46,11 @@ export class Copies {
   readonly dcbSnapshots = new Map<string, StoredItem>()
   /** With their new content. */
   readonly scheduled: StoredItem[] = []
-  /** Describes the first of the copies that may hold the data, but cannot be attributed to the subject. */
-  readonly unattributed: string[] = []
-  unattributedCount = 0
   /** False if the node is too old to list its scheduled events and DCB snapshots. */
   isComplete = true
 
   get snapshotCount(): number {
     return this.snapshots.size + this.dcbSnapshots.size
-  }
-
-  addSnapshot(snapshot: EventContent['event']): void {
-    const { aggregateType: type, aggregateIdentifier: id, aggregateSequenceNumber: sequence } = snapshot
-    this.snapshots.set(`${sequence} ${id}`, { type, id, sequence })
-  }
-
-  addUnattributed(description: string): void {
-    if (++this.unattributedCount <= NAMED_MAX) this.unattributed.push(description)
   }
 }
 
@@ -61,18 +60,17 @@ export async function findCopies(
   progress: Progress,
   signal?: AbortSignal
 ): Promise<Copies> {
-  const { subject, aggregates, masking, keepsSnapshots } = search
+  const { subject, aggregates, masking } = search
   const copies = new Copies()
   // The snapshots of an aggregate can outlive its events.
   const ranges = new Map([...aggregates, ...(subject === undefined ? [] : [[subject.id, 0] as const])])
-  await forEachConcurrently(keepsSnapshots ? [] : [...ranges], progress, async ([id, initialSequence]) => {
+  await forEachConcurrently([...ranges], progress, async ([id, initialSequence]) => {
     const request = { aggregateId: id, initialSequence, maxSequence: Number.MAX_SAFE_INTEGER }
     for await (const snapshot of client.call(rpcs.EventStore.ListAggregateSnapshots, [request], { signal }))
-      copies.addSnapshot(snapshot)
+      addSnapshot(snapshot, search, copies)
   })
 
-  const withSnapshots = !keepsSnapshots && masking?.values.isEmpty === false
-  const request = { withSnapshots, withDcbSnapshots: !keepsSnapshots }
+  const request = { withSnapshots: masking?.values.isEmpty === false, withDcbSnapshots: true }
   try {
     for await (const item of client.call(rpcs.Erasure.ListCopies, [request], { signal }))
       INSPECTORS[item.content!.$case](item, search, copies)
@@ -87,6 +85,7 @@ export async function findCopies(
 export function eraseCopies(
   client: Client,
   copies: Copies,
+  { remaining }: CopySearch,
   progress: Progress,
   signal: AbortSignal
 ): Promise<void> {
@@ -98,8 +97,14 @@ export function eraseCopies(
     )
   const send = (rpc: typeof UpdateScheduledEvent, item: StoredItem) =>
     responsesOf(client.call(rpc, [item], { signal }))
+  const update = (item: StoredItem) =>
+    send(UpdateScheduledEvent, item).catch((error: unknown) => {
+      const reason = error instanceof MyelinError ? UPDATE_FAILURES[error.code] : undefined
+      if (reason === undefined) throw error
+      remaining.add(`scheduled event ${item.scheduleToken} (${reason})`)
+    })
   const actions = [
-    ...copies.scheduled.map(item => () => send(UpdateScheduledEvent, item)),
+    ...copies.scheduled.map(item => () => update(item)),
     ...Array.from(copies.dcbSnapshots.values(), item => () => send(DeleteDcbSnapshots, item)),
     ...Array.from(copies.snapshots.values(), position => () => blank(position))
   ]
@@ -109,88 +114,114 @@ export function eraseCopies(
 const INSPECTORS = { event: inspectScheduled, snapshot: inspectSnapshot, dcbSnapshot: inspectDcbSnapshot }
 
 /** A scheduled event cannot be rebuilt, so it is changed only if it is certainly about the subject. */
-function inspectScheduled(item: StoredItem, { subject, masking }: CopySearch, copies: Copies): void {
-  const event = item.content!.value
-  const message = READ.event(event).message!
-  const { type } = message.payload
+function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies): void {
+  const { subject, masking, remaining } = search
+  const original = item.content!.value
+  const { type } = READ.event(original).message!.payload
   if (type === BLANK_TYPE) return
-  const literals = literalsOf(message)
-  const holding = literals.filter(literal => masking?.values.areInLiteral(literal))
-  const mentions = subject === undefined ? [] : literals.filter(literal => mayIdentify(literal, subject))
-  const isAttributed = subject !== undefined && isAbout(subject, event, mentions, holding.length > 0)
-  const masked =
+  const literalsIn = (event: Buffer) => literalsOf(READ.event(event).message!, event)
+  const literals = literalsIn(original)
+  const isAttributed = subject !== undefined && isAbout(subject, original, literals, masking)
+  const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each))
+  const erased =
     isAttributed &&
-    (masking === undefined
-      ? { event: blankEvent(event) }
-      : maskEvent(event, [...masking.fields, ...holding.map(literal => fieldOf(type, literal))]))
-  if (masked) {
-    if (masked.event !== undefined)
-      copies.scheduled.push({ ...item, content: { $case: 'event', value: masked.event } })
-    return
-  }
-  const mayHaveField = masking === undefined || maskEvent(event, masking.fields)?.found.size !== 0
-  if (holding.length > 0 || (mayHaveField && (isAttributed || mentions.length > 0)))
-    copies.addUnattributed(`scheduled event ${item.scheduleToken} (${type})`)
+    (masking ? maskEvent(original, [...masking.fields, ...copied]) : { event: blankEvent(original) })
+  const event = erased ? erased.event : undefined
+  if (event !== undefined) copies.scheduled.push({ ...item, content: { $case: 'event', value: event } })
+
+  const mayBeSubjects = isAttributed || literals.some(each => mayIdentify(each, subject))
+  const mayHaveField = () => !masking || maskEvent(original, withoutReplacements(masking))?.found.size !== 0
+  if (
+    holdsValue(event === undefined ? literals : literalsIn(event), masking) ||
+    (!erased && (isOpaque(READ.event(original).message!, search) || (mayBeSubjects && mayHaveField())))
+  )
+    remaining.add(`scheduled event ${item.scheduleToken} (${type})`)
 }
 
-/** A bare identifier is enough only together with an erased value. A tag's value is ambiguous under another name, such as `orderId`. */
+/**
+ * Only members at the top count, because a nested one may refer to somebody whom the event is not about. One that is named after the tag
+ * decides. A bare identifier may as well be an order's, so it is enough only if the event holds the subject's values and no others.
+ */
 function isAbout(
   { key, id }: Subject,
   event: Buffer,
-  mentions: readonly Literal[],
-  holdsValue: boolean
+  literals: readonly Literal[],
+  masking?: Masking
 ): boolean {
   const { aggregateType, aggregateIdentifier } = readEventContent(event).event
-  const names = mentions.filter(({ value }) => value === id).map(({ path }) => stemOf(path.at(-1) ?? ''))
-  return (
-    (aggregateIdentifier === id && (key ?? aggregateType) === aggregateType) ||
-    names.some(
-      name => name === stemOf(key ?? 'aggregate') || (holdsValue && (key === undefined || name === ''))
-    )
-  )
+  if (aggregateIdentifier === id && (key ?? aggregateType) === aggregateType) return true
+  const members = literals.filter(({ path, isName }) => path.length === 1 && !isName)
+  const named = members.filter(({ path }) => stemOf(path[0]!) === stemOf(key ?? 'aggregate'))
+  if (named.length > 0) return named.every(({ value }) => value === id)
+  const isBare = (each: Literal) =>
+    mayIdentify(each, { key, id }) && (key === undefined || stemOf(each.path[0]!) === '')
+  if (!masking || !members.some(isBare) || !holdsValue(literals, masking)) return false
+  const removed = new ErasedValues()
+  maskEvent(event, withoutReplacements(masking), removed)
+  return masking.values.includesAll(removed)
 }
 
-function inspectSnapshot(
-  { content }: StoredItem,
-  { masking, hasLostEvents }: CopySearch,
-  copies: Copies
-): void {
-  if (!holdsValue(READ.snapshot(content!.value).message!, masking)) return
+/** A replacement of the wrong JSON type is an error, which somebody else's event must not cause. */
+function withoutReplacements({ fields }: Masking): Field[] {
+  return fields.map(field => ({ ...field, replacement: undefined }))
+}
+
+function inspectSnapshot({ content }: StoredItem, search: CopySearch, copies: Copies): void {
+  const { masking, remaining } = search
+  const message = READ.snapshot(content!.value).message!
   const snapshot = readEventContent(content!.value).event
   const { aggregateIdentifier: id, aggregateSequenceNumber: sequence } = snapshot
-  if (copies.snapshots.has(`${sequence} ${id}`)) return
-  if (masking!.tagValues.has(id) && !hasLostEvents) copies.addSnapshot(snapshot)
-  else copies.addUnattributed(`snapshot ${sequence} of aggregate ${id}, whose events may hold it too`)
+  if (copies.snapshots.has(`${sequence} ${id}`) || remaining.has(describeSnapshot(snapshot))) return
+  if (!isEncrypted(message) && !holdsValue(literalsOf(message, content!.value), masking)) return
+  if (masking!.tagValues.has(id)) addSnapshot(snapshot, search, copies)
+  else remaining.add(`${describeSnapshot(snapshot)}, whose events may hold it too`)
 }
 
-/** Only the hash of a key is stored. Axon Framework 5 builds the key from the snapshot's name, a zero byte and the entity's identifier. */
-function inspectDcbSnapshot(
-  item: StoredItem,
-  { subject, masking, hasLostEvents }: CopySearch,
-  copies: Copies
-): void {
+/** A snapshot that may be more than a cache is erased only if it is the subject's, or if its own events are erased as a whole. */
+function addSnapshot(snapshot: EventContent['event'], search: CopySearch, copies: Copies): void {
+  const { subject, masking, keepsSnapshots, hasLostEvents, remaining } = search
+  const { aggregateType: type, aggregateIdentifier: id, aggregateSequenceNumber: sequence } = snapshot
+  const isOwn = subject === undefined ? !masking : id === subject.id && (subject.key ?? type) === type
+  if (keepsSnapshots || (hasLostEvents && !isOwn)) remaining.add(describeSnapshot(snapshot))
+  else copies.snapshots.set(`${sequence} ${id}`, { type, id, sequence })
+}
+
+function describeSnapshot({ aggregateIdentifier, aggregateSequenceNumber }: EventContent['event']): string {
+  return `snapshot ${aggregateSequenceNumber} of aggregate ${aggregateIdentifier}`
+}
+
+/**
+ * Only the hash of a key is stored. Axon Framework 5 builds the key from the snapshot's name, a zero byte and the entity's identifier, so it
+ * does not tell customer 7 from order 7.
+ */
+function inspectDcbSnapshot(item: StoredItem, search: CopySearch, copies: Copies): void {
+  const { subject, masking, keepsSnapshots, hasLostEvents, remaining } = search
   const message = READ.dcbSnapshot(item.content!.value).message!
   const { type: name } = message.payload
   const hash = item.keyHash.toString('hex')
   const keys = subject === undefined ? [] : [`${name}\0${subject.id}`, subject.id]
-  const isOwn = keys.some(key => createHash('sha256').update(key).digest('hex') === hash)
-  const holds = holdsValue(message, masking)
-  if (isOwn || (holds && !hasLostEvents)) copies.dcbSnapshots.set(hash, { ...item, content: undefined })
-  else if (
-    holds ||
-    (!masking && subject && literalsOf(message).some(literal => mayIdentify(literal, subject)))
-  )
-    copies.addUnattributed(`DCB snapshot ${name}, whose key has the SHA-256 ${hash}`)
+  const hasId = keys.some(key => createHash('sha256').update(key).digest('hex') === hash)
+  const literals = literalsOf(message)
+  const holds = holdsValue(literals, masking)
+  const isErased = hasLostEvents ? hasId && (holds || subject!.key === undefined) : hasId || holds
+  const mentions = !masking && literals.some(each => mayIdentify(each, subject))
+  if (isErased && !keepsSnapshots) copies.dcbSnapshots.set(hash, { ...item, content: undefined })
+  else if (hasId || holds || mentions || isOpaque(message, search))
+    remaining.add(`DCB snapshot ${name}, whose key has the SHA-256 ${hash}`)
 }
 
-function holdsValue(message: InterceptedMessage, masking: Masking | undefined): boolean {
-  return (
-    masking?.values.isEmpty === false && literalsOf(message).some(each => masking.values.areInLiteral(each))
-  )
+function holdsValue(literals: readonly Literal[], masking: Masking | undefined): boolean {
+  return masking?.values.isEmpty === false && literals.some(each => masking.values.areInLiteral(each))
+}
+
+/** Returns whether a copy cannot be searched, or there is nothing to search it for. */
+function isOpaque(message: InterceptedMessage, { subject, masking }: CopySearch): boolean {
+  return isEncrypted(message) || (subject === undefined && masking === undefined)
 }
 
 /** A number counts only under a name such as `orderId`. A payload that is not JSON counts if it contains the identifier. */
-function mayIdentify({ path, value, isString }: Literal, subject: Subject): boolean {
+function mayIdentify({ path, value, isString }: Literal, subject: Subject | undefined): boolean {
+  if (subject === undefined) return false
   if (path.length === 0) return value.includes(subject.id)
   const name = `${path.at(-1)}`
   return value === subject.id && (isString || /id$/i.test(name) || name === subject.key)

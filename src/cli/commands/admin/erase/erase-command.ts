@@ -8,7 +8,7 @@ import { counted, Progress } from '../../../progress.js'
 import { type AdminClient, explainMissingRoute } from '../admin-client.js'
 import { describeRecord, fetchErasures } from '../erasures.js'
 import { promptForName } from '../prompts.js'
-import { type Copies, type CopySearch, eraseCopies, findCopies, type Subject } from './copies.js'
+import { eraseCopies, findCopies } from './copies.js'
 import {
   applyErasure,
   cancelErasure,
@@ -20,8 +20,8 @@ import {
 } from './erasure.js'
 import { type Field, parseField } from './fields.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
-import { type Findings, formatAmount, formatPreview, remainderWarnings } from './preview.js'
-import { checkConditions, Scanner, type Selection } from './selection.js'
+import { type Findings, formatAmount, formatPreview, list, remainderWarnings } from './preview.js'
+import { checkConditions, Scanner, type Selection, type Subject } from './selection.js'
 import { Masking, selectMasked, selectWhole } from './stored-events.js'
 
 const { ACTIVE, APPLYING } = TransformationState
@@ -46,7 +46,6 @@ interface Result {
 
 /** What a run has found, before it changes anything. */
 interface Plan extends Findings {
-  readonly search: CopySearch
   /** The newest transformation, if it may have left old content of the selection on the disks. */
   readonly earlier: Transformation | undefined
   /** The tokens of `earlier`, if it was interrupted before it was applied. */
@@ -134,9 +133,10 @@ class EraseRun {
   }
 
   async erase(conditions: string | undefined): Promise<Result> {
-    const { args, server, context, fields, warn, terminal } = this.deps
+    const { args, server, context, subject, fields, warn, terminal } = this.deps
     const plan = await this.#retrying(() => this.#plan(conditions))
-    const { selection, copies, masking } = plan
+    const { selection, copies, search } = plan
+    const { masking, remaining } = search
     const skipped = selection.skippedTokens.length
     const warnings = remainderWarnings(plan)
     const counts = {
@@ -145,12 +145,13 @@ class EraseRun {
       scheduled: copies.scheduled.length,
       [masking ? 'unreadable' : 'tagged']: skipped,
       alreadyErased: selection.erasedTokens.length,
-      unattributed: copies.unattributed,
+      unattributed: [...remaining],
       warnings
     }
     const hasEvents = selection.allTokens.length + counts.scheduled > 0
-    // A misspelled field must not pass for a success, just because the subject has snapshots.
-    const isMatching = hasEvents || (counts.snapshots > 0 && (!masking || plan.search.hasLostEvents))
+    // A misspelled field or tag key must not pass for a success, just because the identifier has snapshots.
+    const isExact = !masking && subject?.key === undefined
+    const isMatching = hasEvents || (counts.snapshots > 0 && (isExact || search.hasLostEvents))
     const hasWork =
       (isMatching && counts.events + counts.snapshots + counts.scheduled > 0) || plan.resumed !== undefined
     const where = `context ${context} at ${server.server}`
@@ -175,6 +176,12 @@ class EraseRun {
     const signal = terminal.interruption()
     try {
       const id = hasWork ? await this.#execute(plan, signal) : plan.earlier!.transformationId!.id
+      const late = [...remaining].slice(counts.unattributed.length)
+      if (late.length > 0) {
+        warnings.push(`Warning: These may hold the same data too, and have not been erased:${list(late)}`)
+        warn(warnings.at(-1)!)
+        counts.unattributed = [...remaining]
+      }
       if (args.has('notify') && isMatching) await this.#notify(selection, signal)
       const { unfinished, wasFinished } = await this.#retrying(() => this.#compact(id, signal), signal)
       const what = fields.length > 0 ? `${formatList(fields.map(({ text }) => text))} in ` : ''
@@ -215,11 +222,19 @@ class EraseRun {
     if (newest?.state === APPLYING) await this.#awaitApplied(id!)
 
     const scanner = await Scanner.open(client, this.#progress('Searching', 'events'))
-    const masking = fields.length > 0 ? new Masking(fields) : undefined
+    const masking = fields.length > 0 ? new Masking(fields, subject) : undefined
     const selection = await this.#select(scanner, conditions, masking)
     const hasLostEvents = scanner.firstToken > 0
     const keepsSnapshots = args.has('keep-snapshots')
-    const search = { subject, aggregates: selection.aggregates, masking, keepsSnapshots, hasLostEvents }
+    const { aggregates } = selection
+    const search = {
+      subject,
+      aggregates,
+      masking,
+      keepsSnapshots,
+      hasLostEvents,
+      remaining: new Set<string>()
+    }
     const copies = await findCopies(client, search, this.#progress('Looking for copies', 'items'))
     if (hasLostEvents) {
       warn(
@@ -230,7 +245,7 @@ class EraseRun {
           'An aggregate that has lost events cannot be loaded once its snapshots are erased; see --keep-snapshots.'
         )
     }
-    const findings = { selection, copies, masking, search }
+    const findings = { selection, copies, search }
     if (newest?.state !== ACTIVE)
       return {
         ...findings,
@@ -263,10 +278,11 @@ class EraseRun {
   }
 
   /** Erases the events and their copies, and returns the id of the last transformation. */
-  async #execute({ selection, copies, search, resumed }: Plan, signal: AbortSignal): Promise<string> {
+  async #execute(plan: Plan, signal: AbortSignal): Promise<string> {
+    const { selection, search, resumed } = plan
     const { client, server, context } = this.deps
     // Even an erasure of copies alone gets a transformation, which records it and lets the members report their progress.
-    let id = await this.#transform(resumed ?? selection.tokens, copies, signal)
+    let id = await this.#transform(resumed ?? selection.tokens, plan, signal)
     if (resumed !== undefined && resumed.length < selection.tokens.length)
       id = await this.#transform(selection.tokens.slice(resumed.length), undefined, signal)
 
@@ -274,7 +290,7 @@ class EraseRun {
     const progress = this.#progress('Erasing', 'copies')
     const late = await this.#retrying(() => findCopies(client, search, progress, signal), signal)
     if (late.snapshotCount + late.scheduled.length === 0) return id
-    await this.#retrying(() => eraseCopies(client, late, progress, signal), signal)
+    await this.#retrying(() => eraseCopies(client, late, search, progress, signal), signal)
     // A compaction that began earlier does not cover them, yet it would complete the record.
     return isCompacted(await fetchMemberProgress(server, context, id))
       ? this.#transform([], undefined, signal)
@@ -283,7 +299,7 @@ class EraseRun {
 
   async #transform(
     tokens: readonly number[],
-    copies: Copies | undefined,
+    findings: Findings | undefined,
     signal: AbortSignal
   ): Promise<string> {
     const { client, fields } = this.deps
@@ -291,7 +307,8 @@ class EraseRun {
     const preparing = this.#progress('Preparing', 'events')
     const id = await retrying(() => prepareErasure(client, { tokens, fields }, preparing, signal))
     // Copies go first. Once the events are erased, a repeated run would no longer know their aggregates and values.
-    if (copies) await retrying(() => eraseCopies(client, copies, this.#progress('Erasing', 'copies'), signal))
+    const erasing = this.#progress('Erasing', 'copies')
+    if (findings) await retrying(() => eraseCopies(client, findings.copies, findings.search, erasing, signal))
     await retrying(() => applyErasure(client, id, tokens.length, signal))
     await retrying(() => this.#awaitApplied(id, signal))
     return id

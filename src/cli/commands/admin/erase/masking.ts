@@ -1,5 +1,5 @@
 /** Masks the fields of one event, and looks for their values elsewhere. Nothing here calls a server. */
-import { getNodePath, type Node } from 'jsonc-parser'
+import type { Node } from 'jsonc-parser'
 import { type InterceptedMessage, READ, readEventContent, type TypedValue } from '../../../../wire/index.js'
 import { childrenOf, type Field, parseJson, select, withDescendants } from './fields.js'
 
@@ -26,11 +26,13 @@ export interface Masked {
   readonly found: ReadonlySet<Field>
 }
 
-/** A string or a number in a payload or in the metadata. */
+/** A string, a number or a member's name in a payload, or a value in the metadata. */
 export interface Literal {
   readonly path: readonly (string | number)[]
   readonly value: string
   readonly isString: boolean
+  /** Whether it is the name of the member at `path`. The keys of a map are data too. */
+  readonly isName?: boolean
 }
 
 /** The values that an erasure removes. They never leave this process. */
@@ -55,6 +57,16 @@ export class ErasedValues {
     else if (isString) this.#needles.push(quoted)
   }
 
+  includesAll(others: ErasedValues): boolean {
+    return [...others.#values].every(value => this.#values.has(value))
+  }
+
+  /** Returns whether a literal is one of the values as a whole, and not by chance. */
+  isOne({ value, isString, isName }: Literal): boolean {
+    const isDistinctive = isString && !isName && value.length >= DISTINCTIVE_LENGTH_MIN
+    return isDistinctive && this.#values.has(value.toLowerCase())
+  }
+
   /** Returns whether a text contains one of the values, in any letter case. */
   areIn(text: string): boolean {
     const lower = text.toLowerCase()
@@ -73,8 +85,8 @@ export class ErasedValues {
 
 /**
  * Masks the fields of an encoded `Event`, and leaves every other byte as it is. A path of one step also selects the metadata entry of that
- * name. Adds what it removes to `values`. Returns undefined if the payload may have a field but cannot be read, and throws if a replacement
- * has another JSON type than its field.
+ * name. Adds what it removes to `values`. Returns undefined if the event is encrypted, or may have a field but is not JSON. Throws if a
+ * replacement has another JSON type than its field.
  */
 export function maskEvent(
   event: Buffer,
@@ -82,12 +94,13 @@ export function maskEvent(
   values?: ErasedValues
 ): Masked | undefined {
   const { message, seal } = READ.event(event)
+  if (isEncrypted(message!)) return undefined
   const { type, data } = message!.payload
   const own = fields.filter(field => (field.type ?? type) === type)
   const found = new Set<Field>()
   if (own.length > 0 && data.length > 0) {
     const root = parseJson(data)
-    if (root === undefined || message!.metaData.has(ENCRYPTED_KEY)) return undefined
+    if (root === undefined) return undefined
     const masked = maskJson(data.toString(), root, own, found, values)
     if (masked !== undefined) message!.setPayload({ data: Buffer.from(masked) })
   }
@@ -108,20 +121,35 @@ export function blankEvent(event: Buffer): Buffer {
   return seal()
 }
 
-/** Returns the strings and numbers of a message. A payload that is not JSON counts as one string with an empty path. */
-export function literalsOf({ payload: { data }, metaData }: InterceptedMessage): Literal[] {
+export function isEncrypted({ metaData }: InterceptedMessage): boolean {
+  return metaData.has(ENCRYPTED_KEY)
+}
+
+/**
+ * Returns the literals of a message. A payload that is not JSON counts as one string with an empty path. With `event`, which is the message
+ * as an encoded `Event`, serialized objects in the metadata count too.
+ */
+export function literalsOf({ payload: { data }, metaData }: InterceptedMessage, event?: Buffer): Literal[] {
   const root = parseJson(data)
   const text = data.toString()
-  return [
-    ...(root === undefined
-      ? [{ path: [], value: text, isString: true }]
-      : literalNodes(root).map(node => ({ path: getNodePath(node), ...toLiteral(text, node) }))),
-    ...Array.from(metaData, ([key, value = '']) => ({ path: [key], value, isString: true }))
-  ]
+  const literals: Literal[] = root === undefined ? [{ path: [], value: text, isString: true }] : []
+  const nodes = root === undefined ? [] : [{ node: root, path: [] as Literal['path'] }]
+  for (const { node, path } of nodes) {
+    if (node.type === 'string' || node.type === 'number') literals.push({ path, ...toLiteral(text, node) })
+    for (const [i, { name, node: child }] of childrenOf(node).entries()) {
+      const childPath = [...path, node.type === 'array' ? i : name]
+      nodes.push({ node: child, path: childPath })
+      if (node.type === 'object')
+        literals.push({ path: childPath, value: name, isString: true, isName: true })
+    }
+  }
+  for (const [key, value] of event === undefined ? metaData : readEventContent(event).metaData())
+    literals.push({ path: [key], value: `${value ?? ''}`, isString: true })
+  return literals
 }
 
 /** Returns the field that selects a literal in events of one type. */
-export function fieldOf(type: string, { path }: Literal): Field {
+export function fieldOf(type: string, { path }: Pick<Literal, 'path'>): Field {
   const format = (step: string | number) =>
     typeof step === 'number' ? `[${step}]` : /^\w+$/.test(step) ? `.${step}` : `['${step}']`
   const steps = path.map(step => ({ name: `${step}`, isDeep: false }))

@@ -2,17 +2,15 @@
 import { formatList } from '../../../../kernel/index.js'
 import { counted, formatCount } from '../../../progress.js'
 import { autoWidthTable } from '../table.js'
-import type { Copies } from './copies.js'
+import type { Copies, CopySearch } from './copies.js'
 import type { Selection } from './selection.js'
-import type { Masking } from './stored-events.js'
 
 const ROWS_MAX = 10
 
 export interface Findings {
   readonly selection: Selection
   readonly copies: Copies
-  /** Undefined if events are erased as a whole. */
-  readonly masking: Masking | undefined
+  readonly search: CopySearch
 }
 
 /** Returns a phrase such as `3 events and 1 snapshot`. */
@@ -26,7 +24,8 @@ export function formatAmount({ selection, copies }: Findings): string {
 }
 
 export function formatPreview(where: string, findings: Findings): string {
-  const { selection, masking } = findings
+  const { selection, search } = findings
+  const { masking } = search
   const { tokens, sample, countsByType, erasedTokens } = selection
   const skippedCount = selection.skippedTokens.length
   const lines = [`To ${masking ? 'mask' : 'erase'} in ${where}: ${formatAmount(findings)}.`]
@@ -49,35 +48,46 @@ export function formatPreview(where: string, findings: Findings): string {
           : '')
     )
   }
+  if (masking?.sharedCount)
+    lines.push(
+      `About others too: ${counted(masking.sharedCount, 'event')} with another value of the tag ${search.subject!.key}. The fields are masked whomever they belong to.`
+    )
   if (erasedTokens.length > 0) lines.push(`Already erased: ${counted(erasedTokens.length, 'event')}.`)
   if (skippedCount > 0)
     lines.push(
       masking
-        ? `Cannot be masked: ${counted(skippedCount, 'event')} whose payload is not JSON, or is encrypted while the plugin encryption is not active. Limit each field to its type, as in --field 'TYPE:$.email'.`
+        ? `Cannot be masked: ${counted(skippedCount, 'event')} whose payload is not JSON, or is encrypted while the plugin encryption is not active. Limit each field to its type, as in --field 'TYPE:$.email', or activate the plugin.`
         : `Cannot be erased as a whole: ${counted(skippedCount, 'event')} with DCB tags, because decisions may depend on them. Mask their personal fields instead, as in --field '$.email'.`
     )
   return lines.join('\n').trimEnd()
 }
 
 /** Returns a warning for each kind of place in which the data may remain. */
-export function remainderWarnings({ copies, masking }: Findings): string[] {
-  const { unattributed, unattributedCount, isComplete } = copies
-  const { remainingTags = [], remainingFields = [], values } = masking ?? {}
+export function remainderWarnings({ copies, search: { masking, remaining } }: Findings): string[] {
+  const { remainingTags = [], remainingFields = [], counts = [], values } = masking ?? {}
+  const absent = [...counts].filter(([, count]) => count === 0).map(([{ text }]) => text)
   const [tags, fields] = [[...remainingTags], [...remainingFields]]
-  const list = (items: readonly string[], count = items.length) =>
-    [...items.slice(0, ROWS_MAX), ...(count > ROWS_MAX ? [`and ${formatCount(count - ROWS_MAX)} more`] : [])]
-      .map(item => `\n  ${item.replace(/\p{Cc}/gu, '?')}`)
-      .join('')
   return [
+    absent.length > 0 &&
+      (absent.length < masking!.fields.length || copies.snapshotCount > 0) &&
+      `No selected event has a value in these fields, so check their spelling:${list(absent)}`,
     tags.length > 0 &&
       `An erased value is also a tag value or an aggregate identifier, which stays. The tag keys or aggregate types are:${list(tags)}`,
     fields.length > 0 &&
       `An erased value also occurs in other fields, where it stays unless you add them with --field:${list(fields)}`,
-    unattributedCount > 0 &&
-      `These may hold the same data, but cannot be attributed with certainty, and stay as they are:${list(unattributed, unattributedCount)}`,
+    remaining.size > 0 &&
+      `These may hold the same data, and stay as they are (-o json lists all):${list([...remaining])}`,
     values?.isIncomplete === true &&
       'There are too many different values to look for all of them in snapshots, scheduled events and tags. Erase fewer people at once.',
-    !isComplete &&
+    !copies.isComplete &&
       'Scheduled events and DCB snapshots were not searched, because the node runs an older version. Repeat the command after the upgrade.'
   ].flatMap(warning => (warning ? `Warning: ${warning}` : []))
+}
+
+/** Returns the first items, each on a new line. */
+export function list(items: readonly string[]): string {
+  const more = items.length - ROWS_MAX
+  return [...items.slice(0, ROWS_MAX), ...(more > 0 ? [`and ${formatCount(more)} more`] : [])]
+    .map(item => `\n  ${item.replace(/\p{Cc}/gu, '?')}`)
+    .join('')
 }

@@ -12,6 +12,12 @@ const SAMPLE_EVENTS = 10
 const IS_BLANK = `payloadType = "${BLANK_TYPE}" and payloadData = "" and length(metaData) = length("{}")`
 const COLUMNS = `token, eventIdentifier, aggregateIdentifier, aggregateSequenceNumber, payloadType, transformable, ${IS_BLANK} as isBlank`
 
+/** Whose data is erased: the value of `--tag` with its key, or that of `--aggregate`. */
+export interface Subject {
+  readonly key: string | undefined
+  readonly id: string
+}
+
 /** A matching event, without its content. */
 export interface Match {
   readonly token: number

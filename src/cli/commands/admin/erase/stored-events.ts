@@ -1,11 +1,12 @@
 /** Selects events by their content, which a search does not return. Nothing here changes anything. */
 import { type Client, MyelinError, rpcs } from '../../../../client/index.js'
+import { formatList } from '../../../../kernel/index.js'
 import { READ, readEventContent } from '../../../../wire/index.js'
 import type { Progress } from '../../../progress.js'
 import { responsesOf } from '../grpc-connection.js'
 import type { Field } from './fields.js'
 import { BLANK_TYPE, ErasedValues, fieldOf, literalsOf, maskEvent } from './masking.js'
-import { type Match, Selection } from './selection.js'
+import { type Match, Selection, type Subject } from './selection.js'
 
 const TOKENS_PER_READ = 500
 /** Bounds the memory for the fields in which an erased value remains. */
@@ -23,8 +24,13 @@ export class Masking {
   /** Where an erased value would remain in the selected events: the keys of tags, and other fields. */
   readonly remainingTags = new Set<string>()
   readonly remainingFields = new Set<string>()
+  /** The number of changed events that also have another value of the subject's tag. */
+  sharedCount = 0
 
-  constructor(readonly fields: readonly Field[]) {
+  constructor(
+    readonly fields: readonly Field[],
+    readonly subject: Subject | undefined
+  ) {
     this.counts = new Map(fields.map(field => [field, 0]))
   }
 }
@@ -77,23 +83,31 @@ export async function selectMasked(
     selection.add({ ...toMatch(token, event), transformable: masked !== undefined, isBlank })
   }
   // All values must be known first, because an event may hold the value of a later one.
-  if (!values.isEmpty) await findRemainders(client, tokens, new Set(selection.tokens), masking, progress)
+  if (selection.tokens.length > 0)
+    await inspectChanges(client, tokens, new Set(selection.tokens), masking, progress)
   return selection
 }
 
-async function findRemainders(
+/** Finds where the values remain, and whom else the changes concern. Throws if an aggregate identifier stands for several entities. */
+async function inspectChanges(
   client: Client,
   tokens: readonly number[],
   changed: ReadonlySet<number>,
-  { fields, values, tagValues, remainingTags, remainingFields }: Masking,
+  masking: Masking,
   progress: Progress
 ): Promise<void> {
+  const { fields, subject, values, tagValues, remainingTags, remainingFields } = masking
+  const subjectKeys = new Set<string>()
   let hasTags = true
   for await (const { token, event } of readEvents(client, tokens, progress)) {
-    const message = READ.event(maskEvent(event, fields)?.event ?? event).message!
-    for (const literal of literalsOf(message))
-      if (values.areInLiteral(literal) && remainingFields.size < REMAINDERS_MAX)
-        remainingFields.add(fieldOf(message.payload.type, literal).text)
+    const masked = maskEvent(event, fields)?.event ?? event
+    const message = READ.event(masked).message!
+    for (const { path, ...literal } of literalsOf(message, masked)) {
+      if (!values.areInLiteral(literal) || remainingFields.size >= REMAINDERS_MAX) continue
+      // The path is printed, so it ends before a name that is personal too.
+      const end = path.findIndex(step => values.areIn(JSON.stringify(step)))
+      remainingFields.add(fieldOf(message.payload.type, { path: end < 0 ? path : path.slice(0, end) }).text)
+    }
 
     const { aggregateType, aggregateIdentifier } = readEventContent(event).event
     const tags: Tags | undefined = hasTags ? await tagsOf(client, token) : undefined
@@ -101,8 +115,15 @@ async function findRemainders(
     for (const { key, value } of tags ?? [{ key: aggregateType, value: aggregateIdentifier }]) {
       if (changed.has(token)) tagValues.add(value)
       if (values.areInIdentifier(value)) remainingTags.add(key)
+      if (hasTags && value === subject?.id) subjectKeys.add(key)
     }
+    if (changed.has(token) && tags?.some(({ key, value }) => key === subject?.key && value !== subject.id))
+      masking.sharedCount++
   }
+  if (subject?.key === undefined && subjectKeys.size > 1)
+    throw new Error(
+      `Nothing was changed, because the identifier is a value of the tags ${formatList([...subjectKeys].sort())}, whose events may be about different people. Choose one with --tag`
+    )
 }
 
 /** Returns an event's current tags, or undefined in a classic context. */
