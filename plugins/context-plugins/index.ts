@@ -49,6 +49,7 @@ export default definePlugin({
       ({ services, ...others }) => new PluginAdministration({ ...services, ...others })
     ),
     provide(PluginActivations, PluginHostToken),
+    contribute(NodeService, PluginHostToken),
     contribute(NodeService, PluginAdministration),
     contribute(
       HttpRoutes,

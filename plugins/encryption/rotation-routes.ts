@@ -23,6 +23,7 @@ const Status = Type.Object({
       '`none` means that there is no former secret. With `done`, no key needs one. /v1/erasures then shows which copies still do.',
     examples: ['done']
   }),
+  secret: Type.Optional(Type.String({ description: 'The configured `key`', examples: ['secret:master-2'] })),
   rewrappedKeys: Type.Integer({ examples: [1200] }),
   nodes: Type.Array(Type.Object({ node: Type.String(), reason: Type.String() }), {
     description: 'The members that are not known to have the new secret',
@@ -31,6 +32,11 @@ const Status = Type.Object({
   contexts: Type.Array(Type.Object({ context: Type.String(), reason: Type.String() }), {
     description: 'The contexts that need a former secret of this one, or may need it',
     examples: [[]]
+  }),
+  rotatedContexts: Type.Array(Type.String(), {
+    description:
+      'The contexts that have been rotated from such a secret. Their earlier copies still need it.',
+    examples: [['default']]
   })
 })
 
@@ -68,7 +74,10 @@ export function rotationRoutes(deps: RouteDeps): HttpRoute[] {
   ]
 }
 
-/** Refuses a secret that differs between the members, because all but the leader would stop serving the context. */
+/**
+ * Refuses a secret that differs between the members, because all but the leader would stop serving the context. Also refuses one that a
+ * member has only in memory, because the keys would be lost at the next restart.
+ */
 async function start(deps: RouteDeps, context: string, requester: string): Promise<void> {
   const { state, stored, rotation, target, former, nodes, isDisputed } = await survey(deps, context)
   const refusal = (reason: string) =>
@@ -90,16 +99,16 @@ async function start(deps: RouteDeps, context: string, requester: string): Promi
 }
 
 async function check(deps: RouteDeps, context: string): Promise<Infer<typeof Status>> {
-  const { rotation, former, nodes } = await survey(deps, context)
-  const uses = (former.length === 0 ? [] : deps.activations().of('encryption')).map(async activation => {
-    const reason = await findUse(deps, activation, former)
-    return reason === undefined ? [] : { context: activation.context, reason }
-  })
+  const { secret, rotation, former, nodes } = await survey(deps, context)
+  const activations = former.length === 0 ? [] : deps.activations().of('encryption')
+  const uses = await Promise.all(activations.map(activation => findUse(deps, activation, former)))
   return {
     phase: rotation?.phase ?? (former.length === 0 ? 'none' : 'not-started'),
+    ...(secret && { secret }),
     rewrappedKeys: rotation?.rewrappedKeys ?? 0,
     nodes,
-    contexts: (await Promise.all(uses)).flat()
+    contexts: uses.flatMap(({ context, reason }) => (reason === undefined ? [] : { context, reason })),
+    rotatedContexts: uses.filter(({ isRotated }) => isRotated).map(({ context }) => context)
   }
 }
 
@@ -107,46 +116,68 @@ async function check(deps: RouteDeps, context: string): Promise<Infer<typeof Sta
 async function survey({ states, activations }: RouteDeps, context: string) {
   const state = states.open('encryption', context)
   const [stored] = await state.get([ROTATION], { linearizable: true })
-  const members =
-    activations()
-      .of('encryption')
-      .find(one => one.context === context)?.members ?? []
+  const activation = activations()
+    .of('encryption')
+    .find(one => one.context === context)
+  const members = activation?.members ?? []
+  const secret = activation?.config.key
+  const changed = await Promise.all(
+    members.map(({ node, note }) =>
+      note === undefined
+        ? []
+        : activations()
+            .changedSecrets('encryption', context, node)
+            .catch(() => undefined)
+    )
+  )
+  const isOverwritten = changed.map(references => references?.some(one => one === secret))
   const held = members.map(fingerprintsOf)
   const keys = held.flatMap(fingerprints => fingerprints.slice(0, 1))
   const newest = parseRotation(stored)
   const rotation = newest && (keys.length === 0 || keys.includes(newest.target)) ? newest : undefined
   const holders = (key: string) => members.filter((_, i) => held[i]![0] === key).map(({ node }) => node)
   const target = rotation?.target ?? keys.sort((a, b) => holders(b).length - holders(a).length)[0]
-  const former = [...new Set([...(rotation?.former ?? []), ...held.flatMap(one => one.slice(1))])].filter(
+  const former = [...new Set([...(newest?.former ?? []), ...held.flatMap(one => one.slice(1))])].filter(
     one => one !== target
   )
   const nodes = members.flatMap(({ node, note, problem }, i) => {
     if (note === undefined) return { node, reason: problem ?? 'it runs an older version of Myelin' }
+    if (changed[i] === undefined) return { node, reason: 'it does not respond' }
+    if (isOverwritten[i])
+      return {
+        node,
+        reason: `the file of ${secret} has changed since the node read it. Put the earlier content back. Only if that was wrong, restart the node instead`
+      }
     return held[i]![0] === target
       ? []
       : { node, reason: `the master secret differs from the one on ${holders(target!).join(', ')}` }
   })
-  return { state, stored, rotation, target, former, nodes, isDisputed: new Set(keys).size > 1 }
+  const isDisputed = new Set(keys).size > 1 || isOverwritten.includes(true)
+  return { state, stored, secret, rotation, target, former, nodes, isDisputed }
 }
 
-/** Returns why a context needs one of these secrets, if it does. Where the plugin runs, the configuration has all that the keys need. */
+/** Returns why a context needs one of these secrets, if it does, and whether it has finished a rotation from one. */
 async function findUse(
   { states }: RouteDeps,
   { context, members }: PluginActivation,
   secrets: readonly string[]
-) {
+): Promise<{ context: string; reason?: string; isRotated?: boolean }> {
+  const isWanted = (fingerprint: string | undefined) => secrets.includes(fingerprint!)
   const held = members.map(fingerprintsOf)
-  if (held.some(([key]) => secrets.includes(key!))) return 'it is its master secret'
-  if (held.flat().some(one => secrets.includes(one))) return 'it is listed in former-keys'
-  if (held.flat().length > 0) return undefined
-  const hasKeys = await states
+  if (held.some(([key]) => isWanted(key))) return { context, reason: 'it is its master secret' }
+  const values = await states
     .open('encryption', context)
-    .get([HEADER], { linearizable: true })
-    .then(
-      ([header]) => parseHeader(header).checks.length > 0,
-      () => true
-    )
-  return hasKeys ? 'no node runs the plugin, so the secret of its keys is unknown' : undefined
+    .get([HEADER, ROTATION], { linearizable: true })
+    .catch(() => undefined)
+  if (values === undefined) return { context, reason: 'it has no leader that responds' }
+  const [header, stored] = values
+  const rotation = parseRotation(stored)
+  const use = { context, isRotated: rotation?.former.some(isWanted) === true }
+  if (use.isRotated && rotation?.phase !== 'done') return { context, reason: 'its rotation has not finished' }
+  if (held.flat().some(isWanted)) return { ...use, reason: 'it is listed in former-keys' }
+  // Where the plugin runs, the configuration has all that the keys need.
+  if (held.flat().length > 0 || parseHeader(header).checks.length === 0) return use
+  return { ...use, reason: 'no node runs the plugin, so the secret of its keys is unknown' }
 }
 
 /** Returns the fingerprints of a member's secrets, starting with the current one. Each activation publishes them. */

@@ -8,7 +8,7 @@ export const ROTATION = 'rotation'
 
 /** A rotation of the master secret. It is stored as JSON. */
 export interface Rotation {
-  /** The fingerprints of the new secret, and of those that it replaces. */
+  /** The fingerprints of the new secret, and of all earlier ones. */
   readonly target: string
   readonly former: readonly string[]
   readonly requester: string

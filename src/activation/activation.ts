@@ -58,7 +58,8 @@ export class Activation {
   /** Called if the plugin reports a failure after it has started. */
   onFailure: (() => void) | undefined
   readonly #closed = new AbortController()
-  readonly #secrets: string[] = []
+  /** The content of each secret that it has read, by name. */
+  readonly #secrets = new Map<string, string>()
   #lead: ((signal: AbortSignal) => Promise<unknown>) | undefined
   #leading: AbortController | undefined
   #log: Logger | undefined
@@ -100,6 +101,15 @@ export class Activation {
       this.#leading = new AbortController()
       void this.#keepLeading(this.#lead, this.#leading.signal)
     }
+  }
+
+  /** Returns the `secret:NAME` of each secret whose file has been changed or removed since the plugin started. */
+  async changedSecrets(): Promise<string[]> {
+    const changed: string[] = []
+    for (const [name, content] of this.#secrets)
+      if ((await this.deps.readSecret(name).catch(() => undefined)) !== content)
+        changed.push(`secret:${name}`)
+    return changed
   }
 
   close(): void {
@@ -189,7 +199,7 @@ export class Activation {
     if (isRunning) this.onFailure?.()
   }
 
-  readonly #redact = (error: unknown): unknown => redactError(error, this.#secrets)
+  readonly #redact = (error: unknown): unknown => redactError(error, [...this.#secrets.values()])
 }
 
 /** Returns the loaded plugin that can run a record. Throws AXONIQ-2700 if there is none. */

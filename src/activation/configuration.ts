@@ -59,12 +59,12 @@ function requireSynchronous(result: unknown): void {
   throw new TypeError("The plugin's validate must not be async")
 }
 
-/** Validates a configuration, and replaces the references to secrets. `secrets` receives each secret that is read. */
+/** Validates a configuration, and replaces the references to secrets. `secrets` receives each secret that is read, by name. */
 export async function resolveConfiguration(
   plugin: ContextPlugin,
   record: PluginRecord,
   readSecret: SecretReader,
-  secrets: string[]
+  secrets: Map<string, string>
 ): Promise<ContextConfig> {
   checkConfiguration(plugin, record)
   const values = { ...record.config }
@@ -73,7 +73,7 @@ export async function resolveConfiguration(
     if (!sensitive || !Object.hasOwn(values, name)) continue
     const names = referencesIn(values[name]!, type).map(one => SECRET_REFERENCE.exec(one)![1]!)
     const contents = await Promise.all(names.map(one => readSecret(one)))
-    secrets.push(...contents)
+    for (const [i, one] of names.entries()) secrets.set(one, contents[i]!)
     if (type === 'list') lists.set(name, contents)
     else values[name] = contents[0]!
   }

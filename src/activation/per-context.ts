@@ -135,6 +135,8 @@ export const PluginStates = token<PluginStates>('activation/PluginStates@1')
 export interface PluginActivation {
   readonly context: string
   readonly isActive: boolean
+  /** The properties that are set. Sensitive ones hold their references. */
+  readonly config: Readonly<Record<string, string>>
   /** `problem` says why a member does not run the current configuration. Otherwise `note` is what it has passed to `ContextInfo.publish`. */
   readonly members: readonly {
     readonly node: string
@@ -147,6 +149,11 @@ export interface PluginActivation {
 export interface PluginActivations {
   /** Lists every context that has ever had a plugin, because the state outlives a registration. */
   of(plugin: string): PluginActivation[]
+  /**
+   * Asks a member for the `secret:NAME` of each secret whose file no longer holds what the plugin has read from it. Rejects if the member
+   * does not respond.
+   */
+  changedSecrets(plugin: string, context: string, node: string): Promise<string[]>
 }
 
 export const PluginActivations = token<PluginActivations>('activation/PluginActivations@1')

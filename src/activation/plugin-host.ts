@@ -7,9 +7,11 @@ import {
   stagedEnvelope
 } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
+import { defineRpc, type NodeService } from '../peers/index.js'
 import { unknownContextError } from '../wire/grpc/index.js'
 import { ALL_RIGHTS } from '../wire/index.js'
 import { ContextActivations, type ContextActivationsDeps } from './context-activations.js'
+import { ContextCalls } from './context-calls.js'
 import type { PluginActivation, PluginActivations } from './per-context.js'
 
 export interface PluginHostDeps extends Omit<ContextActivationsDeps, 'node' | 'changed'> {
@@ -18,6 +20,9 @@ export interface PluginHostDeps extends Omit<ContextActivationsDeps, 'node' | 'c
   readonly loaded: readonly LoadedPluginReport[]
 }
 
+const CHANGED_SECRETS = defineRpc<{ context: string; plugin: string }, string[]>(
+  '/myelin.Plugins/ChangedSecrets'
+)
 const POLL_MS = 1000
 
 /**
@@ -25,7 +30,9 @@ const POLL_MS = 1000
  * change them and which every node has, and in the context's own log, which orders them with its events. The leader copies the newer
  * revision over the older one, and every node runs the newest one that it knows.
  */
-export class PluginHost implements PluginActivations {
+export class PluginHost implements PluginActivations, NodeService {
+  readonly methods: NodeService['methods']
+  readonly #calls: ContextCalls
   /** By name. Only the contexts that have ever had a plugin. */
   readonly #contexts = new Map<string, ContextActivations>()
   /** The contexts for which this node, as their leader, is waiting for a change. */
@@ -34,7 +41,15 @@ export class PluginHost implements PluginActivations {
   readonly #deleted = new Set<string>()
   #timer: Timer | undefined
 
-  constructor(private readonly deps: PluginHostDeps) {}
+  constructor(private readonly deps: PluginHostDeps) {
+    this.#calls = new ContextCalls(deps.cluster, deps.clock)
+    this.methods = [
+      this.#calls.serve(CHANGED_SECRETS, ({ context, plugin }) => {
+        const activation = this.#contexts.get(context)?.current.find(({ record }) => record.name === plugin)
+        return activation?.changedSecrets() ?? []
+      })
+    ]
+  }
 
   get contexts(): Iterable<ContextActivations> {
     return this.#contexts.values()
@@ -93,7 +108,7 @@ export class PluginHost implements PluginActivations {
     return [...this.#contexts.values()].flatMap(({ name: context, contextId, plugins }) => {
       const record = metadata().findById(contextId)
       if (record === undefined) return []
-      const isActive = plugins.records.some(one => one.name === plugin && one.isActive)
+      const { isActive = false, config = {} } = plugins.records.find(one => one.name === plugin) ?? {}
       const describe = ({ node }: { node: string }) => {
         const report = reports.plugins.contextOn(node, contextId)
         if (!isActive) return { node, problem: 'the plugin is not active' }
@@ -103,8 +118,12 @@ export class PluginHost implements PluginActivations {
         if (failure !== undefined) return { node, problem: failure.reason }
         return { node, note: report.notes?.find(one => one.plugin === plugin)?.note }
       }
-      return { context, isActive, members: metadata().membersOf(record).map(describe) }
+      return { context, isActive, config, members: metadata().membersOf(record).map(describe) }
     })
+  }
+
+  changedSecrets(plugin: string, context: string, node: string): Promise<string[]> {
+    return this.#calls.call(node, CHANGED_SECRETS, { context, plugin })
   }
 
   #followMetadata(): void {

@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type ForEach, KeyStore, shred } from '../../../plugins/encryption/key-store.js'
@@ -5,7 +6,7 @@ import { advanceRotation, ROTATION, type Rotation } from '../../../plugins/encry
 import { type PluginState, PluginStates } from '../../../src/plugin-api.js'
 import { range } from '../../client/support/helpers.js'
 import { ClusterProcesses } from '../../support/cluster-processes.js'
-import { runMyelin } from '../../support/command-line.js'
+import { runInProcess, runMyelin } from '../../support/command-line.js'
 import { becomes } from '../../support/retry.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { probeOf, testServer } from '../../support/test-server.js'
@@ -95,6 +96,69 @@ t.test('the steps of a rotation race with other writes', async t => {
       racing('putIfAbsent', () => request(back).then(() => finish(back)))
     )
     t.strictSame(await obtain(late, 'late'), await obtain(keyStore(MASTER), 'late'))
+  })
+})
+
+t.test('an operator is kept from losing a secret that is needed', async t => {
+  const backups = testDirectory(t)
+  const { directory, url, run, activate } = await testServer(t, {
+    plugins: ['encryption'],
+    secrets: { master: MASTER, new: OTHER_MASTER, newest: THIRD_MASTER },
+    properties: { 'axoniq.axonserver.controldb-backup-location': backups }
+  })
+  const configure = (context: string, ...properties: string[]) =>
+    run('configure-plugin', '-p', 'encryption', '-c', context, '-prop', ...properties)
+  const rotate = async (...args: string[]) => {
+    const { exitCode, output, errors } = await runInProcess(['rotate-secret', ...args, '-S', url])
+    return `${exitCode} ${output}${errors}`
+  }
+  const rotateFully = async (context: string, from: string, to: string) => {
+    await configure(context, `key=secret:${to}`, `former-keys=secret:${from}`)
+    t.match(await rotate('-c', context), /^0 All keys/)
+    await configure(context, 'former-keys=')
+  }
+  await run('register-context', '-c', 'tenant', '-n', 'test')
+  for (const context of ['default', 'tenant'])
+    await activate('encryption', { key: 'secret:master', fields: 'Joined:aggregate:$.email' }, context)
+  await register(url, 'ada', 'ada@example.com')
+
+  await t.test('a context without a rotation, such as a restored one, needs its secret', async t => {
+    const report = await rotate('--check')
+    t.match(report, /^4 .*context default needs its master secret, secret:master/s)
+    t.notMatch(report, /Nothing/)
+  })
+
+  await t.test('keys are not wrapped with a secret whose file has been overwritten', async t => {
+    await configure('default', 'key=secret:new', 'former-keys=secret:master')
+    withSecret(directory, THIRD_MASTER, 'new')
+    t.match(await rotate(), /not rotated: on test, the file of secret:new has changed/)
+    withSecret(directory, OTHER_MASTER, 'new')
+  })
+
+  await t.test('but they can be rescued from one', async t => {
+    withSecret(directory, THIRD_MASTER)
+    t.match(await rotate(), /^0 All keys/)
+    withSecret(directory, MASTER)
+    await configure('default', 'former-keys=')
+  })
+
+  await t.test('the check notices that the new secret has been overwritten since', async t => {
+    withSecret(directory, THIRD_MASTER, 'new')
+    t.match(await rotate('--check'), /^4 .*secret:new has changed/s)
+    withSecret(directory, OTHER_MASTER, 'new')
+  })
+
+  await t.test('the check remembers the secrets of earlier rotations', async t => {
+    await rotateFully('default', 'new', 'newest')
+    t.match(await rotate('--check'), /^3 .*context tenant: it is its master secret/s)
+  })
+
+  await t.test('the check names a backup that only another context needs the secret for', async t => {
+    await runInProcess(['backup', 'create', 'between', '-S', url])
+    await rotateFully('tenant', 'master', 'newest')
+    t.match(await rotate('--check'), /^3 .*context tenant: backup \S+between/s)
+    rmSync(join(backups, 'between'), { recursive: true })
+    t.match(await rotate('--check'), /^0 .*Nothing/s)
   })
 })
 
@@ -215,7 +279,7 @@ t.test('a rotation on three nodes', { timeout: 300_000 }, async t => {
     await run('pause-plugin', '-p', 'encryption', '-c', 'tenant', '--force')
     const paused = await rotate('--check')
     t.match(paused, /context tenant: no node runs the plugin/)
-    t.notMatch(paused, /context default/)
+    t.notMatch(paused, /context default:/)
     t.match(await run('erasures'), /rotation/)
   })
 

@@ -6,19 +6,23 @@ import { describeOlderCopies, fetchErasures } from './erasures.js'
 /** The response of the routes in plugins/encryption/rotation-routes.ts. */
 interface RotationStatus {
   readonly phase: keyof typeof PHASES
+  readonly secret?: string
   readonly rewrappedKeys: number
   readonly nodes: readonly { readonly node: string; readonly reason: string }[]
   readonly contexts: readonly { readonly context: string; readonly reason: string }[]
+  readonly rotatedContexts: readonly string[]
 }
 
 const PHASES = {
-  none: 'No former master secret is configured, and none has been rotated.',
+  none: 'The context has not been rotated, or has been restored from a backup that predates its rotation.',
   'not-started':
     'The rotation has not been started, so the keys still need a former secret. Run "myelin rotate-secret".',
   rewrapping:
     'The rotation continues in the background. The keys that it has not reached still need a former secret.',
   done: 'All keys are wrapped with the new master secret.'
 }
+const NOT_NEEDED =
+  'Nothing in this cluster is known to need a former secret. Backups elsewhere, and those of deleted contexts, may.'
 const EXIT_CODES = { stillNeeded: 3, unfinished: 4 }
 const WAIT_SECONDS = 60
 const POLL_MS = 250
@@ -30,7 +34,7 @@ export const rotateSecret: AdminCommand = {
   name: 'rotate-secret',
   summary:
     "rewrap a context's encryption keys with a new master secret, and name what still needs the old one",
-  description: `First configure the plugin encryption with the new secret as key, and the old one in former-keys. The command can safely be repeated. Exits with ${EXIT_CODES.unfinished} if a member has not finished or lacks the new secret, and with --check otherwise with ${EXIT_CODES.stillNeeded} if anything else may need a former secret. See docs/how-to/rotate-the-master-secret.md.`,
+  description: `First configure the plugin encryption with the new secret as key, and the old one in former-keys. The command can safely be repeated. Exits with ${EXIT_CODES.unfinished} if the rotation has not started or finished, or if a member lacks the new secret, and with --check otherwise with ${EXIT_CODES.stillNeeded} if anything else may need a former secret. See docs/how-to/rotate-the-master-secret.md.`,
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '--check', description: 'change nothing, and only name what still needs a former secret' },
@@ -57,6 +61,11 @@ export const rotateSecret: AdminCommand = {
       found = await poll().catch(() => found)
     }
     const { status, disks, copies, isFinished } = found
+    for (const other of status.rotatedContexts.filter(one => one !== context)) {
+      const left = await findLeftovers(client, other)
+      const places = [...left.disks.map(({ node }) => `the disks of ${node}`), ...left.copies]
+      copies.push(...places.map(place => `context ${other}: ${place}`))
+    }
     const needs = [
       ...status.contexts.map(({ context, reason }) => `context ${context}: ${reason}`),
       ...copies
@@ -71,9 +80,9 @@ export const rotateSecret: AdminCommand = {
       ...(needs.length > 0
         ? ['These still need a former secret, or may:', ...needs.map(need => `  ${need}`)]
         : []),
-      ...(isFinished && needs.length === 0
-        ? ['Nothing in this cluster is known to need a former secret. Copies of backups elsewhere may.']
-        : [])
+      ...(isFinished && needs.length === 0 ? [NOT_NEEDED] : []),
+      // A restore brings back the configuration of its time, so this may be a secret that the operator takes for a former one.
+      ...(status.secret ? [`The context ${context} needs its master secret, ${status.secret}.`] : [])
     ]
     return {
       text: `${client.isJson ? JSON.stringify({ ...status, disks, copies }) : lines.join('\n')}\n`,
@@ -86,19 +95,19 @@ export const rotateSecret: AdminCommand = {
 async function survey(client: AdminClient, path: string, context: string) {
   const status = await client.get<RotationStatus>(path, STATUS_MS_MAX)
   const isRewrapped = status.phase === 'done'
-  const record = isRewrapped ? await findRecord(client, context) : undefined
-  const disks = record?.erasure.members.filter(({ oldContent }) => oldContent !== 'erased') ?? []
-  const copies = record === undefined ? [] : describeOlderCopies(record.erasure, record.list)
-  const isFinished = (isRewrapped || status.phase === 'none') && status.nodes.length + disks.length === 0
-  return { status, disks, copies, isFinished }
+  const { disks, copies } = isRewrapped ? await findLeftovers(client, context) : { disks: [], copies: [] }
+  return { status, disks, copies, isFinished: isRewrapped && status.nodes.length + disks.length === 0 }
 }
 
-/** Returns the record of the newest rotation, and the page of erasures that has it. */
-async function findRecord(client: AdminClient, context: string) {
+/** Returns the members and the copies that still have keys from before a context's newest rotation. */
+async function findLeftovers(client: AdminClient, context: string) {
   for (let before: number | undefined; ; ) {
     const list = await fetchErasures(client, context, { before, limit: 1000 })
     const erasure = list.erasures.find(({ kind }) => kind === 'rotation')
-    if (erasure !== undefined) return { erasure, list }
+    if (erasure !== undefined) {
+      const disks = erasure.members.filter(({ oldContent }) => oldContent !== 'erased')
+      return { disks, copies: describeOlderCopies(erasure, list) }
+    }
     before = list.erasures.at(-1)?.number
     if (before === undefined)
       throw new Error(`The record of the rotation is missing from "myelin erasures -c ${context}"`)
