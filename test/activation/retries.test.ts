@@ -7,7 +7,7 @@ t.test("errors that a plugin's client keeps retrying are a failure until they st
   const plugin: ContextPlugin = {
     manifest: { name: 'reader', version: '1.0.0', perContext: {} },
     log: silentLogger,
-    configure: () => ({ settings: {} as never, problems: [] }),
+    configure: () => ({ settings: { list: () => [] } as never, problems: [] }),
     inject: () => ({})
   }
   let scope!: ActivationScope
