@@ -34,7 +34,7 @@ export function encryptionHooks(options: HookOptions): Hooks {
       // Applications copy metadata from one message to the next, so this key is dropped instead of refused.
       const flagged = dropFlags(events)
       const selected = events.filter(({ payload }) => options.rules.has(payload.type))
-      return selected.length > 0 && encrypt(selected, flagged, options, inTurns(options.scheduler, scope))
+      return selected.length > 0 && encrypt(selected, flagged, options, scope)
     },
     read(events, scope) {
       // Clients could store the key while the plugin was not active.
@@ -48,9 +48,10 @@ export function encryptionHooks(options: HookOptions): Hooks {
 async function encrypt(
   events: InterceptedEvent[],
   flagged: readonly InterceptedEvent[],
-  { rules, replacements, keyStore }: HookOptions,
-  forEach: ForEach
+  { rules, replacements, keyStore, scheduler }: HookOptions,
+  scope: RequestScope
 ) {
+  const forEach = inTurns(scheduler, scope)
   const wasFlagged = new Set(flagged)
   const found: ({ event: InterceptedEvent } & ReturnType<typeof findFields>)[] = []
   let fieldCount = 0
@@ -72,8 +73,9 @@ async function encrypt(
     const isStored = ({ start, end, subject }: Field) => {
       const json = text.slice(start, end)
       if (keys.get(subject)!.bytes !== undefined) return json !== 'null'
-      // No value of a shredded subject is stored. A transformation may drop one, but a client should learn that its data would be lost.
-      if (event.kind === 'replacement' || replacements.isPlaceholder(json)) return true
+      // No value of a shredded subject is stored. A client should learn that its data would be lost, so only a transformation and an
+      // event that was accepted earlier drop one.
+      if (event.kind === 'replacement' || scope.isRepeated || replacements.isPlaceholder(json)) return true
       return refuse(
         event,
         'its subject has been shredded, so its personal fields must be null, empty or their replacements'

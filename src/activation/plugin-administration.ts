@@ -106,8 +106,8 @@ export class PluginAdministration implements NodeService {
   }
 
   /**
-   * Drops the configuration, but keeps the plugin's state. An interceptor with state stays listed as inactive, which is what the status warns
-   * of, unless `forget` is set.
+   * Drops the configuration, but keeps the plugin's state. An interceptor with state is only paused, unless `forget` is set. The status warns
+   * of that record, and its configuration keeps a later activation from protecting less unnoticed.
    */
   async unregister(target: PluginTarget, { forget = false } = {}): Promise<PluginChangeResult> {
     return this.#change(target, this.#registered(target), 'optional', (existing, mayHaveState) => {
@@ -115,8 +115,8 @@ export class PluginAdministration implements NodeService {
       if (!mayHaveState || forget)
         return { record: undefined, loss: existing.isActive || mayHaveState ? UNINTERCEPTED : undefined }
       return {
-        record: { ...existing, isActive: false, config: {} },
-        loss: `${UNINTERCEPTED}. It stays listed until you unregister it with --force --forget`
+        record: { ...existing, isActive: false },
+        loss: `${UNINTERCEPTED}. It stays listed with its configuration until you unregister it with --force --forget`
       }
     })
   }

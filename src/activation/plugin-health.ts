@@ -1,9 +1,9 @@
 import type { Cluster } from '../cluster/index.js'
-import { pluginFeature, scheduleFeature } from '../eventstore/index.js'
+import { pluginFeature, REFUSAL_RETRY_MS, scheduleFeature } from '../eventstore/index.js'
 import { type Clock, formatList, groupBy, type HealthCheck, healthOf, type Problem } from '../kernel/index.js'
 
-/** How long the status reports that a scheduled event was refused. */
-const REFUSAL_SHOWN_MS = 3_600_000
+/** How long the status reports that a scheduled event was refused: until after its next attempt. */
+const REFUSAL_SHOWN_MS = REFUSAL_RETRY_MS + 60_000
 
 /** Creates the `plugins` component of /actuator/health. `nodeLocal` names the plugins that may differ between nodes. */
 export function pluginHealth(
@@ -92,9 +92,9 @@ function* refusedSchedules({ view }: Pick<Cluster, 'view'>, nowMs: number): Iter
       severity: 'degraded',
       context: record.name,
       title: `A plugin has refused a scheduled event of context ${record.name}`,
-      meaning: `The event was scheduled before the plugin was activated or reconfigured, and will not be published. Its schedule token is ${refusal.token}`,
+      meaning: `The event was scheduled before the plugin was activated or reconfigured, and is postponed until the plugin accepts it. Its schedule token is ${refusal.token}`,
       remedy:
-        "See the node's log for the reason and for other such events, and have the application schedule them again"
+        "See the node's log for the reason and for other such events. Then correct the plugin's configuration, or cancel the schedule"
     }
   }
 }

@@ -67,7 +67,7 @@ export class PluginHost implements PluginActivations, NodeService {
         clock.defer(() => this.#refresh())
       },
       interceptAgain: (context, { kind, event, ...plugins }) =>
-        this.deps.interception.repeat({ context, rights: ALL_RIGHTS }, event, {
+        this.deps.interception.repeat({ context, rights: ALL_RIGHTS, isRepeated: true }, event, {
           ...plugins,
           envelopes: { read: STORED_EVENT, written: stagedEnvelope(kind, event) }
         }),

@@ -49,7 +49,7 @@ export {
   type RetentionProgress,
   retentionFeature
 } from './features/retention/retention-feature.js'
-export { scheduleFeature } from './features/schedules/schedule-feature.js'
+export { REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'
 export type { StreamStatus } from './features/streams/stream-feature.js'

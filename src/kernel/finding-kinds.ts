@@ -277,8 +277,9 @@ export const PROBLEM_KINDS = {
   },
   scheduleRefused: {
     meaning:
-      'Within the last hour, a plugin has refused an event that was [scheduled before its activation](interceptors.md#scheduled-events-and-replacements) or its last change. The event is kept, but not published.',
-    remedy: "See the node's log for the reason, and have the application schedule the event again."
+      'A plugin has refused an event that was [scheduled before its activation](interceptors.md#scheduled-events-and-replacements) or its last change. The leader tries again every five minutes, and the finding ends once no event has been refused for six.',
+    remedy:
+      "See the node's log for the reason. Then correct the plugin's configuration, or have the application cancel the schedule."
   },
   pluginsDiffer: {
     meaning:

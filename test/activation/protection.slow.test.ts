@@ -1,6 +1,7 @@
 import t from 'tap'
-import { FIELDS, joined, start } from '../plugins/encryption/server-fixture.js'
+import { EMAIL, FIELDS, joined, start } from '../plugins/encryption/server-fixture.js'
 import { allSettled, until } from '../support/cluster-processes.js'
+import { filesWith } from '../support/files-with.js'
 import { label, labelOfNext } from './fixtures.js'
 
 const server = await start(t, { plugins: ['encryption', label] })
@@ -70,7 +71,10 @@ t.test(
     await isOk()
     await run('unregister-plugin -p encryption --force')
     await warns()
-    await t.rejects(run('activate-plugin -p encryption'), /key is required/, 'the configuration is gone')
+    await run('configure-plugin -p encryption -prop key=secret:master')
+    await run('activate-plugin -p encryption')
+    await server.events.append([joined('8')])
+    t.same(filesWith(server.directory, EMAIL), [], 'the fields are encrypted again')
     await run('unregister-plugin -p encryption --force --forget')
     await isOk()
     t.notMatch(await run('plugins'), 'default')

@@ -147,21 +147,60 @@ t.test('what a read hook hides is not lost when a scheduled event is intercepted
   t.strictSame(await read(), ['hidden+a+c'])
 })
 
-t.test('a scheduled event that a hook refuses or fails on is kept, and blocks no other', async t => {
+t.test('a scheduled event that a hook refuses or fails on is postponed, and blocks no other', async t => {
   const { context, schedule, schedules, activate, read } = await createContext()
   const [refused, fatal, fine] = [await schedule('refused'), await schedule('fatal'), await schedule('fine')]
   await activate('a')
-  t.match(await schedules().fire([refused, fatal, fine]), [{ code: 'AXONIQ-3004' }, undefined, undefined])
+  await schedules().fire([refused, fatal, fine])
   t.strictSame(await read(), ['fine+a'])
   const kept = new Map((await collect(schedules().all())).map(one => [one.token, one]))
-  t.match(kept.get(refused), { failure: /not this one/ })
-  t.equal(kept.get(fatal)!.failure, '')
-  t.ok(Math.abs(kept.get(fatal)!.dueMs - Date.now()) < 60_000, 'it is tried again soon')
+  t.ok(Math.abs(kept.get(fatal)!.dueMs - Date.now()) < 60_000, 'a failure is tried again soon')
+  t.ok(Math.abs(kept.get(refused)!.dueMs - Date.now()) < 600_000, 'a refusal is tried again later')
   await until('the status names the refused event', async () =>
     (await server.run('status').catch(String)).includes(refused)
   )
+  await server.run('pause-plugin', '-p', 'a', '-c', context)
+  await schedules().fire([refused])
+  t.strictSame(await read(), ['fine+a', 'refused'], 'it is published once the plugins accept it')
   await server.run('delete-context', '-c', context)
 })
+
+t.test('scheduled events keep their order when a hook fails on all of them', async t => {
+  const { context, schedule, schedules, activate } = await createContext()
+  const tokens = await Promise.all(range(20).map(() => schedule('fatal')))
+  await activate('a')
+  await schedules().fire(tokens.slice(0, 10))
+  await schedules().fire(tokens.slice(10))
+  const due = await probe
+    .service()
+    .view.eventStore.get(context)
+    .state.stateOf(scheduleFeature)
+    .stored.due(NEVER_MS, 20)
+  t.strictSame(
+    due.map(({ token }) => token),
+    tokens
+  )
+  await server.run('delete-context', '-c', context)
+})
+
+t.test(
+  'an event that was scheduled in clear is published without the data of a shredded subject',
+  async t => {
+    const { context, client, schedule, schedules, activate, read } = await createContext()
+    const person = { id: 7, email: 'shredded@example.com' }
+    const token = await schedule(person)
+    await activate('encryption', { key: 'secret:master', fields: 'T:$.id:$.email' })
+    await client.events.append([{ type: 'T', data: person }])
+    await server.run('shred', '--yes', '-c', context, '7')
+    await schedules().fire([token])
+    t.strictSame(
+      await read(),
+      range(2).map(() => ({ id: 7, email: null }))
+    )
+    assertEncrypted(t, context, [person.email])
+    t.match(await failure(schedule(person)), { code: 'AXONIQ-3004' }, 'a client is still refused')
+  }
+)
 
 t.test('a change that races with the interception of a scheduled event is not lost', async t => {
   const { context, schedule, schedules, activate, read } = await createContext()

@@ -113,6 +113,20 @@ t.test('backup create succeeds only if the node reports that this backup is comp
   })
 })
 
+t.test('a role that names no context is not granted in all of them silently', async t => {
+  const options = {
+    application: 'shop',
+    username: 'ann',
+    password: 'x',
+    roles: ['ADMIN', 'READ@a', 'USE_CONTEXT']
+  }
+  for (const command of ['register-application', 'register-user']) {
+    const { result, warnings } = start(command, [], options, '')
+    await result
+    t.match(warnings.join('\n'), /^The role USE_CONTEXT was granted in all contexts.*$/)
+  }
+})
+
 t.test('invalid arguments are rejected before any request is sent', async t => {
   const short = start('register-application', [], { application: 'shop', token: 'short' })
   await short.result

@@ -289,6 +289,7 @@ for (const isCopy of [false, true]) {
       const schedules = node.store.feature(scheduleFeature)
       node.store.state.featureVersion = builtInSchema().featureVersionMax
       const token = await schedules.schedule(0, event('', 0, 5, 'plain'))
+      await node.eventStore.checkpointer.run()
       const records = [{ name: 'mask', version: '*', isActive: true, intercepts: true, config: {} }]
       const activated = node.store.feature(pluginFeature).setPlugins({ revision: 1, records })
       await t.rejects(
@@ -297,7 +298,8 @@ for (const isCopy of [false, true]) {
         'the activation comes first in the log'
       )
       await activated
-      await node.eventStore.checkpointer.run()
+      // The older journal ends with the publication that was refused.
+      if (!isCopy) await node.eventStore.checkpointer.run()
       const copy = join(options.directory, 'copy')
       cpSync(journalOf(options), copy, { recursive: true })
       node.eventStore.pluginHost = { interceptAgain: async () => event('', 0, 5, 'masked') }

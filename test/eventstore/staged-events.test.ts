@@ -45,6 +45,10 @@ t.test('an event that 0.4 has staged may have passed any plugin, and waits for t
   t.equal(await pluginsFor(undefined, 6), undefined)
 })
 
+t.test("a restored context intercepts its stamped events before it knows its members' versions", async t => {
+  t.strictSame(await pluginsFor('', 1), { undo: [], redo: ['a', 'b'] })
+})
+
 t.test('the stored form of a stamp does not change', async t => {
   const staged = { event, stamp: stampOf(['a']) }
   t.equal(encodeStaged(staged).toString('latin1'), `\x02\0\x12a:9e113bc1fdca5a07\n\x02id`)

@@ -140,7 +140,7 @@ function checkActiveBackups(facts: ContextObservation, hasActiveBackups: boolean
   const joining = backups.filter(node => facts.gate?.some(member => member.node === node) === false)
   const remedy =
     backups.length < expected
-      ? `Make ${expected} nodes an ACTIVE_BACKUP, or lower ${MIN_ACTIVE_BACKUPS} on all nodes`
+      ? `Make ${expected} nodes an ACTIVE_BACKUP. Or accept this risk, and lower ${MIN_ACTIVE_BACKUPS} on all nodes`
       : joining.length > 0
         ? `Keep ${formatList(joining)} running. An active backup counts once it has all events`
         : `Unless a backup is being replaced, set ${MIN_ACTIVE_BACKUPS}=${expected} on all primaries`

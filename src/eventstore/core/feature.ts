@@ -241,6 +241,8 @@ export interface RecoveryInput {
   readonly overlay: StateOverlay
   /** Iterates over the entries after the checkpoint that are still in the log. */
   readonly remaining: () => AsyncIterable<CommittedEntry>
+  /** The indexes of those remaining entries that have stored events. */
+  readonly storing: ReadonlySet<number>
   /** The time at which the newest lost transaction was stored, in milliseconds since the epoch. */
   readonly newestAtMs: number
 }

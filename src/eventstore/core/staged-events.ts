@@ -50,12 +50,13 @@ export function currentStamp(context: Pick<StateServices, 'featureVersion' | 'fe
  * must see what the earlier ones have made of the event.
  */
 export function pendingPlugins(
-  { stamp = '' }: StagedEvent,
+  { stamp }: StagedEvent,
   context: Pick<StateServices, 'featureVersion' | 'fence'>
 ): string[] {
-  const current = currentStamp(context)
+  // A stamp proves the upgrade, even in a restored context whose new group has not adopted a feature version yet.
+  const current = stamp === undefined ? currentStamp(context) : context.fence.stamp
   if (!current || current === stamp) return []
-  const [required, passed] = [current.split('\n'), stamp.split('\n')]
+  const [required, passed] = [current.split('\n'), stamp?.split('\n') ?? []]
   const first = required.findIndex(plugin => !passed.includes(plugin))
   return first < 0 ? [] : required.slice(first).map(nameOf)
 }

@@ -18,6 +18,8 @@ export interface MessageOrigin {
   /** Charged for the messages that wait for a hook. */
   readonly memory?: Reservation
   readonly cancelled?: boolean
+  /** See `RequestScope.isRepeated`. */
+  readonly isRepeated?: boolean
 }
 
 export interface InterceptedCallOptions {
@@ -223,15 +225,17 @@ interface Compensation {
 class Scope implements RequestScope {
   readonly context: string
   readonly rights: CallRights
+  readonly isRepeated: boolean
   /** The step that is running. */
   step!: Step
   #controller: AbortController | undefined
   #state: Map<unknown, unknown> | undefined
   #compensations: Compensation[] | undefined
 
-  constructor({ context, rights }: MessageOrigin) {
+  constructor({ context, rights, isRepeated = false }: MessageOrigin) {
     this.context = context
     this.rights = rights
+    this.isRepeated = isRepeated
   }
 
   get signal(): AbortSignal {

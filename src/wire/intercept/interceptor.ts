@@ -41,6 +41,8 @@ export interface RequestScope {
   readonly context: string
   /** The caller's permissions. The caller's name is `rights.identity.name`. */
   readonly rights: CallRights
+  /** True if a scheduled event or a replacement is intercepted again, because the plugins have changed since it was accepted. */
+  readonly isRepeated: boolean
   /** Aborted when a hook misses its deadline. */
   readonly signal: AbortSignal
   /** Passes values between hooks. Use a symbol as the key, because all interceptors share the map. */

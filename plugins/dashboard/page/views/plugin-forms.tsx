@@ -132,7 +132,7 @@ export function RegistrationActions({ registration, node }: { registration: Regi
       >
         <p>
           The plugin's configuration for {context} will be lost. The plugin stays installed, and its state,
-          such as encryption keys, is kept.
+          such as encryption keys, is kept.{intercepts && ' If it has state, it is only paused.'}
         </p>
         {unintercepted}
         {forceField}

@@ -53,9 +53,18 @@ export const registerApplication: AdminCommand = {
       roles: rolesPerContext(args.list('roles')),
       metaData: args.map('property')
     })
+    warnOfUnscopedRoles(args.list('roles'), warn)
     if (created === '') return 'The application keeps its existing token\n'
     return `AccessToken is: ${created}\nSave this token now: it is shown only once\n`
   }
+}
+
+/** Says which roles were granted in all contexts merely because they name none. For `ADMIN`, that is what everyone expects. */
+export function warnOfUnscopedRoles(roles: readonly string[], warn: (text: string) => void): void {
+  for (const role of roles.filter(role => !role.includes('@') && role !== 'ADMIN'))
+    warn(
+      `The role ${role} was granted in all contexts, including future ones. For one context, use ${role}@CONTEXT`
+    )
 }
 
 function rolesPerContext(texts: readonly string[]): { context: string; roles: string[] }[] {

@@ -100,7 +100,8 @@ export const pluginCommands: readonly AdminCommand[] = [
   {
     name: 'unregister-plugin',
     summary: 'deactivate a plugin in a context, and drop its configuration',
-    description: "The plugin's state in the context, such as encryption keys, is kept.",
+    description:
+      "The plugin's state in the context, such as encryption keys, is kept. An interceptor that has state is only paused, unless you add --forget.",
     options: REMOVAL_OPTIONS,
     example: 'unregister-plugin -p webhook -c orders',
     run: async (args, client, warn) =>

@@ -1,5 +1,6 @@
 import type { SaveUserBody, UserJson } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
+import { warnOfUnscopedRoles } from './applications.js'
 import { promptForPassword } from './prompts.js'
 import { sortedTable } from './table.js'
 
@@ -26,7 +27,7 @@ export const userCommands: readonly AdminCommand[] = [
       }
     ],
     example: 'register-user -u ann -r ADMIN --no-password',
-    run: async (args, client) => {
+    run: async (args, client, warn) => {
       const userName = args.required('username')
       const password = args.has('no-password') ? null : (args.text('password') ?? (await promptForPassword()))
       const roles = args.list('roles')
@@ -35,6 +36,7 @@ export const userCommands: readonly AdminCommand[] = [
         password,
         roles: roles.length === 0 ? null : roles
       })
+      warnOfUnscopedRoles(roles, warn)
     }
   },
   {

@@ -30,6 +30,8 @@ const UPDATE_FEATURE_VERSION = 7
 const PAGE_SIZE = 8
 /** How long an event is postponed if a hook has failed on it. */
 const HOOK_RETRY_MS = 10_000
+/** How long an event is postponed if a hook has refused it. That takes an operator to resolve. */
+export const REFUSAL_RETRY_MS = 300_000
 const DCB_EVENT = messageSchema('event.dcb.Event')
 
 export interface ScheduleDeps {
@@ -38,9 +40,11 @@ export interface ScheduleDeps {
 
 /** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
 export class ScheduleApi {
-  /** The last schedule that this node has marked as failed because a plugin refused its event. `atMs` is wall-clock time. */
+  /** The last schedule that this node has postponed because a plugin refused its event. `atMs` is wall-clock time. */
   lastRefusal: { readonly token: string; readonly atMs: number } | undefined
   #upgraded: Promise<void> | undefined
+  /** Wall-clock time that differs for each postponed event, so that those events keep their order. */
+  #postponedAtMs = 0
 
   constructor(
     private readonly store: ApiServices,
@@ -140,7 +144,7 @@ export class ScheduleApi {
       return () => this.#publish(ScheduleEntry.publish, body, key)
     } catch (error) {
       if (!(error instanceof ServerError) || error.code === 'AXONIQ-1400') throw error
-      return () => this.#reject(token, error, key)
+      return () => this.#postpone(token, error, key)
     }
   }
 
@@ -151,19 +155,19 @@ export class ScheduleApi {
     return undefined
   }
 
-  /** A refusal is final, as it is for a client. A hook that has failed gets another try, but must not hold up the other events. */
-  async #reject(token: string, error: ServerError, key: string): Promise<ServerError | undefined> {
-    const atMs = this.store.options.clock.now()
+  /** The event must not hold up the others. Nor is a refusal final, because the client that could react to it has long been acknowledged. */
+  async #postpone(token: string, error: ServerError, key: string): Promise<undefined> {
+    const { clock, log } = this.store.options
     const isRefused = error.code === 'AXONIQ-3004'
-    const dueMs = isRefused ? 0 : atMs + HOOK_RETRY_MS
-    const reason = Buffer.from(`[${error.code}] ${error.message}`)
-    await this.#propose(
-      ScheduleEntry.reject,
-      encodeScheduleBody({ token: '', replaces: token, dueMs, event: reason }),
-      key
+    this.#postponedAtMs = Math.max(clock.now(), this.#postponedAtMs + 1)
+    const dueMs = this.#postponedAtMs + (isRefused ? REFUSAL_RETRY_MS : HOOK_RETRY_MS)
+    const body = encodeScheduleBody({ token: '', replaces: token, dueMs, event: Buffer.alloc(0) })
+    await this.#propose(ScheduleEntry.postpone, body, key)
+    if (isRefused) this.lastRefusal = { token, atMs: clock.now() }
+    log.warn(
+      { context: this.store.name, token, reason: error.message },
+      'postponed a scheduled event because the plugins did not accept it'
     )
-    if (isRefused) this.lastRefusal = { token, atMs }
-    return isRefused ? error : undefined
   }
 
   /** Not `async`, because a suspended function would keep its copy of the event until the entry is applied. */
@@ -196,7 +200,7 @@ export const scheduleFeature = defineFeature({
     ScheduleEntry.schedule,
     ScheduleEntry.update,
     ScheduleEntry.publish,
-    ScheduleEntry.reject
+    ScheduleEntry.postpone
   ],
   keyKinds: ScheduleKeyKind,
   eventKeyKinds: [ScheduleKeyKind.schedule],

@@ -23,7 +23,7 @@ export async function recoverSchedules(
   count: number
 ): Promise<FeatureRecovery<number> | undefined> {
   const schedules = new ScheduleStore(lost, count)
-  for await (const { data } of lost.remaining()) await replay(schedules, data)
+  for await (const { index, data } of lost.remaining()) await replay(schedules, data, lost.storing.has(index))
   if (schedules.count === 0) return undefined
   const pending = await tokensByEvent(schedules, lost.newestAtMs)
   const published = new Set<string>()
@@ -48,19 +48,21 @@ export async function recoverSchedules(
   }
 }
 
-async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
+/** A publication counts only if it `hasStored` its event, because the fence may have refused it. */
+async function replay(schedules: ScheduleStore, data: Buffer, hasStored: boolean): Promise<void> {
   const { kind } = decodeEntryHeader(data)
   const body = entryBody(data)
   if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) {
     const schedule = decodeScheduleBody(body)
     await schedules.prepare(schedule.replaces)
     schedules.replace(schedule, kind === ScheduleEntry.move)
-  } else if (kind === ScheduleEntry.update || kind === ScheduleEntry.reject) {
+  } else if (kind === ScheduleEntry.update || kind === ScheduleEntry.postpone) {
     const schedule = decodeScheduleBody(body)
     await schedules.prepare(schedule.replaces)
-    schedules[kind === ScheduleEntry.update ? 'update' : 'reject'](schedule)
-  } else if (kind === ScheduleEntry.publish) await remove(schedules, decodeScheduleBody(body).replaces)
-  else if (kind === ScheduleEntry.cancel || kind === ScheduleEntry.fire)
+    schedules[kind === ScheduleEntry.update ? 'update' : 'postpone'](schedule)
+  } else if (kind === ScheduleEntry.publish && hasStored)
+    await remove(schedules, decodeScheduleBody(body).replaces)
+  else if (kind === ScheduleEntry.cancel || (kind === ScheduleEntry.fire && hasStored))
     await remove(schedules, body.toString())
 }
 

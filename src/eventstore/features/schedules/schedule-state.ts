@@ -37,8 +37,8 @@ export const ScheduleEntry = {
    * is the `digestOf` that one, so that an `update` in between is not overwritten. It is empty in an entry that recovery has restored.
    */
   publish: 16,
-  /** The plugins did not accept the schedule in `replaces`. Postpones it until `dueMs`, or if that is 0, fails it. `event` is the reason. */
-  reject: 17
+  /** The plugins did not accept the schedule in `replaces`. It keeps its token and its event, and is tried again at `dueMs`. */
+  postpone: 17
 } as const
 
 export interface ScheduleBody {
@@ -119,7 +119,7 @@ export class ScheduleState implements FeatureState<number> {
     if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) return this.#schedule(kind, body)
     if (kind === ScheduleEntry.update)
       return this.stored.update(decodeScheduleBody(body), currentStamp(this.context))
-    if (kind === ScheduleEntry.reject) return this.#reject(decodeScheduleBody(body))
+    if (kind === ScheduleEntry.postpone) return this.#postpone(decodeScheduleBody(body))
     if (kind === ScheduleEntry.cancel) return this.stored.remove(body.toString()) !== undefined
     if (kind === ScheduleEntry.publish) {
       const { token: digest, replaces, event } = decodeScheduleBody(body)
@@ -146,9 +146,9 @@ export class ScheduleState implements FeatureState<number> {
     return isStored
   }
 
-  #reject(rejection: ScheduleBody): void {
-    this.stored.reject(rejection)
-    if (rejection.dueMs > 0) this.onScheduled?.(rejection.dueMs)
+  #postpone(body: ScheduleBody): void {
+    this.stored.postpone(body)
+    this.onScheduled?.(body.dueMs)
   }
 
   async #prepareFire(token: string): Promise<void> {
@@ -254,11 +254,10 @@ export class ScheduleStore {
     return found !== undefined
   }
 
-  /** Postpones or fails a prepared schedule. See `ScheduleEntry.reject`. */
-  reject({ replaces, dueMs, event: reason }: ScheduleBody): void {
+  /** Changes the due time of a prepared schedule, if it is still pending. */
+  postpone({ replaces, dueMs }: ScheduleBody): void {
     const scheduled = this.remove(replaces)
-    if (scheduled !== undefined)
-      this.put(dueMs > 0 ? { ...scheduled, dueMs } : { ...scheduled, failure: `${reason}` })
+    if (scheduled !== undefined) this.put({ ...scheduled, dueMs })
   }
 
   /** Reads a pending or failed schedule outside `apply`. */

@@ -83,7 +83,7 @@ class EventRecovery {
     }
     this.#checkRecoverable(later, records)
     if (this.#lastIndex === this.#position.index) return this.#moveCheckpoint(later)
-    await this.#restoreLog(records.lost)
+    await this.#restoreLog(records)
     this.#warn(records.lost.length, records.lostEvents)
     return this.restored
   }
@@ -190,9 +190,9 @@ class EventRecovery {
   }
 
   /** Appends the lost transactions to the log, from which they are then replayed as usual. */
-  async #restoreLog(lost: readonly TransactionRecord[]): Promise<void> {
+  async #restoreLog({ lost, indexesInLog }: UncheckpointedRecords): Promise<void> {
     const { contextId } = this.options
-    const features = await this.#recoverFeatures(lost.at(-1)!.storedAtMs)
+    const features = await this.#recoverFeatures(lost.at(-1)!.storedAtMs, indexesInLog)
     const entries = lost.map((record): CommittedEntry => {
       const { logIndex: index, logTerm: term, storedAtMs } = record
       const { kind, body } = features.restore(record)
@@ -226,13 +226,13 @@ class EventRecovery {
     return { position, payload }
   }
 
-  #recoverFeatures(newestAtMs: number): Promise<FeatureRecoveryCoordinator> {
+  #recoverFeatures(newestAtMs: number, storing = new Set<number>()): Promise<FeatureRecoveryCoordinator> {
     const overlay = new StateOverlay(this.options.store)
     const remaining = () =>
       this.recoveredLog.entries(this.options.group, this.#position.index + 1, this.#lastIndex)
     return FeatureRecoveryCoordinator.begin(
       this.options.features,
-      { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
+      { keySpace: this.#keySpace, overlay, remaining, storing, newestAtMs },
       this.#payload
     )
   }
@@ -274,6 +274,8 @@ export class UncheckpointedRecords {
   hasTags: boolean | undefined
   /** The newest transaction whose log index is at most the last index of the log. The log is expected to contain this transaction. */
   newestInLog: TransactionRecord | undefined
+  /** The log indexes of that transaction and the earlier ones. */
+  readonly indexesInLog = new Set<number>()
   /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
   readonly lost: TransactionRecord[] = []
   lostEvents = 0
@@ -291,8 +293,10 @@ export class UncheckpointedRecords {
   add(record: TransactionRecord): void {
     this.firstIndex ??= record.logIndex
     this.hasTags ||= !hasClassicEvents(record.events)
-    if (record.logIndex <= this.lastIndex) this.newestInLog = record
-    else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
+    if (record.logIndex <= this.lastIndex) {
+      this.newestInLog = record
+      this.indexesInLog.add(record.logIndex)
+    } else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
   }
 
   #addLost(record: TransactionRecord): void {

@@ -146,9 +146,11 @@ export class EntityClient {
     if (leader === undefined || leader.history.isDcb) return
     const event = world.ledger.newEvent(leader.history, '', 0)
     const dueMs = world.wallMs + pick(random, [0, 500, 3000])
-    const result = await world.request(leader.server, () =>
-      leader.store.feature(scheduleFeature).schedule(dueMs, classicEvent(event), '', leader.store.fence.key)
-    )
+    const result = await world.request(leader.server, () => {
+      const { key } = leader.store.fence
+      event.scheduledStamp = stampIn(Buffer.from(key)) ?? ''
+      return leader.store.feature(scheduleFeature).schedule(dueMs, classicEvent(event), '', key)
+    })
     event.isScheduled = result.isOk
     if (!result.isOk && isRejection(result.error)) event.refuse(result.error)
   }

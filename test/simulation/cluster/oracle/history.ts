@@ -9,6 +9,8 @@ export class EventRecord {
   token: number | undefined
   /** Whether the event was scheduled. Such an event counts as acknowledged once a client has read it. */
   isScheduled = false
+  /** For a scheduled event: the stamp that the server takes it to have, which the client does not really add. */
+  scheduledStamp = ''
   /** What the plugin of the trigger `plugins` has added to the event. */
   stamp: string | undefined
   /** Whether a fault has destroyed its last copy. */

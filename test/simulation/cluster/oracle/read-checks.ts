@@ -1,5 +1,6 @@
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
+import { stampIn } from '../plugins/server-plugins.js'
 import { idIn, secretsIn } from './event-parser.js'
 import type { EventRecord, History } from './history.js'
 
@@ -20,6 +21,7 @@ export function checkEvent(
   demand(event !== undefined, 'complete reads', () => `${history.name} served an event that no client sent`)
   history.stored(event, token)
   const isOriginal = secretsIn(bytes).includes(event.id)
+  if (event.entity === '' && isOriginal) event.stamp = stampIn(bytes) ?? event.scheduledStamp
   demand(
     isOriginal || event.transformation !== 'none',
     'complete reads',

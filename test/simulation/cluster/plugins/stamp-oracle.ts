@@ -48,9 +48,9 @@ export class StampOracle {
     for (const { contextId, history, epoch, stamp, confirmedAtMs, lastToken } of this.#periods) {
       if (history.epoch !== epoch) continue
       const startToken = this.#startTokens.get(`${contextId} ${stamp}`) ?? Number.POSITIVE_INFINITY
-      // A scheduled event has no entity. It was intercepted when it was scheduled.
-      const isCovered = ({ token, entity, sentAtMs }: EventRecord) =>
-        entity !== '' &&
+      // A scheduled event has no entity, and its stamp is known only once it has been read.
+      const isCovered = ({ token, entity, stamp, sentAtMs }: EventRecord) =>
+        (entity !== '' || stamp !== undefined) &&
         token !== undefined &&
         token <= lastToken &&
         (token > startToken || sentAtMs > confirmedAtMs)
