@@ -11,7 +11,7 @@ import {
   StoreClosedError
 } from '../../src/storage/index.js'
 import { DeferredBatch, deferredIterator } from './deferred-calls.js'
-import type { EngineBatch, Entry } from './engine.js'
+import type { Engine, EngineBatch, Entry } from './engine.js'
 import { type EngineInfo, EngineSession, type OpenedEngine } from './engine-session.js'
 import { BATCH_BYTES_MAX, StoreBatch, type WriteOptions } from './store-batch.js'
 import { WriteQueue } from './write-queue.js'
@@ -166,10 +166,18 @@ export class EngineStore implements KeyValueStore {
   }
 
   async compact(range: KeyRange): Promise<void> {
+    await this.#compactWith(engine => (isEmptyRange(range) ? undefined : engine.compact(range)))
+  }
+
+  async eraseValueTraces(): Promise<void> {
+    const freeBytes = await this.options.freeBytes()
+    await this.#compactWith(engine => engine.eraseValueTraces?.(freeBytes - REOPEN_FREE_BYTES))
+  }
+
+  async #compactWith(compaction: (engine: Engine) => Promise<void> | undefined): Promise<void> {
     const session = this.#currentSession() ?? (await this.#awaitSession())
-    if (isEmptyRange(range)) return
     this.#compactions++
-    await session.call(engine => engine.compact(range)).finally(() => this.#compactions--)
+    await session.call(async engine => compaction(engine)).finally(() => this.#compactions--)
   }
 
   /** Reopens the engine, because an engine writes a fresh `MANIFEST` file only when it opens. */

@@ -15,6 +15,8 @@ export interface Engine {
   iterator(range: KeyRange): EngineIterator
   approximateSize(range: KeyRange): Promise<number>
   compact(range: KeyRange): Promise<void>
+  /** See `KeyValueStore.eraseValueTraces`. Only an engine that keeps values outside its tables has it. */
+  eraseValueTraces?(freeBytes: number): Promise<void>
 }
 
 export interface EngineOpenOptions {

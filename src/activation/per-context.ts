@@ -111,7 +111,8 @@ export interface PluginState {
   ): Promise<boolean>
   /**
    * Erases overwritten and deleted values from the disks of all replicas, by compacting the context. Resolves with the members that have not
-   * finished after `timeoutMs`; they continue in the background. Backups are not changed.
+   * finished after `timeoutMs`; they continue in the background. Backups are not changed, and a value of more than 2,000 bytes may remain
+   * until the compaction after the next transformation.
    */
   purge(timeoutMs: number): Promise<{ readonly node: string; readonly reason: string }[]>
 }

@@ -54,6 +54,11 @@ export interface KeyValueStore {
    * store is busy or low on disk space; retry later in that case. A store without such metadata omits this method.
    */
   eraseKeyTraces?(): Promise<boolean>
+  /**
+   * Erases large values that have been overwritten or deleted, and that `compact` leaves behind because the engine keeps them in files
+   * that all ranges share. This may rewrite the whole store. Rejects if it has to be repeated later, for example for lack of disk space.
+   */
+  eraseValueTraces?(): Promise<void>
 }
 
 export const KeyValueStore = token<KeyValueStore>('storage/KeyValueStore@1')

@@ -9,6 +9,11 @@ import { SCHEMA } from './transfer-fixture.js'
 
 class BusyStore extends MemoryKeyValueStore {
   isBusy = true
+  rewrites = 0
+
+  async eraseValueTraces(): Promise<void> {
+    this.rewrites++
+  }
 
   async eraseKeyTraces(): Promise<boolean> {
     return !this.isBusy
@@ -46,6 +51,7 @@ t.test(
       await passOneMinute()
     }
     t.same(counts, { journalErasures: 2, checkpoints: 2 })
+    t.equal(store.rewrites, 2, 'the store is rewritten once per pass, not at each attempt to reopen it')
     t.match(eraser.overdue, [{ context: 'orders', reason: /cannot be reopened/ }, { context: 'seats' }])
     store.isBusy = false
     await passOneMinute()

@@ -1,6 +1,7 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { Mutex } from '../../../src/kernel/index.js'
 import type { KeyRange } from '../../../src/storage/index.js'
 import {
   type Engine,
@@ -30,6 +31,9 @@ const halfClosedLocations = new Set<string>()
 /** After a disk-full error, RocksDB polls for free space every 5 s. Until it finds some, it cannot flush, so closing fails. */
 const CLOSE_ATTEMPTS_MAX = 100
 const CLOSE_RETRY_MS = 100
+/** An open iterator keeps obsolete files from being deleted. Most iterators are closed within milliseconds. */
+const DELETION_POLLS_MAX = 50
+const DELETION_POLL_MS = 100
 
 /**
  * Adapter for `@harperfast/rocksdb-js`. Commits, fsyncs and point reads from disk run in other threads. Iterators run on the event loop,
@@ -37,6 +41,8 @@ const CLOSE_RETRY_MS = 100
  */
 export class HarperfastEngine implements Engine {
   readonly #location: string
+  /** The library runs one compaction at a time, and each that waits would occupy a thread of the pool that the journal needs. */
+  readonly #compactions = new Mutex()
   #database!: HarperfastDatabase
 
   constructor(
@@ -121,7 +127,30 @@ export class HarperfastEngine implements Engine {
 
   /** Without `bottommost`, two tables that meet in one key are only moved, and the older one keeps its overwritten value. */
   compact({ gte, lt }: KeyRange): Promise<void> {
-    return this.#database.compact({ start: lowerBound(gte), end: lt, bottommost: true })
+    const range = { start: lowerBound(gte), end: lt, bottommost: true }
+    return this.#compactions.run(() => this.#database.compact(range))
+  }
+
+  /**
+   * The library stores values of 2 KiB or more in blob files, and has no option against that. Such a file is deleted only once every table
+   * that refers to it has been rewritten with `bottommost`, and there is no way to find those tables.
+   */
+  eraseValueTraces(freeBytes: number): Promise<void> {
+    return this.#compactions.run(async () => {
+      if (this.#database.getDBIntProperty('rocksdb.live-blob-file-garbage-size') === 0) return
+      const bytes = this.#database.getDBIntProperty('rocksdb.estimate-live-data-size') ?? 0
+      if (bytes > freeBytes)
+        throw new Error(
+          `rewriting it needs ${Math.ceil((bytes - freeBytes) / 1e6)} MB more of free disk space`
+        )
+      const blobFiles = () => readdirSync(this.#location).filter(name => name.endsWith('.blob'))
+      const oldFiles = new Set(blobFiles())
+      await this.#database.compact({ bottommost: true })
+      for (let polls = 0; blobFiles().some(name => oldFiles.has(name)); polls++) {
+        if (polls === DELETION_POLLS_MAX) throw new Error('files with erased values are still in use')
+        await sleep(DELETION_POLL_MS)
+      }
+    })
   }
 
   /**

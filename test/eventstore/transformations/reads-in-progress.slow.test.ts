@@ -117,3 +117,18 @@ t.test('a compaction waits for the readers, also on a member that has it from a 
   await check(leader, () => leader.store.feature(transformationFeature).compact())
   await check(follower, () => transferState(leader, follower))
 })
+
+t.test('only the first compaction after a transformation has the state store rewritten', async t => {
+  const { store } = await openMember(disk(new GroupHistory()))
+  let rewrites = 0
+  store.options.store.eraseValueTraces = async () => void rewrites++
+  const compact = async () => {
+    await store.feature(transformationFeature).compact()
+    await untilFinished(store)
+    return rewrites
+  }
+  await fill(store, 1)
+  t.equal(await compact(), 0)
+  await transform(store, ERASE_FIRST)
+  t.strictSame([await compact(), await compact()], [1, 1])
+})

@@ -14,6 +14,7 @@ interface WorkerState extends Pick<TransformationWorkerDeps, 'context' | 'stored
   readonly saved: {
     readonly newest?: Transformation
     readonly compactions: number
+    readonly compactedThrough?: number | undefined
     readonly neededCompactions?: number
   }
   readonly isCompacting: boolean
@@ -31,6 +32,8 @@ export class TransformationWorker {
   readonly #compaction: AutomaticCompaction
   /** Counts consecutive failures. The count restarts whenever the rewrite makes progress. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
+  /** The value of `saved.compactedThrough` at the last `eraseValueTraces`. */
+  #tracesErasedThrough: number | undefined
 
   constructor(state: WorkerState, services: BackgroundServices) {
     const { clock, log, name: context } = state.context.options
@@ -127,9 +130,12 @@ export class TransformationWorker {
   async #erase(): Promise<void> {
     const { state, store, waiter } = this.#environment
     const { readersFlushed } = state
-    const { compactions } = state.saved
+    const { compactions, compactedThrough } = state.saved
     await this.#checkpoint()
     if (!(await eraseOldContent(this.#environment, state.backlog))) return
+    // This is too expensive for every shred, and keys are too small to need it.
+    if (compactedThrough !== this.#tracesErasedThrough) await store.options.store.eraseValueTraces?.()
+    this.#tracesErasedThrough = compactedThrough
     if (readersFlushed !== undefined)
       await waiter.untilResolved('slow readers may still hold the old content', readersFlushed)
     await state.stored.putErased(compactions)

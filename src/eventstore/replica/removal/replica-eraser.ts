@@ -48,6 +48,7 @@ export class ReplicaEraser {
   readonly #nextRun: DelayedTask
   #running: Promise<void> | undefined
   #pass: Pass | undefined
+  #hasValueTraces = false
   #nextPassAtMs = Number.NEGATIVE_INFINITY
   #waitingSinceMs: number | undefined
   #obstacle: string | undefined
@@ -145,7 +146,10 @@ export class ReplicaEraser {
       }
       // End the pass before reopening the engine. Reopening needs free disk space, which a later pass may have to reclaim first.
       this.#pass = undefined
+      this.#hasValueTraces = true
     }
+    if (this.#hasValueTraces && !this.#nextRun.isStopped) await store.eraseValueTraces?.()
+    this.#hasValueTraces = false
     if (!this.#nextRun.isStopped && (await store.eraseKeyTraces?.()) === false)
       return 'the state store cannot be reopened while it is busy or its disk is nearly full'
     for (const [contextId, task] of [...this.#tasks])
