@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import type { KeyRange } from '../../../src/storage/index.js'
 import {
   BLOCK_CACHE_BYTES,
@@ -75,9 +76,26 @@ export class LeveldownEngine implements Engine {
     return toPromise(done => this.database.approximateSize(gte, lt, done))
   }
 
-  compact({ gte, lt }: KeyRange): Promise<void> {
-    return toPromise(done => this.database.compactRange(gte, lt, done))
+  /**
+   * RocksDB only moves two tables that meet in one key, and the older one then keeps its overwritten value. This binding cannot force a
+   * rewrite, but deleting an unused key on each side of the range makes a table that overlaps all others.
+   */
+  async compact({ gte, lt }: KeyRange): Promise<void> {
+    const start = Buffer.concat([prefixBelow(gte), randomBytes(16)])
+    const end = Buffer.concat([lt, randomBytes(16)])
+    const batch = this.batch()
+    for (const key of [start, end]) batch.delete(key)
+    await batch.write(false)
+    return toPromise(done => this.database.compactRange(start, end, done))
   }
+}
+
+/** Returns a prefix whose keys sort just before `key`. If it consists of zeros, there is none, and they sort just after it. */
+function prefixBelow(key: Buffer): Buffer {
+  const at = key.findLastIndex(byte => byte > 0)
+  return at < 0
+    ? Buffer.concat([key, Buffer.alloc(16)])
+    : Buffer.of(...key.subarray(0, at), key[at]! - 1, 0xff)
 }
 
 /** Uses one promise per page rather than per entry. The binding reads ahead, so most calls to `next` are served from its cache. */

@@ -54,7 +54,8 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
       const batch = store.batch()
       for (const key of secrets) isPut ? batch.put(key, Buffer.of(1)) : batch.delete(key)
       await batch.write({ sync: true })
-      await store.compact(range)
+      // The first compaction rewrites a table, which then begins and ends with these keys.
+      for (let i = 0; i < 2; i++) await store.compact(range)
     }
     t.match((await filesWithSecrets()).join(), /MANIFEST/, 'a compaction is not enough')
     t.ok(await store.eraseKeyTraces())
@@ -79,6 +80,24 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     t.same(filesWith(crashed, 'old-secret'), [])
     await after.close()
   })
+  t.test(
+    'a compaction erases an overwritten value whose key is the first of its table and the last of the next',
+    async t => {
+      const directory = await temporaryDirectory(t)
+      const store = storeIn(directory, name)
+      for (const entries of [{ b: 'old-secret' }, { a: 'other', b: 'new' }]) {
+        await store.open()
+        const batch = store.batch()
+        for (const [key, value] of Object.entries(entries)) batch.put(Buffer.from(key), Buffer.from(value))
+        await batch.write({ sync: true })
+        await store.close()
+      }
+      await store.open()
+      await store.compact({ gte: Buffer.from('b'), lt: Buffer.from('c') })
+      t.same(filesWith(directory, 'old-secret'), [])
+      await store.close()
+    }
+  )
   t.test('the store reports its engine', async t => {
     const store = storeIn(await temporaryDirectory(t), name)
     t.equal(store.info.engine, 'not open')
