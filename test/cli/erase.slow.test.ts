@@ -357,7 +357,10 @@ t.test(
       exitCode: 5,
       output: /3 events with DCB tags.*--field/s
     })
-    t.match(await erase('--tag', 'customer=7', '--field', '$.emial', '--yes'), { exitCode: 3 })
+    t.match(await erase('--tag', 'customer=7', '--field', '$.emial', '--yes'), {
+      exitCode: 3,
+      output: /^No field occurs in the 3 selected events/
+    })
     const command = ['--tag', 'customer=7', '--field', '$.email', '--field', '$.age']
     const preview = await erase(...command, '--dry-run')
     t.match(
@@ -421,7 +424,7 @@ t.test(
   }
 )
 
-t.test('the role that may erase cannot read by itself', async t => {
+t.test('the role that may erase can neither read nor notify by itself', async t => {
   const token = 'the-token-of-the-eraser'
   await administer('POST', '/v1/applications', {
     name: 'eraser',
@@ -431,6 +434,10 @@ t.test('the role that may erase cannot read by itself', async t => {
   const client = await connect({ servers: [server.address], token })
   t.teardown(() => client.close())
   await t.rejects(all(client.call(rpcs.Erasure.ListCopies, [{}])), { code: 'AXONIQ-1001' })
+  t.match(await runInProcess(['erase', '-a', 'x', '--notify', '--dry-run', '-S', server.url, '-t', token]), {
+    exitCode: 1,
+    errors: /PUBLISH_EVENTS|APPEND_EVENT/
+  })
 })
 
 t.test("an aggregate's fields are masked, and it is then loaded from its events", async t => {

@@ -147,6 +147,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
         ({ name }) =>
           `${DELETES_LAST_COPY_PROPERTY} was disabled for ${names.get(name)}, so that retention does not delete the restored events.`
       ),
+    'Whatever was erased or shredded after this backup is readable again. Repeat those erasures; see docs/how-to/forget-a-person.md.',
     'Back up and then reset every projection that has read beyond these tokens. The node reports such projections in its log and health details when they connect.'
   ]
 }

@@ -74,6 +74,7 @@ export const shred: AdminCommand = {
       ...subjects.map((subject, i) => `${subject}: ${OUTCOMES[outcomes[i]!]}`),
       ...unfinished.map(({ node, reason }) => `${node} has not yet erased the keys from its disks: ${reason}`)
     ]
+    if (shredded.length < subjects.length) lines.push(`The context was ${context}.`)
     if (unfinished.length > 0)
       lines.push('The erasure continues in the background. Repeat the command to check it.')
     else if (shredded.length > 0) lines.push('Every replica has erased the keys from its disks.')

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Client, isTransient, MyelinError } from '../../../../client/index.js'
+import { type Client, isTransient, MyelinError, rpcs } from '../../../../client/index.js'
 import { formatList } from '../../../../kernel/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
@@ -7,6 +7,7 @@ import type { ParsedArguments } from '../../../options.js'
 import { counted, Progress } from '../../../progress.js'
 import { type AdminClient, explainMissingRoute } from '../admin-client.js'
 import { describeRecord, fetchErasures } from '../erasures.js'
+import { responsesOf } from '../grpc-connection.js'
 import { promptForName } from '../prompts.js'
 import { eraseCopies, findCopies } from './copies.js'
 import {
@@ -62,6 +63,7 @@ export async function eraseCommand(
   const conditions = args.operands.filter(operand => operand.trim() !== '')
   const subjects = readSubjects(args)
   const fields = args.values('field').map(parseField)
+  if (conditions[0]?.startsWith('$')) throw new Error('give --field before each field')
   if (conditions.length + subjects.length + Number(args.has('cancel')) !== 1)
     throw new Error('give exactly one of --aggregate, --tag, conditions in quotes, and --cancel')
   if (args.has('cancel') && args.has('dry-run')) throw new Error('--cancel has no --dry-run')
@@ -133,7 +135,10 @@ class EraseRun {
   }
 
   async erase(conditions: string | undefined): Promise<Result> {
-    const { args, server, context, subject, fields, warn, terminal } = this.deps
+    const { args, server, client, context, subject, fields, warn, terminal } = this.deps
+    // An empty transaction tests the permission. Once the events are erased, a repeated search could not tell whom they were about.
+    if (args.has('notify'))
+      await this.#retrying(() => responsesOf(client.call(rpcs.EventStore.AppendEvent, [])))
     const plan = await this.#retrying(() => this.#plan(conditions))
     const { selection, copies, search } = plan
     const { masking, remaining } = search
@@ -155,7 +160,9 @@ class EraseRun {
     const hasWork =
       (isMatching && counts.events + counts.snapshots + counts.scheduled > 0) || plan.resumed !== undefined
     const where = `context ${context} at ${server.server}`
-    const noMatch = `No events match${masking ? ' and have one of the fields' : ''}`
+    const noMatch = masking?.selectedCount
+      ? `No field occurs in the ${counted(masking.selectedCount, 'selected event')}`
+      : 'No events match'
     const preview = [isMatching ? formatPreview(where, plan) : `${noMatch} in ${where}.`, ...warnings].join(
       '\n'
     )
@@ -183,6 +190,7 @@ class EraseRun {
         counts.unattributed = [...remaining]
       }
       if (args.has('notify') && isMatching) await this.#notify(selection, signal)
+      else if (args.has('notify')) warn('Nothing matches, so no event myelin.Erased was appended.')
       const { unfinished, wasFinished } = await this.#retrying(() => this.#compact(id, signal), signal)
       const what = fields.length > 0 ? `${formatList(fields.map(({ text }) => text))} in ` : ''
       const lines = [

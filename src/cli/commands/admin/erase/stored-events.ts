@@ -17,6 +17,8 @@ type Tags = readonly { readonly key: string; readonly value: string }[]
 /** What masking would do, apart from which events it changes. */
 export class Masking {
   readonly values = new ErasedValues()
+  /** The number of events that were selected, with or without a field. */
+  selectedCount = 0
   /** The number of events that have each field. */
   readonly counts: Map<Field, number>
   /** The tag values of the events that have a field. The snapshots of those entities may hold its value. */
@@ -74,6 +76,7 @@ export async function selectMasked(
   progress: Progress
 ): Promise<Selection> {
   const { fields, values, counts } = masking
+  masking.selectedCount = tokens.length
   const selection = new Selection()
   for await (const { token, event } of readEvents(client, tokens, progress)) {
     const masked = maskEvent(event, fields, values)
