@@ -9,11 +9,10 @@ import type {
 } from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
-import type { ContextPlugins } from './interceptor-fence.js'
+import type { ContextPlugins, RepeatedInterception } from './interceptor-fence.js'
 import type { Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
-import type { RepeatedInterception } from './staged-events.js'
 import type { StateSchema } from './state-schema.js'
 
 /** Options of the event store's core. `assemble.ts` adds the options of the features. */

@@ -1,6 +1,11 @@
 import { createHash } from 'node:crypto'
 import type { ApiServices, StateServices } from './feature.js'
-import { type ContextPlugins, pluginsChangedError, requiredPlugins } from './interceptor-fence.js'
+import {
+  type ContextPlugins,
+  pluginsChangedError,
+  type RepeatedInterception,
+  requiredPlugins
+} from './interceptor-fence.js'
 
 /** An event that has been accepted, but enters the event files later: a scheduled event, or a change in a transformation (ADR 42). */
 export interface StagedEvent {
@@ -8,18 +13,6 @@ export interface StagedEvent {
   readonly event: Buffer
   /** The `interceptorStamp` of the plugins that it has passed. Undefined if it was staged before that was recorded. */
   readonly stamp?: string | undefined
-}
-
-/** Asks the plugins of a context to intercept a staged event. */
-export interface RepeatedInterception {
-  readonly kind: 'scheduled' | 'replacement'
-  readonly event: Buffer
-  /** The key of the `InterceptorFence`. The request fails with AXONIQ-1400 if this node runs other plugins. */
-  readonly key: string
-  /** The plugins whose write hooks must run. */
-  readonly redo: readonly string[]
-  /** Those of them that may have changed the event before. Their read hooks run first. */
-  readonly undo: readonly string[]
 }
 
 /** From this feature version on, staged events have a stamp, and are stored only if they have passed the current plugins. */
