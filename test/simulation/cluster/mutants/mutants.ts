@@ -3,6 +3,7 @@ import { BACKUP_MUTANTS } from './backups.js'
 import { DELETION_MUTANTS } from './deletion.js'
 import { DELETION_RECORD_MUTANTS } from './deletion-records.js'
 import { INTEGRITY_MUTANTS } from './integrity.js'
+import { MASKING_MUTANTS } from './masking.js'
 import { OUTCOME_MUTANTS } from './outcomes.js'
 import type { Patch } from './patch-hook.js'
 import { PLUGIN_MUTANTS } from './plugins.js'
@@ -219,6 +220,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     with: ['transformations'],
     seed: 4
   },
+  ...MASKING_MUTANTS,
   ...OUTCOME_MUTANTS,
   ...PLUGIN_MUTANTS
 ]
