@@ -24,6 +24,6 @@ export const PLUGIN_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'intercepted writes',
     with: ['plugins', 'slowDisk'],
-    seed: 167
+    seed: 52
   }
 ]
