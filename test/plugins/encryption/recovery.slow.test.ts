@@ -23,10 +23,10 @@ async function setUp(t: Test) {
     const { output, errors } = await cluster.run('node', ...args)
     return output + errors
   }
-  const activate = async (...properties: string[]) => {
-    const all = ['key=secret:master', 'fields=Joined:aggregate:$.email', ...properties]
-    await run('configure-plugin', '-p', 'encryption', '-prop', ...all)
-    await run('activate-plugin', '-p', 'encryption')
+  const activate = async (...args: string[]) => {
+    const properties = ['key=secret:master', 'fields=Joined:aggregate:$.email']
+    await cluster.succeed('node', 'configure-plugin', '-p', 'encryption', '-prop', ...properties, ...args)
+    await cluster.succeed('node', 'activate-plugin', '-p', 'encryption')
   }
   await activate()
   for (const id of ['ada', 'bob']) await register(url, id, `${id}@example.com`)
@@ -51,7 +51,7 @@ t.test('a lost journal takes the keys with it that are newer than the last check
   await becomes('an older key is retained', () => read('bob'), 'bob@example.com')
   t.equal(await read('ada'), null)
   await t.rejects(read('eve'), /AXONIQ-6100/)
-  await activate('ignore-lost-keys=true')
+  await activate('ignore-lost-keys=true', '--force')
   t.equal(await read('eve'), null)
   t.equal(await read('bob'), 'bob@example.com')
 })
