@@ -178,19 +178,31 @@ export class RemedyFollower {
     if (server === undefined || !world.isCalm) return
     const { quarantine } = server.cluster
     const purge = async () => {
-      for (const { id, directory, keptBecause } of await quarantine.list()) {
+      for (const { id, context, directory, keptBecause } of await quarantine.list()) {
         // The files of a deposed leader can end with appends that were never committed.
         const isUnverifiable = /is corrupt|quorum-loss recovery|has a different event/.test(keptBecause)
         if (!meaning.includes(`entry ${id} `) && !isUnverifiable) continue
         const ids = world.durability.readableOn(server.machine.disks.events, directory)
         const events = [...ids].map(id => world.ledger.events[id]!)
-        const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
+        const own = this.#eventsOfSoleMember(server, context)
+        const needed = events.filter(event => event.mustBeReadable && !own.has(event.id))
         if (!world.durability.isSafeWithout(server.machine, needed)) continue
         for (const event of events) event.isDestroyed ||= event.isAbandoned
         await quarantine.purge(id)
       }
     }
     await this.console.send('purge the quarantine entries that no member can verify', purge, server)
+  }
+
+  /** Returns the ids of the events in a node's replica if the context has no other member that could vouch for them, and otherwise none. */
+  #eventsOfSoleMember({ name, metadata, machine }: Server, context: string): ReadonlySet<number> {
+    const record = metadata.find(context)
+    const members = record && metadata.membersOf(record).filter(({ role }) => role !== 'MESSAGING_ONLY')
+    if (members?.length !== 1 || members[0]!.node !== name) return new Set()
+    return machine.world.durability.readableOn(
+      machine.disks.events,
+      `${EVENTS_DIRECTORY}/${record!.directory}`
+    )
   }
 
   async #moveOut({ serving: server, disks: { events } }: Machine, directory: string): Promise<void> {
