@@ -14,6 +14,7 @@ import {
 import { SeededRandom } from '../../src/storage/testing.js'
 import { scanEvent, wrapMessage } from '../../src/wire/index.js'
 import { type PlainSelection, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
+import { becomes } from '../support/retry.js'
 import { sourceEvents, streamEvents } from './batches.js'
 import { append, dcbDisk, idOf, source } from './dcb/dcb-fixture.js'
 import { ReferenceStore } from './dcb/reference-store.js'
@@ -228,6 +229,18 @@ t.test('a stream starts at the first remaining event, even with many tombstones'
     ['new']
   )
   await stream.return(undefined)
+})
+
+t.test('a stream waits for new events if all that it has not read yet are deleted', async t => {
+  const { store } = await open(dcbDisk())
+  await append(store, [tagged('old'), tagged('old')])
+  const tracker = store.track(0, { send: () => true, end: error => t.error(error) })
+  t.teardown(() => tracker.stop())
+  await deleteBefore(store)
+  tracker.start(10)
+  await becomes('it has skipped the deleted events', () => tracker.nextToken, 2)
+  await append(store, [tagged('new')])
+  await becomes('it has sent the new event', () => tracker.nextToken, 3)
 })
 
 t.test('Source fails if events that it has not delivered yet are deleted', async t => {
