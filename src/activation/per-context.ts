@@ -138,10 +138,11 @@ export interface PluginActivation {
   readonly isActive: boolean
   /** The properties that are set. Sensitive ones hold their references. */
   readonly config: Readonly<Record<string, string>>
-  /** `problem` says why a member does not run the current configuration. Otherwise `note` is what it has passed to `ContextInfo.publish`. */
   readonly members: readonly {
     readonly node: string
+    /** The text that the plugin has passed to `ContextInfo.publish` on this member. Absent if there is a `problem`. */
     readonly note?: string | undefined
+    /** Why the member does not run the current configuration. */
     readonly problem?: string
   }[]
 }

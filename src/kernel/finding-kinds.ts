@@ -267,7 +267,7 @@ export const PROBLEM_KINDS = {
     meaning:
       'A plugin is active in a context, but cannot run on a node, or its work on the leader keeps failing, or its client has been retrying a stream or a handler for 30 seconds. If the plugin has interceptors, that node does not serve the context, and if no primary can run it, this is critical.',
     remedy:
-      'Install the plugin or its secret on that node, or fix its configuration. [Pausing it](../how-to/activate-a-plugin.md#pause-a-plugin) is a last resort, because whatever it encrypts or masks is then stored in clear.'
+      'Install the plugin or its secret on that node, or fix its configuration. [Pause it](../how-to/activate-a-plugin.md#pause-a-plugin) only if nothing else helps, because whatever it encrypts or masks is then stored in clear.'
   },
   pluginInactive: {
     meaning:

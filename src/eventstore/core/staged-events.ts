@@ -11,7 +11,7 @@ import {
 export interface StagedEvent {
   /** In stored form. */
   readonly event: Buffer
-  /** The `interceptorStamp` of the plugins that it has passed. Undefined if it was staged before that was recorded. */
+  /** Identifies the plugins that have intercepted the event; see `interceptorStamp`. Undefined before `STAMP_FEATURE_VERSION`. */
   readonly stamp?: string | undefined
 }
 

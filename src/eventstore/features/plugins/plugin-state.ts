@@ -26,11 +26,11 @@ export interface ValueChange {
   readonly entries: readonly (readonly [key: string, value: string | null])[]
   /** If set, the keys that have a value keep it. */
   readonly ifAbsent: boolean
-  /** Set if the change destroys keys, to the name of whoever requested that. It is then recorded as an erasure. */
+  /** The requester's name, if the change destroys keys. Such a change is recorded as an erasure. */
   readonly erasedBy?: string | undefined
-  /** The id of that erasure, which the leader chooses. One of release 0.4 does not, but then no record is written. */
+  /** The id of the erasure, chosen by the leader. Absent if the leader runs release 0.4, in which case no record is written. */
   readonly erasureId?: string
-  /** Set if that erasure completes the rotation of a secret, to the number of keys that were rewrapped. */
+  /** The number of rewrapped keys, if the erasure completes the rotation of a secret. */
   readonly rotatedKeys?: number | undefined
   /** If set, nothing is changed unless these keys have these values. Null expects a key to be absent. */
   readonly expected?: readonly (readonly [key: string, value: string | null])[] | undefined
