@@ -47,7 +47,7 @@ export interface Blacklist {
 
 /** Encoded events, ready for the transport. */
 export interface EventBatch extends MessageBatch {
-  /** The token after the last event that was read, even if that was skipped. 0 if none was read. */
+  /** The token after the last event that was read, even if that was skipped. If none was read: the run's first token, or else 0. */
   readonly nextToken: number
   /** The number of consecutive events that were skipped at the end. */
   readonly skipped: number
@@ -86,7 +86,8 @@ export function isSkipped(blacklist: Blacklist, event: Buffer, skipped = blackli
 
 /** Encodes consecutive events that are already in memory. */
 export function encodeRun(format: BatchFormat, { firstToken, events }: EventRun): EventBatch {
-  const encoder = new BatchEncoder(format)
+  // An empty run has a position too. Its reader needs it to get past events that retention has deleted.
+  const encoder = new BatchEncoder(format, firstToken)
   for (const [i, event] of events.entries()) encoder.add(firstToken + i, event, 0, event.length)
   return encoder.finish()
 }
@@ -135,13 +136,17 @@ class BatchEncoder implements EventEncoder<EventBatch> {
   readonly #numbers: number[] = []
   readonly #aggregate: AggregateKey | undefined
   #bytes = 0
-  #nextToken = 0
+  #nextToken: number
   #skipped: number
 
-  constructor(private readonly format: BatchFormat) {
+  constructor(
+    private readonly format: BatchFormat,
+    firstToken = 0
+  ) {
     const { view, blacklist } = format
     if (typeof view === 'object')
       this.#aggregate = { type: Buffer.from(view.type, 'latin1'), id: Buffer.from(view.id, 'latin1') }
+    this.#nextToken = firstToken
     this.#skipped = blacklist?.skipped ?? 0
   }
 

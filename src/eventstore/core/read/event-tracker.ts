@@ -253,8 +253,7 @@ export class EventTracker {
   #deliver(run: EventRun | EventBatch): void {
     this.#unsent = undefined
     const batch = 'events' in run ? this.#encode(run) : run
-    // An empty run advances the stream too: retention may have deleted every event that it had yet to read.
-    this.#nextToken = Math.max(this.#nextToken, 'events' in run ? run.firstToken : 0, batch.nextToken)
+    this.#nextToken = Math.max(this.#nextToken, batch.nextToken)
     this.#skipped = batch.skipped
     this.#permits -= batch.count
     this.source.tail.scheduler.sent(batch.bytes.length)
