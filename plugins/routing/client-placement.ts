@@ -6,7 +6,13 @@ import {
   toNodeInfo
 } from '../../src/cluster/index.js'
 import { inject, injectable } from '../../src/kernel/di/decorators.js'
-import { type Messaging, MessagingToken, type ServingNodesProvider } from '../../src/messaging/index.js'
+import {
+  type Messaging,
+  MessagingToken,
+  type Rules,
+  rulesOf,
+  type ServingNodesProvider
+} from '../../src/messaging/index.js'
 
 /** Keeps each client on a node whose role lets it route the messages of the client's context. */
 @injectable()
@@ -51,6 +57,10 @@ export class ClientPlacement implements ServingNodesProvider {
 
   leaderless(unheard: readonly string[]): string[] {
     return this.router.leaderlessContexts(unheard)
+  }
+
+  rules(context: string): Rules {
+    return rulesOf(this.cluster.admin.metadata.find(context)?.metaData)
   }
 
   onChange(listener: () => void): void {

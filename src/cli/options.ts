@@ -65,10 +65,11 @@ export class ParsedArguments {
       .filter(value => value !== '')
   }
 
-  /** Parses a list of `key=value` pairs. Throws if an item is malformed. */
+  /** Parses a list of `key=value` pairs. A comma that no key follows belongs to the value. Throws if an item is malformed. */
   map(name: string): Record<string, string> {
+    const entries = this.values(name).flatMap(value => value.split(/,+(?=[^,]*=|$)/))
     return Object.fromEntries(
-      this.list(name).map(entry => {
+      entries.filter(Boolean).map(entry => {
         const end = entry.indexOf('=')
         if (end < 1)
           throw new Error(

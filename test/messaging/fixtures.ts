@@ -14,6 +14,7 @@ import {
   type OutboundStream,
   type ServingNodesProvider
 } from '../../src/messaging/index.js'
+import { NO_RULES } from '../../src/messaging/rules.js'
 import { Command, CommandProviderInbound, CommandResponse } from '../../src/wire/generated/command.js'
 import type { MetaDataValue } from '../../src/wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../src/wire/generated/control.js'
@@ -113,7 +114,8 @@ export const withPeer: ServingNodesProvider = {
       ]
     ]),
   onChange: () => {},
-  leaderless: () => []
+  leaderless: () => [],
+  rules: () => NO_RULES
 }
 
 export function messagingWith(

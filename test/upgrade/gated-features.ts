@@ -108,6 +108,14 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     accepted: /"success":true/,
     refused: /Nothing was changed.*updateAdminContext.*upgrade .*node-3/
   },
+  {
+    name: 'setting a rule',
+    since: '0.5.0',
+    attempt: server =>
+      rest(server, 'PATCH', '/v1/context/default', { 'idempotency.unused.commands': 'Unused' }),
+    accepted: /"success":true/,
+    refused: /Nothing was changed.*idempotency\.unused\.commands.*upgrade .*node-3/
+  },
   ...['former-keys=secret:master', 'replacements={}'].map(property => ({
     name: `the property ${property} of encryption`,
     since: '0.5.0',

@@ -264,5 +264,5 @@ function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}
   const keys = ignoredProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${formatList(EFFECTIVE_PROPERTIES)} have an effect`
+    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only rules, ${formatList(EFFECTIVE_PROPERTIES)} have an effect`
 }

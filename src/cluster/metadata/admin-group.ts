@@ -18,6 +18,7 @@ import { ForkedStateError, IncomparableStateError } from '../../storage/index.js
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
 import { ClusterMetadata } from './cluster-metadata.js'
+import { propertiesNewerThan } from './context-properties.js'
 import { metadataDigest } from './metadata-digest.js'
 import { ADMIN_GROUP } from './names.js'
 import { joiningMembership } from './positions.js'
@@ -135,9 +136,12 @@ export class AdminGroup {
     return newestFeatureVersion(this.options.schema)
   }
 
-  /** Returns the kinds and fields in `change` that not all nodes are known to support. An older node would skip them and diverge. */
+  /** Returns the kinds, fields and properties in `change` that not all nodes are known to support. An older node would skip them. */
   unsupportedFieldsIn(change: MetadataChange): readonly string[] {
-    return fieldsNewerThan(this.#featureVersion, change, this.options.schema)
+    return [
+      ...fieldsNewerThan(this.#featureVersion, change, this.options.schema),
+      ...('metaData' in change ? propertiesNewerThan(this.#featureVersion, change.metaData) : [])
+    ]
   }
 
   /** Registers a listener for changes to applications or users. */

@@ -1,5 +1,6 @@
 import { STORAGE_QUOTA_PROPERTY } from '../../eventstore/index.js'
 import { parseBoolean, parseDataSize, parseDuration, parseList } from '../../kernel/index.js'
+import { isRuleProperty, rulesOf } from '../../messaging/index.js'
 import { ServerError } from '../../wire/index.js'
 
 type Properties = Readonly<Record<string, string>>
@@ -12,7 +13,7 @@ export const DELETES_LAST_COPY_PROPERTY = 'event.retention-deletes-last-copy'
 export const DELETED_EVENTS_PROPERTY = 'event.deleted-events'
 /** The context property that sets how many node failures the context must survive for the status to be OK. */
 export const FAILURE_TOLERANCE_PROPERTY = 'replication.failure-tolerance'
-/** The context properties that have an effect. */
+/** The context properties that have an effect, apart from rules. */
 export const EFFECTIVE_PROPERTIES = [
   STORAGE_QUOTA_PROPERTY,
   RETENTION_TIME_PROPERTY,
@@ -20,6 +21,8 @@ export const EFFECTIVE_PROPERTIES = [
   DELETED_EVENTS_PROPERTY,
   FAILURE_TOLERANCE_PROPERTY
 ]
+
+const RULES_FEATURE_VERSION = 4
 
 const DURATION = { parse: parseRetentionMs, expected: 'a duration such as 30d, 12h, 90m (minutes) or P30D' }
 const SIZE = { parse: parseDataSize, expected: 'a size such as 256MB' }
@@ -56,8 +59,8 @@ const characters = (properties: Properties) =>
   Object.entries(properties).reduce((sum, [key, value]) => sum + key.length + value.length, 0)
 
 /**
- * Validates a change to a context's properties. Throws AXONIQ-2311 if a known property has an invalid value, if deletion is enabled with
- * a retention time that has no unit, or if the properties would grow too large. An empty value unsets a property. `stored` holds the
+ * Validates a change to a context's properties. Throws AXONIQ-2311 if a known property or a rule would be invalid, if deletion is enabled
+ * with a retention time that has no unit, or if the properties would grow too large. An empty value unsets a property. `stored` holds the
  * properties before the change.
  */
 export function checkProperties(properties: Properties, stored: Properties = {}): void {
@@ -75,6 +78,12 @@ export function checkProperties(properties: Properties, stored: Properties = {})
       `Nothing was changed: the property ${key} must be ${format.expected}, not "${value}"`
     )
   }
+  // A rule that was invalid already must block neither other changes, nor being unset piece by piece.
+  const invalidKeys = new Set(rulesOf(stored).invalid.flatMap(({ keys }) => keys))
+  const invalid = rulesOf(merged).invalid.find(({ keys }) =>
+    keys.some(key => key in properties || !invalidKeys.has(key))
+  )
+  if (invalid !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${invalid.reason}`)
   const configError =
     RETENTION_TIME_PROPERTY in properties || DELETES_LAST_COPY_PROPERTY in properties
       ? deletionConfigError(merged)
@@ -82,9 +91,15 @@ export function checkProperties(properties: Properties, stored: Properties = {})
   if (configError !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${configError}`)
 }
 
+/** Returns the keys of the properties that are set, but that a node with this feature version would store and ignore. */
+export function propertiesNewerThan(featureVersion: number, properties: Properties): string[] {
+  if (featureVersion >= RULES_FEATURE_VERSION) return []
+  return Object.keys(properties).filter(key => isRuleProperty(key) && properties[key] !== '')
+}
+
 /** Returns the keys of the properties that are stored but have no effect. */
 export function ignoredProperties(properties: Properties): string[] {
-  return Object.keys(properties).filter(key => !EFFECTIVE_PROPERTIES.includes(key))
+  return Object.keys(properties).filter(key => !EFFECTIVE_PROPERTIES.includes(key) && !isRuleProperty(key))
 }
 
 /** Returns the first property that would have an effect, were it not for its value, the other properties or the members. */
@@ -103,6 +118,9 @@ export function findIneffectiveProperty(
     )
       return { key, reason: 'Its value is invalid', remedy: `Set it to ${expected}` }
   }
+  const [rule] = rulesOf(properties).invalid
+  if (rule !== undefined)
+    return { key: rule.keys[0]!, reason: `Its rule is invalid: ${rule.reason}`, remedy: 'Correct the rule' }
   const deletes = parseBoolean(properties[DELETES_LAST_COPY_PROPERTY] ?? '') === true
   const hasTime = Boolean(properties[RETENTION_TIME_PROPERTY])
   if (deletes && hasSecondary)

@@ -1,5 +1,6 @@
 import { formatAddress } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
+import { NO_RULES, type Rules } from '../rules.js'
 
 /** A node that clients of a context can be directed to. */
 export interface ServingNode {
@@ -23,6 +24,7 @@ export interface ServingNodesProvider {
   onChange(listener: () => void): void
   /** Returns the contexts whose leader this node cannot reach at the moment. It is polled. The `unheard` nodes cannot connect to this one. */
   leaderless(unheard: readonly string[]): readonly string[]
+  rules(context: string): Rules
 }
 
 const NONE: ReadonlyMap<string, readonly ServingNode[]> = new Map()
@@ -30,7 +32,7 @@ const NONE: ReadonlyMap<string, readonly ServingNode[]> = new Map()
 /** Tracks which nodes serve the clients of each context, as last reported by the cluster. A standalone node serves all its contexts. */
 export class ServedContexts {
   #contexts = NONE
-  #isInCluster = false
+  #cluster: ServingNodesProvider | undefined
   #peers: ReadonlyMap<string, readonly string[]> = new Map()
   #knownPeers: ReadonlyMap<string, readonly string[]> = new Map()
   readonly #listeners = new Set<() => void>()
@@ -39,7 +41,7 @@ export class ServedContexts {
 
   /** Starts tracking the cluster's view, and notifies the listeners immediately. */
   follow(peers: ServingNodesProvider): void {
-    this.#isInCluster = true
+    this.#cluster = peers
     const refresh = () => {
       this.#update(peers.contexts())
       for (const listener of this.#listeners) listener()
@@ -53,7 +55,12 @@ export class ServedContexts {
   }
 
   get isInCluster(): boolean {
-    return this.#isInCluster
+    return this.#cluster !== undefined
+  }
+
+  /** Returns the current rules of a context. */
+  rules(context: string): Rules {
+    return this.#cluster?.rules(context) ?? NO_RULES
   }
 
   /** Returns the connected nodes that serve clients of a context, including this node. Returns undefined for an unknown context. */
@@ -92,7 +99,7 @@ export class ServedContexts {
   }
 
   serves(context: string): boolean {
-    return !this.#isInCluster || this.#peers.has(context)
+    return !this.isInCluster || this.#peers.has(context)
   }
 
   /** Throws AXONIQ-1400 if this node does not serve clients of the context. */

@@ -4,7 +4,12 @@ import {
   type SharedResource,
   silentLogger
 } from '../../../src/kernel/index.js'
-import { Messaging, type MessagingOptions, type ServingNodesProvider } from '../../../src/messaging/index.js'
+import {
+  Messaging,
+  type MessagingOptions,
+  rulesOf,
+  type ServingNodesProvider
+} from '../../../src/messaging/index.js'
 import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
@@ -22,6 +27,8 @@ export class TestCluster {
   /** The nodes that cannot reach the leaders of `leaderlessContexts`. */
   readonly leaderless = new Set<string>()
   leaderlessContexts = ['default']
+  /** The properties of every context. */
+  properties: Readonly<Record<string, string>> = {}
   /** What each node last passed to `ServingNodesProvider.leaderless`. */
   readonly unheard = new Map<string, readonly string[]>()
   readonly #silent = new Set<string>()
@@ -128,6 +135,7 @@ export class TestCluster {
         return new Map(this.#contexts.map(context => [context, nodes]))
       },
       onChange: listener => this.#listeners.add(listener),
+      rules: () => rulesOf(this.properties),
       leaderless: unheard => {
         this.unheard.set(self, unheard)
         return this.leaderless.has(self) ? this.leaderlessContexts : []
