@@ -21,8 +21,9 @@ export interface ConsumerSink {
 interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
-  readonly progress: Pick<ProgressWriter, 'report' | 'watchSkipped' | 'flush'>
+  readonly progress: Pick<ProgressWriter, 'report' | 'flush'>
   wake(): void
+  advanced(): void
   release(lease: Lease): void
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
@@ -136,7 +137,7 @@ export class Consumer implements LeaseHolder {
     if (position <= lease.acknowledgedToken) return
     lease.acknowledgedToken = position
     this.delivery.progress.report(lease, position, '')
-    this.delivery.progress.watchSkipped()
+    this.delivery.advanced()
   }
 
   /**

@@ -36,7 +36,7 @@ export class EventFeed {
     private readonly deps: EventFeedDeps,
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
-      readonly progress: { watchSkipped(): void }
+      advanced(): void
     },
     readonly record: StreamRecord
   ) {
@@ -191,6 +191,6 @@ export class EventFeed {
     for (const lease of receivers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
     this.deps.store.options.tail.scheduler.sent(sentBytes)
-    this.delivery.progress.watchSkipped()
+    this.delivery.advanced()
   }
 }

@@ -6,13 +6,15 @@ import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
 import { quoteTruncated } from './stream-errors.js'
-import { type StreamRecord, withProgress } from './stream-record.js'
+import { advancePositions, type StreamRecord, withProgress } from './stream-record.js'
 
 export type StreamDeliveryDeps = EventFeedDeps &
   ProgressWriterDeps & {
     readonly counts: { opened: number; overdue: number }
     /** Called when a delivery has closed. */
     forget(id: string): void
+    /** Called when a stream may have advanced. */
+    advanced(id: string): void
   }
 
 /** Delivers one persistent stream to its clients, on the leader. Each segment is leased to at most one client at a time. */
@@ -91,6 +93,20 @@ export class StreamDelivery {
 
   wake(): void {
     this.#feed.wake()
+  }
+
+  /** Called when a segment has handled or passed over events. */
+  advanced(): void {
+    this.progress.watchSkipped()
+    this.deps.advanced(this.id)
+  }
+
+  /** Returns the record's positions, plus the progress of its generation that is not stored yet. */
+  livePositions(record: StreamRecord): number[] {
+    const positions = advancePositions(record, this.progress.pending)
+    for (const { generation, segment, processedToken } of this.leases.values())
+      if (generation === record.generation) positions[segment] = Math.max(positions[segment]!, processedToken)
+    return positions
   }
 
   progressStored(): void {

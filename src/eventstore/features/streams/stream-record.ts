@@ -109,7 +109,8 @@ function allGenerations({ earlier, generation, positions }: StreamRecord): Super
   return [...retained, { generation, positions, handled: 'skip' }]
 }
 
-function advancePositions(target: StreamGeneration, progress: readonly SegmentProgress[]): number[] {
+/** Returns a copy of a generation's positions, with the progress that belongs to it applied. */
+export function advancePositions(target: StreamGeneration, progress: readonly SegmentProgress[]): number[] {
   const positions = [...target.positions]
   for (const { generation, segment, position } of progress)
     if (generation === target.generation && position > positions[segment]!) positions[segment] = position
