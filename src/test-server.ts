@@ -1,8 +1,11 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { type CliEnvironment, runCommandLine } from './cli/index.js'
-import type { Schema } from './client/index.js'
+import { checkDuration } from './client/check.js'
+import type { Duration, Schema } from './client/index.js'
+import { type EventStore, EventStoreToken, ScheduleClock, scheduleFeature } from './eventstore/index.js'
 import { DEFAULT_PLUGINS } from './kernel/config/properties/myelin.js'
 import { Kernel } from './kernel/kernel.js'
 import { findPluginCommands } from './kernel/loader/plugin-commands.js'
@@ -41,6 +44,7 @@ export interface TestServer<S extends Schema = Schema> {
   readonly directory: string
   /** Everything that the node has logged. */
   readonly log: readonly LogEntry[]
+  readonly clock: TestClock
   /** A client of the context `default` that may do everything. Its caller is `plugin/test`. */
   readonly client: Client<S>
   /** Returns another client, for example one with fewer roles. Its roles are enforced even without access control. */
@@ -53,8 +57,17 @@ export interface TestServer<S extends Schema = Schema> {
   stop(): Promise<void>
 }
 
+/** The clock that the scheduled events of a test server follow. It runs with the real time, plus what the test has skipped. */
+export interface TestClock {
+  /** Returns the time in milliseconds since the Unix epoch. */
+  now(): number
+  /** Skips time in all contexts, and resolves once the events that are then due have been published. Rejects if that takes over 30 s. */
+  advance(duration: Duration): Promise<void>
+}
+
 type ConfigValue = string | number | boolean | readonly string[]
 
+const PUBLICATION_MS_MAX = 30_000
 const LOOPBACK = '127.0.0.1'
 const PROPERTIES = {
   'spring.config.location': 'optional:none/',
@@ -81,11 +94,16 @@ export async function startServer<S extends Schema = Schema>(
   const log: LogEntry[] = []
   const inputs = inputsOf(options, directory)
   let kernel: Kernel
+  const clock = createTestClock(() => kernel.resolve(EventStoreToken))
   try {
     await mkdir(join(directory, 'secrets'))
     for (const [name, content] of Object.entries(options.secrets ?? {}))
       await writeFile(join(directory, 'secrets', name), content)
-    kernel = await Kernel.start({ ...inputs, output: collectLog(log) })
+    kernel = await Kernel.start({
+      ...inputs,
+      services: [{ token: ScheduleClock, instance: clock }],
+      output: collectLog(log)
+    })
   } catch (error) {
     await removeDirectory()
     throw error
@@ -107,6 +125,7 @@ export async function startServer<S extends Schema = Schema>(
     url,
     directory,
     log,
+    clock,
     client: open(),
     open,
     run,
@@ -132,6 +151,25 @@ export function collectLog(log: LogEntry[]) {
       if (line !== '') log.push(JSON.parse(line) as LogEntry)
       done?.()
       return true
+    }
+  }
+}
+
+function createTestClock(eventStore: () => EventStore): TestClock {
+  let skippedMs = 0
+  const now = () => Date.now() + skippedMs
+  return {
+    now,
+    async advance(duration) {
+      skippedMs += checkDuration('duration', duration)
+      const nowMs = now()
+      const timeout = AbortSignal.timeout(PUBLICATION_MS_MAX)
+      for (const store of eventStore().stores())
+        while (await store.feature(scheduleFeature).wake(nowMs)) {
+          if (timeout.aborted)
+            throw new Error(`Context ${store.name} does not publish its due events. See server.log`)
+          await delay(2)
+        }
     }
   }
 }

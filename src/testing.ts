@@ -19,7 +19,7 @@ export {
   type SuiteTest,
   testKeyValueStore
 } from './storage/testing/key-value-store-suite.js'
-export { startServer, type TestServer, type TestServerOptions } from './test-server.js'
+export { startServer, type TestClock, type TestServer, type TestServerOptions } from './test-server.js'
 export type { LogEntry, ServiceInstance }
 
 export interface TestKernelOptions {

@@ -99,7 +99,11 @@ const ContextCheckpoint = Type.Object({
   segments: Type.Object({ segment: Uint48, length: Uint32, nextToken: Uint48, recordsCrc: Uint32 }),
   aggregates: Optional(Uint48),
   snapshots: Optional(Uint48),
-  schedules: Optional(Uint48),
+  schedules: Optional(
+    Type.Unsafe<unknown>({
+      anyOf: [Uint48, Type.Object({ count: Uint48, mode: Type.Integer({ minimum: 1, maximum: 2 }) })]
+    })
+  ),
   streams: Optional(Uint48),
   dcb: Optional(Type.Object({ count: Uint48, unchangedFrom: Uint48 })),
   retention: Optional(

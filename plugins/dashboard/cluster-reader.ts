@@ -10,14 +10,19 @@ import {
 } from '../../src/wire/index.js'
 import { type PageRequest, readPage } from './event-pages.js'
 import { createNodeStatsReader, type EventPosition, type NodeStats, type StatsSources } from './node-stats.js'
+import { readRelated } from './related-events.js'
 import type { EventPage } from './state.js'
 
 const STATS = defineRpc<readonly EventPosition[], NodeStats>('/myelin.Dashboard/Figures', {
   timeoutMs: 900
 })
-const EVENTS = defineRpc<PageRequest & { readonly caller?: string }, EventPage>('/myelin.Dashboard/Events', {
-  timeoutMs: 10_000
-})
+const eventsRpc = (name: string) =>
+  defineRpc<PageRequest & { readonly caller?: string }, EventPage>(`/myelin.Dashboard/${name}`, {
+    timeoutMs: 10_000
+  })
+const EVENTS = eventsRpc('Events')
+/** For requests with `tag` or `related`, which release 0.4 would ignore. */
+const SELECTED_EVENTS = eventsRpc('SelectedEvents')
 
 export interface ClusterReaderSources extends StatsSources {
   readonly routes: RouteResolver
@@ -39,10 +44,12 @@ export class ClusterReader implements NodeService {
     this.#localStats = createNodeStatsReader(sources)
     this.methods = [
       rpcHandler(STATS, positions => this.#localStats(positions)),
-      rpcHandler(EVENTS, ({ caller, ...request }) => {
-        const authorized = { operation: 'LIST_EVENTS', context: request.context } as const
-        return this.#localEvents(request, forwardedRights(caller || undefined, authorized, sources.access))
-      })
+      ...[EVENTS, SELECTED_EVENTS].map(rpc =>
+        rpcHandler(rpc, ({ caller, ...request }) => {
+          const authorized = { operation: 'LIST_EVENTS', context: request.context } as const
+          return this.#localEvents(request, forwardedRights(caller || undefined, authorized, sources.access))
+        })
+      )
     ]
   }
 
@@ -68,12 +75,14 @@ export class ClusterReader implements NodeService {
       throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
     const node = routes.nodeFor(context, 'store') ?? routes.node
     if (node === routes.node) return this.#localEvents(request, rights)
-    return this.#rpc.call(node, EVENTS, { ...request, caller: encodeCaller({ rights, context }) })
+    const rpc = request.tag !== undefined || request.related ? SELECTED_EVENTS : EVENTS
+    return this.#rpc.call(node, rpc, { ...request, caller: encodeCaller({ rights, context }) })
   }
 
   #localEvents(request: PageRequest, rights: CallRights): Promise<EventPage> {
     const { eventStore, interception } = this.sources
     const { context } = request
-    return readPage(eventStore.get(context), request, interception.begin({ context, rights }))
+    const read = request.related ? readRelated : readPage
+    return read(eventStore.get(context), request, interception.begin({ context, rights }))
   }
 }

@@ -1,10 +1,17 @@
-import { aggregateFeature, type ContextStore, dcbFeature, STORED_EVENT } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  type ContextStore,
+  dcbFeature,
+  encodeTerm,
+  STORED_EVENT
+} from '../../src/eventstore/index.js'
 import { ENTRIES_MAX, type InterceptedCall, readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
 /** Maximum payload size in a page. With this limit, a page still fits into one peer message after Base64 encoding. */
 const PAYLOAD_BYTES_MAX = 2 * 1024 * 1024
+const TAG_SPLITS_MAX = 8
 const BYTES_PER_READ = 1024 * 1024
 
 /** A request for a page of events. It is sent between nodes as JSON. */
@@ -12,6 +19,10 @@ export interface PageRequest {
   readonly context: string
   /** The aggregate to read, or undefined for all events of the context. */
   readonly aggregate: string | undefined
+  /** Selects the events with this tag, as `key=value`, instead of an aggregate. */
+  readonly tag?: string | undefined
+  /** Asks for the events that are related to the first one of the page, instead of the page. */
+  readonly related?: boolean | undefined
   /** The first token or sequence number. If both `from` and `sinceMs` are undefined, the page holds the newest events. */
   readonly from: number | undefined
   /** If set, the page starts at the first event whose timestamp is at or after this time. Ignored for aggregates. */
@@ -26,9 +37,10 @@ export async function readPage(
   request: PageRequest,
   reader: InterceptedCall
 ): Promise<EventPage> {
-  const { aggregate, count } = request
+  const { aggregate, tag, count } = request
+  if (tag !== undefined) return readTagPage(store, tag, request, reader)
   if (aggregate !== undefined && store.feature(dcbFeature).isActive)
-    return readTaggedPage(store, aggregate, request, reader)
+    return readDcbAggregatePage(store, aggregate, request, reader)
   const firstPosition =
     aggregate === undefined
       ? store.firstToken()
@@ -59,11 +71,38 @@ export async function readPage(
   return { firstPosition, lastPosition, events }
 }
 
+/** Finds a page in the tag index, and reads only its events. Its first and last positions show no more than whether it has neighbours. */
+async function readTagPage(
+  store: ContextStore,
+  tag: string,
+  request: PageRequest,
+  reader: InterceptedCall
+): Promise<EventPage> {
+  const { count } = request
+  // Both the key and the value may contain the separator.
+  const criteria = [...tag.matchAll(/=/g)].slice(0, TAG_SPLITS_MAX).map(({ index }) => ({
+    tags: [encodeTerm(Buffer.from(tag.slice(index + 1)), Buffer.from(tag.slice(0, index)))],
+    names: []
+  }))
+  const from = await startPosition(store, request)
+  const { before, after } = await store.feature(dcbFeature).reads.tokensAround(criteria, from, 2 * count + 1)
+  const tokens = [...before, ...after]
+  const start = from === undefined ? Math.max(0, tokens.length - count) : before.length
+  const events: StoredEvent[] = []
+  for (const token of tokens.slice(start, start + count)) {
+    const [stored] = await reader.edit('read', STORED_EVENT, await readRun(store, token, 1))
+    events.push({ position: token, ...(await describe(store, { token, stored: stored! }, count === 1)) })
+  }
+  const lastPosition = tokens.at(-1) ?? -1
+  const [previousPage = 0, nextPage = lastPosition + 1] = [tokens[start - count], tokens[start + count]]
+  return { firstPosition: start > 0 ? 0 : (tokens[0] ?? 0), lastPosition, previousPage, nextPage, events }
+}
+
 /**
  * Reads a page of an aggregate in a DCB context. DCB sequence numbers may have gaps, and the index can only be read forward. The whole
  * aggregate is therefore scanned to locate the page and its neighbours.
  */
-async function readTaggedPage(
+async function readDcbAggregatePage(
   store: ContextStore,
   aggregate: string,
   { from, count }: PageRequest,
@@ -108,7 +147,12 @@ async function startPosition(store: ContextStore, { aggregate, from, sinceMs }: 
   return from ?? (aggregate === undefined && sinceMs !== undefined ? store.tokenAt(sinceMs) : undefined)
 }
 
-async function* byToken(store: ContextStore, from: number, to: number): AsyncGenerator<readonly Buffer[]> {
+/** Yields the stored events from `from` to `to`, inclusive. */
+export async function* byToken(
+  store: ContextStore,
+  from: number,
+  to: number
+): AsyncGenerator<readonly Buffer[]> {
   for (let token = from; token <= to; ) {
     const events = await readRun(store, token, to - token + 1)
     if (events.length === 0) return
@@ -128,7 +172,7 @@ function readRun(store: ContextStore, token: number, countMax: number): Promise<
   })
 }
 
-async function describe(
+export async function describe(
   store: ContextStore,
   { token, stored }: { token: number; stored: Buffer },
   includesDetails: boolean

@@ -16,10 +16,14 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
     method: 'GET',
     path: '/internal/dashboard/events',
     operation: 'LIST_EVENTS',
-    summary: 'Read consecutive events of a context or an aggregate (the latest events by default)',
+    summary: 'Read consecutive events of a context, an aggregate or a tag (the latest events by default)',
     query: Type.Object({
       context: Type.Optional(ContextName),
       aggregate: Type.Optional(Type.String({ description: 'Aggregate identifier' })),
+      tag: Type.Optional(Type.String({ description: 'A tag, as `key=value`', pattern: '=' })),
+      related: Type.Optional(
+        Type.Boolean({ description: 'Return the events that are related to the one at `from`' })
+      ),
       from: Type.Optional(Type.Integer({ ...POSITION, description: 'First token or sequence number' })),
       since: Type.Optional(
         Type.Integer({ ...POSITION, description: 'Earliest timestamp, in ms since the epoch' })
@@ -39,15 +43,23 @@ export function eventRoute(reader: Pick<ClusterReader, 'events'>): HttpRoute {
         example: { firstPosition: 0, lastPosition: -1, events: [] }
       }
     },
-    errors: ['AXONIQ-1302', 'AXONIQ-1500', 'AXONIQ-6000', 'AXONIQ-9000'],
+    errors: ['AXONIQ-1302', 'AXONIQ-1500', 'AXONIQ-2311', 'AXONIQ-6000', 'AXONIQ-9000'],
     handle: async ({
       context,
       rights,
       memory,
       signal,
-      query: { aggregate, from, since, count = COUNT_MAX }
+      query: { aggregate, tag, related, from, since, count = COUNT_MAX }
     }) => {
-      const request = { context, aggregate: aggregate || undefined, from, sinceMs: since, count }
+      const request = {
+        context,
+        aggregate: aggregate || undefined,
+        tag,
+        related,
+        from,
+        sinceMs: since,
+        count
+      }
       // Encoded under the loan, because the server can charge a response that waits for its turn only if it knows its size.
       const read = async () => JSON.stringify(await reader.events(request, rights))
       return {

@@ -259,6 +259,8 @@ export interface Replica {
 }
 
 /** A page of consecutive events. A position is a token when browsing a context, and a sequence number when browsing an aggregate. */
+export type Relation = 'Cause' | 'Effect' | 'Same cause' | 'Same request'
+
 export interface EventPage {
   readonly firstPosition: number
   readonly lastPosition: number
@@ -269,6 +271,8 @@ export interface EventPage {
 }
 
 export interface StoredEvent {
+  /** Only in a list of related events. */
+  readonly relation?: Relation
   readonly position: number
   readonly id: string
   readonly aggregate: string

@@ -1,5 +1,6 @@
-import { type EventStore, snapshotFeature } from '../../src/eventstore/index.js'
+import { type EventStore, scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
+import { SchedulerMode } from '../../src/wire/generated/schedules.js'
 
 /** Creates the `localEventStore` component of /actuator/health. */
 export function eventStoreHealth(eventStore: EventStore): HealthCheck {
@@ -24,6 +25,9 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       const problems = [...corruptions, ...failed].map(([name, reason]) => unhealthyReplica(name, reason))
       const { lowDiskSpaceReason } = eventStore
       if (lowDiskSpaceReason !== undefined) problems.push(rejectedWrites(lowDiskSpaceReason))
+      for (const store of eventStore.stores())
+        if (store.feature(scheduleFeature).mode === SchedulerMode.DISARMED)
+          problems.push(disarmedSchedules(store.name))
       return healthOf(problems, details)
     }
   }
@@ -39,6 +43,19 @@ function unhealthyReplica(context: string, reason: string): Problem {
     meaning: reason,
     remedy: "Check the node's disk, and see docs/how-to/repair-corruption.md. To verify the files",
     command: ['scrub', '-c', context]
+  }
+}
+
+function disarmedSchedules(context: string): Problem {
+  return {
+    kind: 'schedulesDisarmed',
+    severity: 'degraded',
+    context,
+    isClusterWide: true,
+    title: `The scheduled events of context ${context} are disarmed`,
+    meaning: 'None is published, and applications cannot schedule or cancel any',
+    remedy: 'Finish the import with --switch-over. If no other context publishes these events, arm them',
+    command: ['schedules', 'arm', '-c', context]
   }
 }
 

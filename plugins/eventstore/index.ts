@@ -6,6 +6,7 @@ import {
   type EventStore,
   type EventStoreOptions,
   EventStoreToken,
+  ScheduleClock,
   Sequencer
 } from '../../src/eventstore/index.js'
 import {
@@ -19,6 +20,7 @@ import {
   Logger,
   lazy,
   MetricsSource,
+  optional,
   provide,
   type Resolved,
   Settings
@@ -32,7 +34,8 @@ import { contributeService, readAppendLimits } from './methods.js'
 import { eventStoreMetrics } from './metrics.js'
 import { createReadWorkers, readWorkerMeasurements } from './read-workers/index.js'
 import { WorkerPool } from './read-workers/worker-pool.js'
-import { schedulerService } from './scheduler-service.js'
+import { schedulerService } from './schedules/scheduler-service.js'
+import { schedulesService } from './schedules/schedules-service.js'
 import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
 import { TRANSFORMATION_BINDINGS } from './transformations/index.js'
 
@@ -47,6 +50,7 @@ const EVENT_STORE = {
   // The plugin that evaluates the filters of persistent streams also reads the event store.
   selectors: lazy(all(EventSelector)),
   settings: Settings,
+  scheduleClock: optional(ScheduleClock),
   clock: Clock,
   log: Logger,
   fatal: Fatal
@@ -66,6 +70,7 @@ export default definePlugin({
     contributeService(eventService),
     contributeService(importService),
     contributeService(schedulerService),
+    contributeService(schedulesService),
     ...DCB_BINDINGS,
     ...STREAM_BINDINGS,
     ...TRANSFORMATION_BINDINGS,
@@ -83,13 +88,14 @@ export default definePlugin({
 
 function createEventStore({
   selectors,
+  scheduleClock,
   settings,
   log,
   fatal,
   ...ports
 }: Resolved<typeof EVENT_STORE>): EventStore {
   return assembleEventStore(
-    { ...optionsOf(settings), streams: readStreamOptions(settings, selectors()[0]) },
+    { ...optionsOf(settings), scheduleClock, streams: readStreamOptions(settings, selectors()[0]) },
     {
       ...ports,
       log: log.child({ logger: 'io.axoniq.axonserver.localstorage' }),

@@ -3,6 +3,7 @@ import { appendRoutes } from './append-routes.js'
 import { dcbRoutes } from './dcb-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
 import { readRoutes } from './read-routes.js'
+import { scheduleRoute } from './schedule-route.js'
 import { searchRoute } from './search-route.js'
 import { streamRoutes } from './stream-routes.js'
 
@@ -16,9 +17,15 @@ export default definePlugin({
       HttpRoutes,
       { clients: Clients, clock: Clock, scheduler: Scheduler },
       ({ clients, clock, scheduler }) => ({
-        routes: [readRoutes, appendRoutes, dcbRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(
-          routes => routes(clients, clock, scheduler)
-        )
+        routes: [
+          readRoutes,
+          appendRoutes,
+          dcbRoutes,
+          scheduleRoute,
+          searchRoute,
+          streamRoutes,
+          dispatchRoutes
+        ].flatMap(routes => routes(clients, clock, scheduler))
       })
     )
   ]

@@ -7,6 +7,7 @@ import type {
   Condition,
   Criteria,
   DataOf,
+  Duration,
   Message,
   NewEvent,
   QueryTypes,
@@ -74,6 +75,16 @@ export interface Events<S = Schema> {
     snapshot: Message & { readonly aggregate: AggregatePosition },
     options?: Abortable
   ): Promise<void>
+  /**
+   * Has the server append an event later, and returns its schedule token. A pending event with the same key is replaced atomically. If the
+   * response is lost, an event that has a key and is not due within a minute is sent again. Any other throws `OutcomeUnknownError`.
+   */
+  schedule(event: NewEvent<S>, options: ScheduleOptions): Promise<{ readonly token: string }>
+  /** Cancels a scheduled event. Does nothing if it has been published, or does not exist. */
+  cancelSchedule(
+    which: { readonly key: string } | { readonly token: string },
+    options?: Abortable
+  ): Promise<void>
   /** Returns the position that the next event will have. */
   head(options?: Abortable): Promise<number>
   /** Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates. */
@@ -88,6 +99,12 @@ export interface Events<S = Schema> {
 export interface AppendOptions<S = Schema> extends Abortable {
   readonly condition?: Condition<S> | undefined
 }
+
+/** `after` counts by the server's clock. `at` is a date, or milliseconds since the Unix epoch. `key` has at most 250 characters. */
+export type ScheduleOptions = Abortable & { readonly key?: string | undefined } & (
+    | { readonly after: Duration; readonly at?: undefined }
+    | { readonly at: Date | number; readonly after?: undefined }
+  )
 
 export interface Appended {
   readonly ids: readonly string[]

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util'
 
 const LONE_SURROGATE = /\p{Surrogate}/u
+const UNIT_MS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 export function invalid(name: string, expected: string, value: unknown): TypeError {
   const actual = inspect(value, { depth: 0, maxStringLength: 60, maxArrayLength: 3, breakLength: Infinity })
@@ -24,6 +25,14 @@ export function checkInteger(name: string, value: unknown, min = 0, max = Number
   if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value
   const range = max < Number.MAX_SAFE_INTEGER ? `from ${min} to ${max}` : `of at least ${min}`
   throw invalid(name, `an integer ${range}`, value)
+}
+
+/** Returns a `Duration` in milliseconds. */
+export function checkDuration(name: string, value: unknown): number {
+  const [, count, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(value)) ?? []
+  const durationMs = Math.round(typeof value === 'number' ? value : Number(count) * UNIT_MS[unit]!)
+  if (Number.isSafeInteger(durationMs) && durationMs >= 0) return durationMs
+  throw invalid(name, "a number of milliseconds, or a duration such as '15m'", value)
 }
 
 export function checkFunction<T>(name: string, value: T): T {

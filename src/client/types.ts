@@ -120,6 +120,9 @@ export interface Condition<S = Schema> {
   readonly marker: number
 }
 
+/** Milliseconds, or a number with a unit, such as `'15m'`. */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
+
 export interface Abortable {
   readonly signal?: AbortSignal | undefined
 }

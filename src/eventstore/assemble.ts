@@ -7,6 +7,7 @@ import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapsho
 import { pluginFeature as plugins } from './features/plugins/plugin-feature.js'
 import { retentionFeature as retention } from './features/retention/retention-feature.js'
 import { scheduleFeature as schedules } from './features/schedules/schedule-feature.js'
+import type { ScheduleClock } from './features/schedules/scheduler.js'
 import { snapshotFeature as snapshots } from './features/snapshots/snapshot-feature.js'
 import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
 import { streamFeature as streams } from './features/streams/stream-feature.js'
@@ -16,6 +17,7 @@ import { EventStore } from './replica/event-store.js'
 
 export interface FeatureOptions extends SnapshotOptions {
   readonly tags: DcbOptions
+  readonly scheduleClock?: ScheduleClock | undefined
   readonly streams?: StreamOptions
 }
 
@@ -27,7 +29,7 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
   return [
     configureFeature(aggregates, { snapshots, dcb, retention }),
     configureFeature(snapshots, { aggregates, dcb, options }),
-    configureFeature(schedules, { aggregates, dcb }),
+    configureFeature(schedules, { aggregates, dcb, options }),
     configureFeature(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
     configureFeature(transformations, { dcb }),
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),

@@ -8,11 +8,13 @@ export {
 export {
   asClassicEvent,
   asDcbEvent,
-  encodeWithEmptyTags,
+  encodeTaggedEvent,
   inStoredEvent,
   isTagged,
   STORED_EVENT,
-  stagedEnvelope
+  stagedEnvelope,
+  withDcbEvent,
+  withoutFormatByte
 } from './core/append/stored-event.js'
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
@@ -33,6 +35,7 @@ export type { EventTracker } from './core/read/event-tracker.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
 export { NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
 export { estimateQueryMemoryBytes } from './core/tags/criteria.js'
+export { encodeTerm } from './core/tags/terms.js'
 export { formatRanges, mergeRanges, subtractRanges } from './core/token-ranges.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'
@@ -49,7 +52,9 @@ export {
   type RetentionProgress,
   retentionFeature
 } from './features/retention/retention-feature.js'
+export { digestOf, KEY_PREFIX } from './features/schedules/schedule-entries.js'
 export { REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
+export { ScheduleClock } from './features/schedules/scheduler.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'
 export type { StreamStatus } from './features/streams/stream-feature.js'

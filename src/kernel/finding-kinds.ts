@@ -281,6 +281,12 @@ export const PROBLEM_KINDS = {
     remedy:
       "See the node's log for the reason. Then correct the plugin's configuration, or have the application cancel the schedule."
   },
+  schedulesDisarmed: {
+    meaning:
+      'An import or an operator has [disarmed](../how-to/schedule-events.md#move-them-to-another-cluster) the scheduled events of a context. None is published, and applications cannot schedule or cancel any.',
+    remedy:
+      'Finish the import with `--switch-over`. If no other context publishes these events, run `myelin schedules arm`.'
+  },
   pluginsDiffer: {
     meaning:
       'A node-wide plugin is missing on some nodes, or has different versions. What it does then depends on the node that serves a call.',

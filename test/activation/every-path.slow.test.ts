@@ -147,6 +147,11 @@ t.test('a classic context', async () => {
   const content = { $case: 'event', value: encodeMessage(Event, event(2, '')) } as const
   await call(client, rpcs.Erasure.UpdateScheduledEvent, [{ scheduleToken: scheduled!.token, content }])
   await read(client, rpcs.Erasure.ListCopies, [{ withSnapshots: true }], 2)
+  await call(client, rpcs.Schedules.Schedule, [{ content, dueMs: 9e12 }])
+  await call(client, rpcs.Schedules.SetMode, [{ mode: 1 }])
+  await call(client, rpcs.Schedules.Import, [{ content, token: 'copy' }])
+  await read(client, rpcs.Schedules.List, [{}], 3)
+  await readHttp('/v1/scheduled-events', 3)
   await readHttp('/v1/events?aggregateId=a', 2)
   await readHttp('/v1/snapshots?aggregateId=a', 1)
   await readHttp('/internal/dashboard/events?aggregate=a', 2)
@@ -172,13 +177,17 @@ t.test('a DCB context', async () => {
   await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
   await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'a' }], 1)
 
+  await client.events.schedule({ type: 'T', data, tags: { a: 'b' } }, { after: '1d' })
+  await read(client, rpcs.Schedules.List, [{}], 1)
+  await readHttp(`/internal/dashboard/events?context=tagged&tag=${key}=${key}`, 1)
+
   const events = [{ event: { name: 'T', payload: data.toString('base64') } }]
   await fetch(`${server.url}/v2/dcbEvents?context=tagged`, post({ events }))
   await readHttp('/v2/dcbEvents/source?context=tagged', 5, post([]))
 })
 
 const WITHOUT_CONTENT =
-  /\/(Cancel\w+|Get(Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

@@ -153,7 +153,7 @@ t.test('a scheduled event that a hook refuses or fails on is postponed, and bloc
   await activate('a')
   await schedules().fire([refused, fatal, fine])
   t.strictSame(await read(), ['fine+a'])
-  const kept = new Map((await collect(schedules().all())).map(one => [one.token, one]))
+  const kept = new Map((await collect(schedules().list('', ''))).flat().map(one => [one.token, one]))
   t.ok(Math.abs(kept.get(fatal)!.dueMs - Date.now()) < 60_000, 'a failure is tried again soon')
   t.ok(Math.abs(kept.get(refused)!.dueMs - Date.now()) < 600_000, 'a refusal is tried again later')
   await until('the status names the refused event', async () =>

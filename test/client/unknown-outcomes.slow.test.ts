@@ -27,6 +27,20 @@ t.test('after a lost call', async t => {
     return { proxy, client, direct, from, storedIds, id: unique('event') }
   }
 
+  await t.test('a scheduled event is sent again only if that cannot publish it twice', async t => {
+    const { proxy, client } = await setUp(t, CONTEXTS.classic)
+    const schedule = async (options: Parameters<typeof client.events.schedule>[1]) => {
+      const id = unique('deadline')
+      const result = client.events.schedule({ id, type: 'Overdue' }, options).catch(error => error)
+      await proxy.loseResponse(id)
+      return result
+    }
+    t.same(await schedule({ key: 'far', after: '1d' }), { token: 'key:far' })
+    t.type(await schedule({ after: '1d' }), OutcomeUnknownError)
+    t.type(await schedule({ key: 'near', after: '59s' }), OutcomeUnknownError)
+    await client.events.cancelSchedule({ key: 'near' })
+  })
+
   const kinds = [
     { name: 'a condition', context: CONTEXTS.dcb, byAggregate: false },
     { name: 'a sequence number', context: CONTEXTS.classic, byAggregate: true },

@@ -9,6 +9,7 @@ import {
   scheduleFeature
 } from '../../src/eventstore/index.js'
 import { MemoryKeyValueStore, NodeFileSystem, type OpenFile } from '../../src/storage/index.js'
+import { SchedulerMode } from '../../src/wire/generated/schedules.js'
 import { append as appendTagged, dcbDisk } from './dcb/dcb-fixture.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 import { Member } from './transfer-fixture.js'
@@ -314,6 +315,26 @@ for (const isCopy of [false, true]) {
     }
   )
 }
+
+t.test('recovery keeps a cancellation and a disarming that are still in the journal', async t => {
+  const options = newNode(t)
+  const node = await StoreFixture.open(options)
+  const schedules = node.store.feature(scheduleFeature)
+  node.store.state.featureVersion = builtInSchema().featureVersionMax
+  await schedules.schedule(9e12, event('', 0), 'key:k')
+  await node.eventStore.checkpointer.run()
+  await schedules.cancel('key:k')
+  await schedules.setMode(SchedulerMode.DISARMED)
+  const copy = join(options.directory, 'copy')
+  cpSync(journalOf(options), copy, { recursive: true })
+  await append(node, 0, 1)
+  await kill(node)
+  replaceDirectory(journalOf(options), copy)
+  const again = await StoreFixture.open(options)
+  const { count, mode } = again.store.feature(scheduleFeature)
+  t.same([count, mode], [0, SchedulerMode.DISARMED])
+  await again.eventStore.close()
+})
 
 t.test('a context opens without its oldest event file, and rejects reads of those events', async t => {
   const options = { ...newNode(t), event: { segmentBytesMax: 3000 } }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { schedulerService } from '../../plugins/eventstore/scheduler-service.js'
+import { schedulerService } from '../../plugins/eventstore/schedules/scheduler-service.js'
 import { DELIVERY_BYTES_MAX } from '../../src/eventstore/core/append/append-limits.js'
 import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/apply-throttle.js'
 import {
@@ -44,14 +44,17 @@ const repeat = (bytes: Buffer, times: number): Buffer => Buffer.alloc(bytes.leng
 const text = (length: number) => 'x'.repeat(length)
 
 t.test('nothing is stored that a reader could not decode or afford', async t => {
-  const { store } = await Member.open(dcbDisk(undefined, LARGE_STORE))
+  const { store, eventStore } = await Member.open(dcbDisk(undefined, LARGE_STORE))
+  const scheduler = new DcbPort(
+    schedulerService(eventStore, { interception: NO_INTERCEPTION, messageBytesMax: MiB })
+  )
   const schedules = store.feature(scheduleFeature)
   const ways: Record<string, [metaDataField: number, store: (message: Buffer) => Promise<unknown>]> = {
     'classic event': [7, event => store.feature(aggregateFeature).append([event])],
     'classic snapshot': [7, event => store.feature(snapshotFeature).append(event)],
     'classic schedule': [7, event => schedules.schedule(1e15, event)],
     'DCB event': [6, event => commit(store, [field(2, field(1, event))])],
-    'DCB schedule': [6, event => schedules.scheduleDcbEvent(1e15, event)],
+    'DCB schedule': [6, event => scheduler.call('DcbEventScheduler/ScheduleEvent', field(2, event))],
     'DCB snapshot': [
       5,
       snapshot => store.feature(keyedSnapshotFeature).add(Buffer.of(1), { sequence: 0n, snapshot }, true)
@@ -105,7 +108,6 @@ t.test('an event must fit in a message in every form that a reader gets', async 
   const tagged = Buffer.concat([Buffer.of(0), field(1, dcbEvent)])
   const binary = field(7, field(2, field(5, field(3, Buffer.alloc(1000, 0xff)))))
   t.doesNotThrow(() => checkDeliverableSize('snapshot', dcbEvent, 1800))
-  t.throws(() => checkDeliverableSize('dcbEvent', dcbEvent, 1800), /translated/)
   t.throws(() => checkDeliverableSize('taggedEvent', tagged, 1800), /translated/)
   t.throws(() => checkDeliverableSize('classicEvent', binary, 3000), /translated/)
   t.doesNotThrow(() => checkDeliverableSize('classicEvent', binary, 3200))
@@ -161,7 +163,10 @@ t.test('unknown and repeated fields are rejected before anything translates or p
   )
   await t.rejects(scheduler.call('DcbEventScheduler/ScheduleEvent', repeat(field(2), 102)), repeated)
   t.throws(() => checkDeliverableSize('classicEvent', repeat(field(6), 200), 1000), repeated)
-  t.throws(() => checkDeliverableSize('dcbEvent', repeat(field(1), 200), 1000), repeated)
+  await t.rejects(
+    scheduler.call('DcbEventScheduler/ScheduleEvent', field(2, repeat(field(1), 200))),
+    repeated
+  )
   const criterion = field(2, repeat(field(1), 102))
   t.throws(() => store.feature(dcbFeature).reads.decodeSelection(criterion), repeated)
   await t.rejects(commit(store, [field(1, criterion)]), repeated)

@@ -179,6 +179,24 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /^Erasures and shreds leave no record until/
   },
   {
+    name: 'scheduling by key',
+    since: '0.5.0',
+    attempt: server =>
+      withClient(server, 'default', async ({ events }) => {
+        await events.schedule({ type: 'Overdue' }, { key: 'gated', after: '1d' })
+        await events.cancelSchedule({ key: 'gated' })
+      }).then(() => 'accepted', String),
+    accepted: /^accepted$/,
+    refused: /older version|another version|different version/
+  },
+  {
+    name: 'arming scheduled events',
+    since: '0.5.0',
+    attempt: server => call(server, 'default', '/myelin.Schedules/SetMode').then(() => 'accepted', String),
+    accepted: /^accepted$/,
+    refused: /older version|UNIMPLEMENTED/
+  },
+  {
     name: 'importing events',
     since: '0.4.0',
     async attempt(server, round) {

@@ -4,6 +4,7 @@ import type { State } from '../state.js'
 import { Tokens } from './accounts/tokens.js'
 import { Users } from './accounts/users.js'
 import { Events } from './events/events.js'
+import { Schedules } from './events/schedules.js'
 import { Search } from './events/search.js'
 import { Backups, hasBackupPlugin } from './operations/backups.js'
 import { Certificates } from './operations/certificates.js'
@@ -63,6 +64,7 @@ export const SECTIONS: readonly { readonly title?: string; readonly views: reado
     views: [
       { name: 'events', title: 'Events', View: Events, isOffered: mayReadEvents },
       { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
+      { name: 'schedules', title: 'Schedules', View: Schedules, isOffered: mayReadEvents },
       { name: 'processors', title: 'Processors', View: Processors, isOffered: isInitialised },
       { name: 'streams', title: 'Streams', View: Streams, isOffered: isInitialised, hasDetails: true },
       { name: 'erasures', title: 'Erasures', View: Erasures, isOffered: mayListErasures }

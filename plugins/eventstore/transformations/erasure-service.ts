@@ -2,24 +2,28 @@ import {
   asClassicEvent,
   type ContextStore,
   checkDeliverableSize,
+  digestOf,
   type EventStore,
-  encodeWithEmptyTags,
   isTagged,
   keyedSnapshotFeature,
   scheduleFeature,
   snapshotFeature,
-  transformationFeature
+  stagedEnvelope,
+  transformationFeature,
+  withDcbEvent
 } from '../../../src/eventstore/index.js'
 import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ListCopiesRequest, ReadEventsRequest, StoredItem } from '../../../src/wire/generated/erasure.js'
 import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
+  messageSchema,
   READ,
+  readEventContent,
   requestDecoder,
   ServerError,
   toDcbEvent,
-  WRITTEN
+  validateMessage
 } from '../../../src/wire/index.js'
 import { type EventServiceOptions, flowControlledMethod, leaderMethod, withReadHooks } from '../methods.js'
 
@@ -29,7 +33,7 @@ const decodeStoredItem = requestDecoder('myelin.StoredItem', StoredItem)
 
 const SERVICE = '/myelin.Erasure'
 const EMPTY = Buffer.alloc(0)
-const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY }
+const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY, scheduleDigest: '', tag: [] }
 const HASH_BYTES = 32
 const SLICE_MS = 2
 
@@ -66,20 +70,29 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
       write(decodeStoredItem(request), call).then(() => EMPTY)
     )
 
-  async function updateScheduledEvent({ content, isTagged, scheduleToken }: StoredItem, call: ServerCall) {
+  async function updateScheduledEvent(
+    { content, scheduleToken, scheduleDigest }: StoredItem,
+    call: ServerCall
+  ) {
     if (content?.$case !== 'event') throw new ServerError('AXONIQ-0001', 'The request has no event')
+    validateMessage(content.value, messageSchema('event.Event'))
     checkDeliverableSize('classicEvent', content.value, messageBytesMax)
     const schedules = eventStore.get(call.context).feature(scheduleFeature)
-    const event = isTagged ? toDcbEvent(content.value, { keepsEmptyVersion: true }) : content.value
+    const gone = new ServerError('AXONIQ-2610', 'The event has been published, cancelled or rescheduled')
+    await eventStore.get(call.context).caughtUp()
+    const stored = (await schedules.get(scheduleToken))?.event
+    if (stored === undefined) throw gone
+    const digest = scheduleDigest || digestOf(stored)
+    const event = isTagged(stored)
+      ? withDcbEvent(stored, toDcbEvent(content.value, { keepsEmptyVersion: true }))
+      : content.value
     const isFound = await interception.write(
       call,
-      isTagged ? WRITTEN.dcbScheduled : WRITTEN.scheduled,
+      stagedEnvelope('scheduled', event),
       [event],
-      ([edited], key) =>
-        schedules.update(scheduleToken, isTagged ? encodeWithEmptyTags(edited!) : edited!, key)
+      ([edited], key) => schedules.update(scheduleToken, edited!, key, digest)
     )
-    if (!isFound)
-      throw new ServerError('AXONIQ-2610', 'The event has been published, cancelled or rescheduled')
+    if (!isFound) throw gone
   }
 
   async function deleteDcbSnapshots({ keyHash }: StoredItem, call: ServerCall) {
@@ -106,8 +119,11 @@ async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator
 
 async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator<Item> {
   const { withSnapshots, withDcbSnapshots } = decodeListCopiesRequest(request)
-  for await (const { token, event } of store.feature(scheduleFeature).all())
-    yield { ...eventItem(event, 0), scheduleToken: token }
+  for await (const found of store.feature(scheduleFeature).list('', ''))
+    for (const { token, event } of found) {
+      const tag = isTagged(event) ? [...readEventContent(event).tags] : []
+      yield { ...eventItem(event, 0), scheduleToken: token, scheduleDigest: digestOf(event), tag }
+    }
   if (withSnapshots)
     for await (const value of store.feature(snapshotFeature).all())
       yield { content: { $case: 'snapshot', value } }

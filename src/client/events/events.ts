@@ -5,6 +5,7 @@ import type {
   BatchHandler,
   Decision,
   ReadOptions,
+  ScheduleOptions,
   Sourced,
   StreamOptions,
   SubscribeOptions
@@ -26,6 +27,7 @@ import type { Abortable, AggregateEvent, Criteria, NewEvent, Snapshot, StoredEve
 import { Append } from './append.js'
 import { encodeCriteria } from './criteria.js'
 import { Reader } from './reader.js'
+import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
 import { toClassicEvent, toTransaction } from './transaction.js'
 
@@ -100,6 +102,14 @@ export class EventsClient {
         await call.response()
       })
     )
+  }
+
+  schedule(event: NewEvent, options: ScheduleOptions): Promise<{ token: string }> {
+    return this.session.track(schedule(this.session, event, options))
+  }
+
+  cancelSchedule(which: { key?: string; token?: string }, options: Abortable = {}): Promise<void> {
+    return this.session.track(cancelSchedule(this.session, which, options))
   }
 
   async head(options: Abortable = {}): Promise<number> {

@@ -106,7 +106,7 @@ function tagged(
   }
 }
 
-function toTaggedEvent(session: Session, name: string, event: NewEvent): TaggedEvent {
+export function toTaggedEvent(session: Session, name: string, event: NewEvent): TaggedEvent {
   const { messageIdentifier, timestamp, payload } = toEnvelope(session, name, event, EVENT_MEMBERS)
   const { aggregate, tags = {}, metadata = {} } = event
   const scope = 'in an append with tags or a condition'

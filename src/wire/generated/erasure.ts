@@ -42,6 +42,10 @@ export interface StoredItem {
   scheduleToken: string;
   /** The SHA-256 of a DCB snapshot's key. The key itself is not stored. */
   keyHash: Buffer;
+  /** Identifies the content of a scheduled event, so that an update does not overwrite an event that has replaced it under the same key. */
+  scheduleDigest: string;
+  /** The tags of a scheduled event, each as `key=value`. An update does not change them. */
+  tag: string[];
 }
 
 export interface ErasureResponse {
@@ -157,7 +161,15 @@ export const ListCopiesRequest: MessageFns<ListCopiesRequest> = {
 };
 
 function createBaseStoredItem(): StoredItem {
-  return { content: undefined, isTagged: false, token: 0, scheduleToken: "", keyHash: Buffer.alloc(0) };
+  return {
+    content: undefined,
+    isTagged: false,
+    token: 0,
+    scheduleToken: "",
+    keyHash: Buffer.alloc(0),
+    scheduleDigest: "",
+    tag: [],
+  };
 }
 
 export const StoredItem: MessageFns<StoredItem> = {
@@ -184,6 +196,12 @@ export const StoredItem: MessageFns<StoredItem> = {
     }
     if (message.keyHash.length !== 0) {
       writer.uint32(58).bytes(message.keyHash);
+    }
+    if (message.scheduleDigest !== "") {
+      writer.uint32(66).string(message.scheduleDigest);
+    }
+    for (const v of message.tag) {
+      writer.uint32(74).string(v!);
     }
     return writer;
   },
@@ -255,6 +273,22 @@ export const StoredItem: MessageFns<StoredItem> = {
             }
 
             message.keyHash = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.scheduleDigest = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.tag.push(reader.string());
             continue;
           }
         }

@@ -128,7 +128,7 @@ export const messageFields = {
   'event.dcb.TagsAndNamesCriterion': '1 name string repeated, 2 tag event.dcb.Tag repeated',
   'myelin.ReadEventsRequest': '1 token event.TrackingToken repeated',
   'myelin.ListCopiesRequest': '1 with_snapshots varint32, 2 with_dcb_snapshots varint32',
-  'myelin.StoredItem': '1 event bytes, 2 snapshot bytes, 3 dcb_snapshot bytes, 4 is_tagged varint32, 5 token varint64, 6 schedule_token string, 7 key_hash bytes',
+  'myelin.StoredItem': '1 event bytes, 2 snapshot bytes, 3 dcb_snapshot bytes, 4 is_tagged varint32, 5 token varint64, 6 schedule_token string, 7 key_hash bytes, 8 schedule_digest string, 9 tag string repeated',
   'myelin.ErasureResponse': '',
   'myelin.AppendAtRequest': '1 first_token varint64, 2 event event.Event repeated',
   'myelin.AppendAtResponse': '',
@@ -205,5 +205,12 @@ export const messageFields = {
   'query.QueryUpdateCompleteExceptionally': '2 client_id string, 3 component_name string, 5 error_code string, 6 error_message ErrorMessage',
   'query.SubscriptionQuery': '1 subscription_identifier string, 2 number_of_permits varint64, 3 query_request query.QueryRequest, 4 update_response_type SerializedObject',
   'query.SubscriptionQueryRequest': '1 subscribe query.SubscriptionQuery, 2 unsubscribe query.SubscriptionQuery, 3 get_initial_result query.SubscriptionQuery, 4 flow_control query.SubscriptionQuery',
-  'query.SubscriptionQueryResponse': '1 message_identifier string, 2 subscription_identifier string, 3 initial_result query.QueryResponse, 4 update query.QueryUpdate, 5 complete query.QueryUpdateComplete, 6 complete_exceptionally query.QueryUpdateCompleteExceptionally'
+  'query.SubscriptionQueryResponse': '1 message_identifier string, 2 subscription_identifier string, 3 initial_result query.QueryResponse, 4 update query.QueryUpdate, 5 complete query.QueryUpdateComplete, 6 complete_exceptionally query.QueryUpdateCompleteExceptionally',
+  'myelin.ScheduledEvent': '1 event bytes, 2 tagged_event bytes, 3 token string, 4 due_ms fixed64, 5 is_relative varint32, 6 failure string, 7 cursor string',
+  'myelin.ListSchedulesRequest': '1 after string, 2 all varint32, 3 key_prefix string',
+  'myelin.SchedulerStatusRequest': '',
+  'myelin.SchedulerStatus': '1 mode varint32, 2 pending varint64, 3 interceptors myelin.SchedulerStatus.InterceptorsEntry repeated',
+  'myelin.SchedulerStatus.InterceptorsEntry': '1 key string, 2 value varint32',
+  'myelin.SetSchedulerModeRequest': '1 mode varint32',
+  'myelin.SchedulesResponse': ''
 }

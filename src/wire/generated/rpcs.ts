@@ -12,6 +12,7 @@ import * as googleProtobufEmpty from './google/protobuf/empty.js'
 import * as license from './license.js'
 import * as persistentStreams from './persistent-streams.js'
 import * as query from './query.js'
+import * as schedules from './schedules.js'
 
 export interface Codec<T> {
   encode(message: T): { finish(): Uint8Array }
@@ -166,5 +167,12 @@ export const rpcs = {
     OpenStream: rpc('/io.axoniq.axonserver.grpc.query.QueryService/OpenStream', true, query.QueryProviderOutbound, query.QueryProviderInbound),
     Query: rpc('/io.axoniq.axonserver.grpc.query.QueryService/Query', false, query.QueryRequest, query.QueryResponse),
     Subscription: rpc('/io.axoniq.axonserver.grpc.query.QueryService/Subscription', true, query.SubscriptionQueryRequest, query.SubscriptionQueryResponse)
+  },
+  Schedules: {
+    Schedule: rpc('/myelin.Schedules/Schedule', false, schedules.ScheduledEvent, event.ScheduleToken),
+    List: rpc('/myelin.Schedules/List', false, schedules.ListSchedulesRequest, schedules.ScheduledEvent),
+    GetStatus: rpc('/myelin.Schedules/GetStatus', false, schedules.SchedulerStatusRequest, schedules.SchedulerStatus),
+    SetMode: rpc('/myelin.Schedules/SetMode', false, schedules.SetSchedulerModeRequest, schedules.SchedulesResponse),
+    Import: rpc('/myelin.Schedules/Import', false, schedules.ScheduledEvent, schedules.SchedulesResponse)
   }
 }

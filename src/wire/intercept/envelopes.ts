@@ -71,7 +71,6 @@ export const WRITTEN = {
   taggedEvent: inTaggedEvent({ ...receivedDcb('event'), hasFixedType: true }),
   taggedReplacement: inTaggedEvent({ ...receivedDcb('replacement'), hasFixedType: true }),
   taggedScheduled: inTaggedEvent({ ...receivedDcb('scheduled'), hasFixedType: true }),
-  dcbScheduled: at({ ...receivedDcb('scheduled'), hasFixedType: true }),
   dcbSnapshot: at({ ...DCB_SNAPSHOT, schema: messageSchema('event.dcb.Snapshot') })
 } satisfies Record<string, Envelope>
 
@@ -93,6 +92,8 @@ export const READ = {
   /** A `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */
   keyedSnapshot: at(DCB_SNAPSHOT, 3),
   dcbSnapshot: at(DCB_SNAPSHOT),
+  /** A `ScheduledEvent` (schedules.proto). */
+  scheduledEvent: firstOf(at(EVENT, 1), at(DCB_EVENT, 2, 1)),
   /** A `StoredItem` (erasure.proto). */
   storedItem: firstOf(at(EVENT, 1), firstOf(at(SNAPSHOT, 2), at(DCB_SNAPSHOT, 3)))
 } satisfies Record<string, Envelope>

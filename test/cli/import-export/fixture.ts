@@ -29,8 +29,8 @@ export async function startServer(t: Test, options?: ServerProcessOptions): Prom
 }
 
 /**
- * Returns a `checkout` that stands in for Axon Server: a copy of this build that does not serve Myelin's own import rpc. The copy is removed
- * when this process exits.
+ * Returns a `checkout` that stands in for Axon Server: a copy of this build that does not serve Myelin's own rpcs for imports. The copy is
+ * removed when this process exits.
  */
 export function withoutAppendAt(): string {
   shippedServer()
@@ -44,7 +44,10 @@ export function withoutAppendAt(): string {
   const code = readFileSync(plugin, 'utf8')
   const { path } = rpcs.EventImport.AppendAt
   assert(code.includes(path), `${plugin} serves ${path}`)
-  writeFileSync(plugin, code.replaceAll(path, `${path}Hidden`))
+  writeFileSync(
+    plugin,
+    code.replaceAll(path, `${path}Hidden`).replaceAll('/myelin.Schedules', '/myelin.Hidden')
+  )
   return checkout
 }
 

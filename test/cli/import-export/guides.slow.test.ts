@@ -1,10 +1,13 @@
 import t from 'tap'
 import { testDirectory } from '../../support/test-directory.js'
 import { Walkthrough } from '../../support/walkthrough.js'
-import { Context, classicEvent, START_MS, startServer } from './fixture.js'
+import { Context, classicEvent, START_MS, startServer, withoutAppendAt } from './fixture.js'
 
 t.test('the guides work as shown', async t => {
-  const [source, target] = await Promise.all([startServer(t), startServer(t)])
+  const [source, target] = await Promise.all([
+    startServer(t, { checkout: withoutAppendAt() }),
+    startServer(t)
+  ])
   const events = [0, 1, 2].map(i => classicEvent('order-17', i, { timestamp: START_MS + 60_000 * i }))
   await (await Context.open(t, source, 'default')).append(...events)
   const options = {

@@ -27,6 +27,12 @@ PUBLISH_EVENTS|WRITE event.EventScheduler/ScheduleEvent {"instant":9e12,"event":
 PUBLISH_EVENTS|WRITE event.EventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"payload":{}}}
 TRANSFORM_ADMIN myelin.Erasure/UpdateScheduledEvent {"scheduleToken":"$token","event":""}
 PUBLISH_EVENTS event.EventScheduler/CancelScheduledEvent {"token":"$token"}
+PUBLISH_EVENTS|WRITE myelin.Schedules/Schedule {"token":"key:k","dueMs":9e12,"event":"MgA="}
+READ_EVENTS|READ myelin.Schedules/List {}
+READ_EVENTS|READ myelin.Schedules/GetStatus {}
+CONTEXT_ADMIN|USE_CONTEXT myelin.Schedules/SetMode {"mode":"DISARMED"}
+PUBLISH_EVENTS myelin.Schedules/Import {"token":"copy","dueMs":9e12,"event":"MgA="}
+CONTEXT_ADMIN myelin.Schedules/SetMode {}
 PUBLISH_EVENTS|WRITE event.dcb.DcbEventStore/Append {"event":[{"event":{"identifier":"1","name":"T"}}]}
 READ_EVENTS|READ event.dcb.DcbEventStore/Source {}
 READ_EVENTS|READ event.dcb.DcbEventStore/Stream {} ...

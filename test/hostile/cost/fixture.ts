@@ -241,6 +241,7 @@ export class Fixture {
       // In a DCB context, a sequence number only has to be above the position of the aggregate's last event.
       await call('event.EventStore/AppendEvent', { ...event, aggregateSequenceNumber: 3 * sequence }, dcb)
       await call('event.EventStore/AppendSnapshot', event)
+      await call('event.EventScheduler/ScheduleEvent', { instant: 8e12, event })
       await call('event.dcb.DcbSnapshotStore/Add', {
         key: base64(1, 'a'),
         sequence,

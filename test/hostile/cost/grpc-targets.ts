@@ -45,6 +45,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'event.EventStore/ListAggregateSnapshots': '{"aggregateId":"g","maxSequence":99,"maxResults":99}',
   'event.EventStore/ListEvents': '{"numberOfPermits":1000}',
   'event.EventStore/QueryEvents': '{"query":"select(payloadData)","numberOfPermits":1000}',
+  'myelin.Schedules/SetMode': '{}',
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': '{"fileByFilename":"admin.proto"}'
 }
 /** The node would reject most calls of a flood as duplicates if they had the same value in these fields. */

@@ -7,6 +7,7 @@ import {
   streamFeature,
   transformationFeature
 } from '../../../src/eventstore/index.js'
+import { SchedulerMode } from '../../../src/wire/generated/schedules.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, type TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
@@ -43,6 +44,8 @@ export async function useEverything(tiered: TieredNodes, kind: Kind): Promise<vo
     await keyedSnapshots.add(KEY, { sequence: 7n, snapshot: Buffer.alloc(0) }, false)
   }
   await schedules.schedule(IN_A_YEAR_MS, event('reminder', 0))
+  await schedules.schedule(IN_A_YEAR_MS, event('', 0), 'key:deadline')
+  if (kind === 'DCB') await schedules.setMode(SchedulerMode.DISARMED)
   await streams.create('stream', streamProperties({ segments: 2 }))
   await streams.reset('stream', { $case: 'position', value: 32 })
   // This transformation stays open.
@@ -62,6 +65,7 @@ export async function contentOf(store: ContextStore) {
     events: await streamOf(store, from),
     snapshots: await snapshots.list('long', 0, 100, 10),
     schedules: await store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 10),
+    schedulerMode: store.feature(scheduleFeature).mode,
     streams: [...(await streams.list())],
     transformations: JSON.stringify(await transformations.list()),
     dcb: store.feature(dcbFeature).isActive && [

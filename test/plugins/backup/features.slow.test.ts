@@ -15,7 +15,7 @@ const ROLES = { a: 'PRIMARY', active: 'ACTIVE_BACKUP', passive: 'PASSIVE_BACKUP'
 async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]): Promise<void> {
   const expected = await contentOf(tiered.store('a'))
   const dcb = expected.dcb !== false
-  t.match(expected, { schedules: { length: 1 }, streams: [{ segments: [{ position: Number }] }] })
+  t.match(expected, { schedules: { length: 2 }, streams: [{ segments: [{ position: Number }] }] })
   if (dcb) t.match(expected.dcb, [['tagged'], ['tagged'], { sequence: 7n }])
   else t.equal(expected.snapshots.length, 1)
   const volume = new BackupVolume()

@@ -60,6 +60,8 @@ t.test('one node without access control', withBrowser(), async t => {
       await press('Hex')
       await tab.shows(/Identifier first.*000000 /)
       await follow('course=17')
+      await tab.shows(/Events of course=17.* Joined course=17/)
+      await tab.typeAt(page.getByLabel('Type contains'), 'Joined\n')
       await tab.shows(/1 row\. Done.* Token Time Type Tags Payload 0 .* Joined course=17/)
       await tab.typeAt(page.getByLabel('Live'), ' ')
       await press('Search')

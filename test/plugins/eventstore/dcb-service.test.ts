@@ -1,5 +1,5 @@
 import t from 'tap'
-import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
+import { schedulerService } from '../../../plugins/eventstore/schedules/scheduler-service.js'
 import { SlowCheckMonitor } from '../../../src/eventstore/features/dcb/conditional-appends.js'
 import { dcbFeature } from '../../../src/eventstore/index.js'
 import { ManualClock, silentLogger, unlimitedReservation } from '../../../src/kernel/index.js'

@@ -75,6 +75,7 @@ const VARIANTS = {
 
 /** Triggers that are enabled only on request. */
 const OPTIONAL = {
+  scheduleKeys: 'clients replace and cancel scheduled events by key, just as they are published',
   nodeRoles: 'nodes get a role in all present and future contexts, and lose it again',
   plugins: 'a plugin with a slow interceptor is activated, reconfigured and paused, while one node lacks it'
 } as const

@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'preact/hooks'
+import { originOf } from '../../origin.js'
 import type { EventPage, StoredEvent } from '../../state.js'
-import { Button, DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
+import { Button, DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
 import { ScrollPanel, Table } from '../components/table.js'
 import { Time } from '../components/time.js'
 import { formatBytes, NO_VALUE } from '../format.js'
@@ -20,8 +21,9 @@ interface EventDetailsProps {
 
 /** Shows a single event. `at` is its token, or its sequence number if `aggregate` is set. */
 export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
+  const { tag } = route.value.parameters
   const { value: page, error } = useJson<EventPage>(
-    `internal/dashboard/events?${encodeQueryString({ context, aggregate, from: at, count: 1 })}`
+    `internal/dashboard/events?${encodeQueryString({ context, aggregate, tag, from: at, count: 1 })}`
   )
   const event = page?.events[0]
   const position = Number(at)
@@ -30,11 +32,17 @@ export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
     <>
       <Heading
         title={`Event ${event?.position ?? at}`}
-        note={aggregate ? `Aggregate ${aggregate} in ${context}` : `Context ${context}`}
+        note={
+          aggregate
+            ? `Aggregate ${aggregate} in ${context}`
+            : tag
+              ? `Tag ${tag} in ${context}`
+              : `Context ${context}`
+        }
       >
         <a
           class="button"
-          href={link('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: at })}
+          href={link('events', { context, aggregate, tag, [aggregate ? 'sequence' : 'token']: at })}
         >
           Show in list
         </a>
@@ -75,9 +83,58 @@ export function EventDetails({ context, aggregate, at }: EventDetailsProps) {
               { title: 'Value', kind: 'code', cell: ([, value]) => value }
             ]}
           />
+          <RelatedEvents
+            key={`related ${event.position}`}
+            context={context}
+            aggregate={aggregate}
+            event={event}
+          />
         </>
       )}
     </>
+  )
+}
+
+/** Lists the nearby events that have caused an event, follow from it, or belong to its request. */
+function RelatedEvents({
+  context,
+  aggregate,
+  event
+}: Omit<EventDetailsProps, 'at'> & { event: StoredEvent }) {
+  const parameters = encodeQueryString({ context, aggregate, from: event.position, related: 'true' })
+  const { value: page, error } = useJson<EventPage>(`internal/dashboard/events?${parameters}`)
+  const ids = [...new Set(Object.values(originOf(event.id, new Map(event.metaData))))].flatMap(id =>
+    id ? quote(id) : []
+  )
+  const query = ['eventIdentifier', 'metaData.causationId', 'metaData.correlationId', 'metaData.traceId']
+    .map(column => `${column} in [${ids.join(', ')}]`)
+    .join(' or ')
+  return (
+    <Table
+      title="Related events"
+      rows={page?.events ?? []}
+      textOf={row => String(row.position)}
+      isExcerpt
+      status={page ? `Up to 25 on each side, among tokens ${page.firstPosition} to ${page.lastPosition}` : ''}
+      empty={
+        error ??
+        (page ? 'None found. Commands are not stored, so they do not appear as causes.' : 'Searching…')
+      }
+      columns={[
+        {
+          title: 'Token',
+          cell: row => <a href={link('events', { context, at: row.position })}>{row.position}</a>
+        },
+        { title: 'Relation', cell: row => row.relation },
+        { title: 'Time', cell: row => <Time ms={row.timestampMs} /> },
+        { title: 'Type', cell: row => <TypeName name={row.type} /> },
+        { title: 'Entity', cell: row => relatedLinks(context, row) }
+      ]}
+    >
+      <a class="button" href={link('search', { context, query })}>
+        Search the whole context
+      </a>
+    </Table>
   )
 }
 
@@ -97,7 +154,7 @@ export function relatedLinks(context: string, { aggregate, aggregateType, sequen
 
 export function tagLinks(context: string, tags: readonly string[]) {
   return tags.map(tag => (
-    <a key={tag} class="chip" href={link('search', { context, query: `tags contains ${quote(tag)}` })}>
+    <a key={tag} class="chip" href={link('events', { context, tag })}>
       {tag}
     </a>
   ))

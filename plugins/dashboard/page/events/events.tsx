@@ -14,12 +14,12 @@ import { quote } from './query-text.js'
 
 const COUNT = 25
 
-/** Browses the events of a context or an aggregate in storage order. */
+/** Browses the events of a context, an aggregate or a tag in storage order. */
 export function Events({ state }: { state: State }) {
   const context = selectedContext(state)
-  const { aggregate, at } = route.value.parameters
+  const { aggregate, tag, at } = route.value.parameters
   if (context === undefined) return <ContextNotFound />
-  const key = encodeQueryString({ context, aggregate })
+  const key = encodeQueryString({ context, aggregate, tag })
   if (at !== undefined) return <EventDetails key={key} context={context} aggregate={aggregate} at={at} />
   return (
     <>
@@ -31,11 +31,12 @@ export function Events({ state }: { state: State }) {
 }
 
 function Filters({ state }: { state: State }) {
-  const { aggregate = '', token = '', since } = route.value.parameters
+  const { aggregate = '', tag = '', token = '', since } = route.value.parameters
   return (
     <form class="row panel padded filters" onSubmit={browse}>
       <ContextSelect state={state} />
       <Field label="Aggregate" name="aggregate" defaultValue={aggregate} />
+      <Field label="Tag" name="tag" placeholder="key=value" pattern=".*=.*" defaultValue={tag} />
       <Field label="Type contains" name="type" />
       <Field
         label={`Since (${isUtc() ? 'UTC' : 'local time'})`}
@@ -52,9 +53,12 @@ function Filters({ state }: { state: State }) {
   )
 }
 
-/** Applies the filter form. Filtering by only an aggregate, a time or a token uses an index. Any other filter starts a search. */
+/**
+ * Applies the filter form. Filtering by only an aggregate, a time or a token uses an index, as does a tag with one of the last two.
+ * Any other filter starts a search.
+ */
 function browse(event: Event): void {
-  const { context, aggregate, type, time, token } = submittedValues(event)
+  const { context, aggregate, tag, type, time, token } = submittedValues(event)
   const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined
   const conditions = [
     // Use `in` rather than `=`. With `=`, the search would use the aggregate index, which does not return tokens.
@@ -63,16 +67,26 @@ function browse(event: Event): void {
     time && `timestamp >= ${since}`,
     token && `token >= ${token}`
   ].filter(Boolean)
-  if (type || conditions.length > 1) navigate('search', { context, query: conditions.join(' | ') })
-  else navigate('events', { context, aggregate: aggregate || undefined, since, token: token || undefined })
+  if (type || conditions.length > 1 || (tag && aggregate)) {
+    if (tag) conditions.push(`tags contains ${quote(tag)}`)
+    navigate('search', { context, query: conditions.join(' | ') })
+  } else
+    navigate('events', {
+      context,
+      aggregate: aggregate || undefined,
+      tag: tag || undefined,
+      since,
+      token: token || undefined
+    })
 }
 
 function EventList({ context }: { context: string }) {
-  const { aggregate, token, sequence, since } = route.value.parameters
+  const { aggregate, tag, token, sequence, since } = route.value.parameters
   const [reloads, setReloads] = useState(0)
   const query = encodeQueryString({
     context,
     aggregate,
+    tag,
     from: aggregate ? sequence : token,
     since,
     count: COUNT
@@ -83,19 +97,19 @@ function EventList({ context }: { context: string }) {
   const first = events[0]?.position ?? lastPosition + 1
   const { previousPage = first - COUNT, nextPage = first + COUNT } = page
   const showFrom = (position?: number) =>
-    navigate('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: position })
+    navigate('events', { context, aggregate, tag, [aggregate ? 'sequence' : 'token']: position })
   const showNewest = () => {
     showFrom(undefined)
     setReloads(reloads + 1)
   }
   return (
     <Table
-      title={`Events of ${aggregate ?? context}`}
+      title={`Events of ${tag ?? aggregate ?? context}`}
       rows={events}
       textOf={row => String(row.position)}
       isExcerpt
       empty={
-        !aggregate && lastPosition < 0 ? (
+        !aggregate && !tag && lastPosition < 0 ? (
           <DemoHint>This context has no events.</DemoHint>
         ) : (
           'No matching events.'
@@ -104,7 +118,9 @@ function EventList({ context }: { context: string }) {
       columns={[
         {
           title: aggregate ? 'Sequence' : 'Token',
-          cell: row => <a href={link('events', { context, aggregate, at: row.position })}>{row.position}</a>
+          cell: row => (
+            <a href={link('events', { context, aggregate, tag, at: row.position })}>{row.position}</a>
+          )
         },
         { title: 'Time', cell: row => <Time ms={row.timestampMs} /> },
         { title: 'Type', cell: row => <TypeName name={row.type} /> },

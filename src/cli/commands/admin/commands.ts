@@ -18,6 +18,7 @@ import { quarantineCommands } from './quarantine.js'
 import { quorumRecovery, recoveries } from './quorum-recovery.js'
 import { groupCommands } from './replication-groups.js'
 import { rotateSecret } from './rotate-secret.js'
+import { schedules } from './schedules.js'
 import { repair, scrub } from './scrub.js'
 import { shred } from './shred.js'
 import { streams } from './streams.js'
@@ -43,7 +44,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   ],
   Context: contextCommands,
   'Replication group': groupCommands,
-  Events: [events, append, importCommand, exportCommand, streams, erase, erasures, purgeEvents],
+  Events: [events, append, importCommand, exportCommand, streams, schedules, erase, erasures, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: userCommands,
   Plugins: [...pluginCommands, shred, rotateSecret],

@@ -43,6 +43,11 @@ export const importCommand: AdminCommand = {
       flags: '--follow',
       description: 'keep copying new events until Ctrl-C, and then finish for the switch-over'
     },
+    {
+      flags: '--switch-over',
+      description:
+        'at the end, disarm the scheduled events in the source, which must be Myelin, and arm them in the target'
+    },
     UNTIL_OPTION,
     { flags: '--renumber', description: "ignore the file's tokens, and number its events from 0" },
     {
@@ -52,12 +57,12 @@ export const importCommand: AdminCommand = {
     {
       flags: '--ignore-plugins',
       description:
-        'copy a context of this server although a plugin of it, such as encryption, is paused or not active in the target'
+        'copy a context although a plugin of it, such as encryption, is paused or not active in the target'
     },
     {
       flags: '--allow-incomplete',
       description:
-        'accept a copy that may lack persistent streams, tags, transformations or expired events, with a warning'
+        'accept a copy that may lack persistent streams, scheduled events, tags, transformations or expired events, with a warning'
     },
     { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
     GRPC_OPTION

@@ -9,6 +9,7 @@ import { describeCut, locateCut, parseCut } from './cut.js'
 import type { EventLog, TokenRange } from './event-log.js'
 import { FileLog } from './file-log.js'
 import { preflight } from './preflight.js'
+import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
 
 /** What an import will do for one context. */
@@ -19,6 +20,8 @@ export interface Plan {
   readonly source: EventLog
   /** Undefined if the context has to be created. */
   readonly target: ServerLog | undefined
+  /** Whether the source can list its scheduled events. */
+  readonly listsSchedules: boolean
   /** The events to copy. */
   readonly range: TokenRange
   /** The events that an earlier run has copied. */
@@ -65,9 +68,25 @@ export class Planner {
         throw new Error(
           `The source and the target are both ${source.name}. Choose the target server with -S, or another context with --into`
         )
-      if (source instanceof ServerLog && args.list('from').length === 0 && !args.has('ignore-plugins'))
-        checkInterceptors(await this.#listPlugins(), name, context)
-      yield { sourceContext: name, ...(await this.#plan(context, source, target)) }
+      const status = source instanceof ServerLog ? await schedulerStatus(source.connection) : undefined
+      if (status === undefined && args.has('switch-over'))
+        throw new Error(
+          `--switch-over needs a source that lists its scheduled events, and ${source.name} does not`
+        )
+      if (source instanceof ServerLog && !args.has('ignore-plugins')) {
+        const inTarget = status && target && (await schedulerStatus(target.connection))
+        // Release 0.4 reports its plugins only over HTTP.
+        const plugins = status || args.list('from').length > 0 ? [] : await this.#listPlugins()
+        checkInterceptors(
+          { context: name, interceptors: status?.interceptors ?? interceptorsIn(plugins, name) },
+          { context, interceptors: inTarget?.interceptors ?? interceptorsIn(plugins, context) }
+        )
+      }
+      yield {
+        sourceContext: name,
+        listsSchedules: status !== undefined,
+        ...(await this.#plan(context, source, target))
+      }
     }
   }
 
@@ -115,7 +134,7 @@ export class Planner {
     context: string,
     source: EventLog,
     target: ServerLog | undefined
-  ): Promise<Omit<Plan, 'sourceContext'>> {
+  ): Promise<Omit<Plan, 'sourceContext' | 'listsSchedules'>> {
     const until = parseCut(this.args, 'until')
     const all = await source.range()
     const progress = new Progress(this.command.terminal, `Checking ${context}`, 'events')
@@ -189,8 +208,9 @@ function checkOptions(args: ParsedArguments): void {
     throw new Error(
       'Name the source: a server with --from HOST:PORT, or a file with --file. To copy a context of this server, give -c and --into'
     )
-  if (args.has('follow') && (hasFile || args.text('until') !== undefined))
-    throw new Error('--follow cannot be combined with --file or --until')
+  for (const name of ['follow', 'switch-over'])
+    if (args.has(name) && (hasFile || args.text('until') !== undefined))
+      throw new Error(`--${name} cannot be combined with --file or --until`)
   if (args.has('renumber') && (!hasFile || args.text('until') !== undefined))
     throw new Error('--renumber needs --file, and cannot be combined with --until')
   parseCut(args, 'until')
@@ -200,20 +220,28 @@ function isActiveIn({ contextInfoList }: PluginJson, context: string): boolean {
   return contextInfoList.some(info => info.context === context && info.active)
 }
 
+/** Returns whether each plugin that intercepts a context is active. During an upgrade, a plugin is listed once for each of its versions. */
+function interceptorsIn(plugins: readonly PluginJson[], context: string): Record<string, boolean> {
+  const found: Record<string, boolean> = {}
+  for (const { name, contextInfoList } of plugins)
+    for (const info of contextInfoList)
+      if (info.context === context && info.intercepts) found[name] ||= info.active
+  return found
+}
+
 /**
  * Throws unless each plugin that intercepts the source's events is active in both contexts. The import stores events as the source serves
  * them. With `encryption`, it would otherwise store plaintext, or, if the plugin is paused, ciphertext without its keys.
  */
-function checkInterceptors(plugins: readonly PluginJson[], source: string, target: string): void {
-  for (const { name, contextInfoList } of plugins) {
-    if (!contextInfoList.some(({ context, intercepts }) => context === source && intercepts)) continue
-    // During an upgrade, a plugin is listed once for each of its versions.
-    const lacking = [source, target].find(
-      context => !plugins.some(plugin => plugin.name === name && isActiveIn(plugin, context))
-    )
+function checkInterceptors(
+  source: { context: string; interceptors: Record<string, boolean> },
+  target: typeof source
+): void {
+  for (const name of Object.keys(source.interceptors)) {
+    const lacking = [source, target].find(({ interceptors }) => interceptors[name] !== true)
     if (lacking !== undefined)
       throw new Error(
-        `The plugin ${name} intercepts the events of context ${source}, but is not active in context ${lacking}, so the copy could be unprotected or unreadable. Create the target context, and activate the plugin in both, or add --ignore-plugins`
+        `The plugin ${escapeLine(name)} intercepts the events of context ${source.context}, but is not active in context ${lacking.context} of the ${lacking === source ? 'source' : 'target'}, so the copy could be unprotected or unreadable. Create the target context, and activate the plugin in both, or add --ignore-plugins`
       )
   }
 }

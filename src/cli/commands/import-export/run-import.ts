@@ -8,9 +8,10 @@ import { EventCopier } from './event-copier.js'
 import { MalformedLineError } from './file-log.js'
 import { copyPersistentStreams } from './persistent-streams.js'
 import { type Plan, Planner } from './plan.js'
+import { canHandOver, copySchedules, handOver } from './schedules.js'
 import { ServerLog } from './server-log.js'
 import { copySnapshots } from './snapshots.js'
-import { type Copy, checkCaughtUp, findOmissions, switchOver } from './switch-over.js'
+import { type Copy, checkCaughtUp, findOmissions, type Outcome, switchOver } from './switch-over.js'
 
 const FOLLOW_INTERVAL_MS = 200
 const CREATION_MS_MAX = 60_000
@@ -74,6 +75,7 @@ class ImportRun {
     yield notCopied({
       isFile: args.text('file') !== undefined,
       hasCut,
+      listsSchedules: plans.every(plan => plan.listsSchedules),
       hasDcb: plans.some(({ source }) => source.isDcb)
     })
     if (args.has('dry-run')) return yield 'The checks have passed. Nothing was written.'
@@ -99,14 +101,14 @@ class ImportRun {
       yield* this.#copySnapshots(job)
     }
     if (args.has('follow')) yield* this.#follow(jobs)
-    if (copies.length > 0) yield* this.#conclude(copies)
+    if (copies.length > 0) yield* this.#conclude(jobs, copies)
   }
 
   async *#follow(jobs: readonly Job[]): AsyncGenerator<string> {
     await this.#catchUp(jobs)
     this.#aborted.signal.throwIfAborted()
     this.#isFollowing = true
-    yield FOLLOWING
+    yield following(await canHandOver(jobs))
     let changedAtMs = performance.now()
     while (!this.#interrupted.aborted) {
       await delay(FOLLOW_INTERVAL_MS)
@@ -142,9 +144,44 @@ class ImportRun {
     return count
   }
 
+  async *#conclude(jobs: readonly Job[], copies: readonly Copy[]): AsyncGenerator<string> {
+    const outcome: Outcome = {
+      omissions: [],
+      isEveryContext: false,
+      isHandedOver: this.args.has('switch-over')
+    }
+    // Before a switch-over, this shows that the target accepts the events, and leaves little to copy while neither side is armed.
+    yield* this.#copySchedules(copies, outcome)
+    if (outcome.isHandedOver) yield* handOver(copies, this.#copyRest(jobs, copies, outcome))
+    else yield* this.#checkReady(copies, outcome)
+    yield switchOver(copies, outcome, await canHandOver(copies))
+  }
+
+  /** The sources may have published scheduled events until they were disarmed. */
+  async *#copyRest(jobs: readonly Job[], copies: readonly Copy[], outcome: Outcome): AsyncGenerator<string> {
+    await this.#catchUp(jobs)
+    yield* this.#copySchedules(copies, outcome)
+    yield* this.#checkReady(copies, outcome)
+  }
+
+  async *#copySchedules(
+    copies: readonly Copy[],
+    { omissions, isHandedOver }: Outcome
+  ): AsyncGenerator<string> {
+    for (const copy of copies.filter(({ listsSchedules }) => listsSchedules)) {
+      const result = await copySchedules(copy, isHandedOver)
+      if (typeof result === 'string') {
+        const omission = `${copy.context}: the scheduled events were not copied, because ${result}.`
+        if (isHandedOver) throw new Error(omission)
+        omissions.push(omission)
+      } else if (result > 0)
+        yield `${copy.context}: the target has ${counted(result, 'scheduled event')}, disarmed.`
+    }
+  }
+
   /** Copies the persistent streams, and throws unless the applications can now switch over. */
-  async *#conclude(copies: readonly Copy[]): AsyncGenerator<string> {
-    const omissions: string[] = []
+  async *#checkReady(copies: readonly Copy[], outcome: Outcome): AsyncGenerator<string> {
+    const { omissions } = outcome
     for (const copy of copies) {
       const { context, source, target, copier } = copy
       const streams = await copyPersistentStreams(source.connection, target.connection, copier.verified.to)
@@ -164,7 +201,7 @@ class ImportRun {
         `The copy may be incomplete:\n  ${omissions.join('\n  ')}\nDo not switch over yet. Fix the cause, and run the command again. If the applications do not need what is missing, add --allow-incomplete`
       )
     for (const text of omissions) yield `Warning: ${text}`
-    yield switchOver(copies, { isEveryContext: listed !== undefined, isComplete: omissions.length === 0 })
+    outcome.isEveryContext = listed !== undefined
   }
 
   async *#copySnapshots({ context, source, target, copier }: Job): AsyncGenerator<string> {
@@ -206,25 +243,35 @@ function describeVerified({ context, copier: { verified, digest, retaggedEvents 
   return `${context}: verified ${counted(verified.to - verified.from, 'event')} against the source${tokens}.${retagged}`
 }
 
-const FOLLOWING = `
+const following = (copiesSchedules: boolean) => `
 The copy has caught up, and follows the source. When you are ready to switch over:
   1. Stop the traffic to the applications, and let their projections and sagas catch up.
-  2. Cancel the scheduled events and deadlines that are pending in the source, note them, and stop the applications.
+  2. ${copiesSchedules ? 'Stop' : 'Cancel the scheduled events and deadlines that are pending in the source, note them, and stop'} the applications.
   3. Press Ctrl-C once. The import then copies and verifies the rest.`
 
 const VERIFIED_ONCE = `
 Each event was verified when it was copied. If the source's events have been transformed or retagged since, run the import again without --follow.`
 
 /** Says what an import leaves behind. */
-function notCopied({ isFile, hasCut, hasDcb }: Record<'isFile' | 'hasCut' | 'hasDcb', boolean>): string {
+function notCopied({
+  isFile,
+  hasCut,
+  hasDcb,
+  listsSchedules
+}: Record<'listsSchedules' | 'isFile' | 'hasCut' | 'hasDcb', boolean>): string {
   if (isFile) return 'A file has only events: no snapshots, scheduled events or persistent streams.'
-  const beyondProtocol = ['scheduled events (including deadlines)', ...(hasDcb ? ['DCB snapshots'] : [])]
+  const beyondProtocol = [
+    ...(listsSchedules ? [] : ['scheduled events (including deadlines)']),
+    ...(hasDcb ? ['DCB snapshots'] : [])
+  ]
   const others = [
+    ...(hasCut && listsSchedules ? ['scheduled events'] : []),
     ...(hasCut ? ['persistent streams'] : []),
     'users',
     'applications',
     'plugins',
     'context properties'
   ]
+  if (beyondProtocol.length === 0) return `The import does not copy ${formatList(others, 'or')}.`
   return `The protocol cannot list ${formatList(beyondProtocol, 'or')}, so they are not copied. Neither are ${formatList(others, 'or')}.`
 }

@@ -15,8 +15,17 @@ export interface Copy {
   readonly source: ServerLog
   readonly target: ServerLog
   readonly copier: EventCopier
+  readonly listsSchedules: boolean
   /** The source's transformations before this run compared any event. */
   readonly earlierTransformations: readonly Transformation[]
+}
+
+/** What an import has found out at its end. */
+export interface Outcome {
+  readonly omissions: string[]
+  /** Whether the import moves the publication of scheduled events to the target (`--switch-over`). */
+  readonly isHandedOver: boolean
+  isEveryContext: boolean
 }
 
 /** Throws unless the sources are idle, and both sides of each copy still end with its last verified event. */
@@ -65,24 +74,33 @@ export async function findOmissions({ source, target, earlierTransformations }: 
 /** Returns the steps after an import that is ready for the switch-over. */
 export function switchOver(
   copies: readonly Copy[],
-  { isEveryContext, isComplete }: Record<'isEveryContext' | 'isComplete', boolean>
+  { isEveryContext, isHandedOver, omissions }: Outcome,
+  canHandOver: boolean
 ): string {
   const names = formatList(copies.map(({ context }) => context))
-  const outcome = isComplete
-    ? `The copy is complete: the target has every event of ${names}.`
-    : `The copy of ${names} has caught up, except for the warnings above.`
+  const outcome =
+    omissions.length === 0
+      ? `The copy is complete: the target has every event of ${names}.`
+      : `The copy of ${names} has caught up, except for the warnings above.`
+  const steps = [
+    !canHandOver &&
+      'Cancel the scheduled events and deadlines that are still pending in the source. It would publish them, which closes the way back.',
+    'Make sure that no application can write to the source. If it has stored an event since, run this command again.',
+    canHandOver &&
+      !isHandedOver &&
+      'If the applications schedule events, run this command again with --switch-over. Until then, only the source publishes them.',
+    'Point the applications to the target (axon.axonserver.servers), and start them. Their tracking tokens remain valid.',
+    !canHandOver && 'Schedule the cancelled events and deadlines again, in the target.',
+    "Back up the target, and keep the source's data."
+  ].filter(Boolean)
   return `
 ${outcome} ${isEveryContext ? 'The source lists no other contexts for this token.' : 'Any other contexts of the source were not copied.'}
 
 To switch over:
-  1. Cancel the scheduled events and deadlines that are still pending in the source. It would publish them, which closes the way back.
-  2. Make sure that no application can write to the source. If it has stored an event since, run this command again.
-  3. Point the applications to the target (axon.axonserver.servers), and start them. Their tracking tokens remain valid.
-  4. Schedule the cancelled events and deadlines again, in the target.
-  5. Back up the target, and keep the source's data.
+${steps.map((step, i) => `  ${i + 1}. ${step}`).join('\n')}
 
 To go back:
-  The source is unchanged. Cancel the events and deadlines that are pending in the target, and stop the applications.
+  ${canHandOver ? 'Stop' : 'The source is unchanged. Cancel the events and deadlines that are pending in the target, and stop'} the applications.
   Copy the new events back, with any TLS options and tokens swapped, and follow the steps that this prints:
 ${copies.map(({ context, sourceContext }) => `    myelin import --from TARGET:8124 -S http://SOURCE:8024 -c ${context}${context === sourceContext ? '' : ` --into ${sourceContext}`}`).join('\n')}`
 }

@@ -11,7 +11,7 @@ import {
   validateMessage
 } from '../../../wire/index.js'
 import { AGGREGATE_ID_BYTES_MAX } from '../state/keys.js'
-import { asAggregateEvent, encodeWithEmptyTags, withoutFormatByte } from './stored-event.js'
+import { asAggregateEvent, withoutFormatByte } from './stored-event.js'
 import type { TransactionScan } from './transaction-scan.js'
 
 /** V8 hashes strings of more than 16,383 characters by their length alone, so indexing many long ids would take quadratic time. */
@@ -141,8 +141,6 @@ export const DELIVERY_BYTES_MAX = 32
 const GROWTH_FACTOR_MAX = 4
 const GROWTH_BYTES_MAX = 64
 
-const DCB_EVENT = messageSchema('event.dcb.Event')
-
 /**
  * The size of each kind of message after translation for the other client API. Any context can become a DCB context later. A message is
  * validated first, because translating one with a million fields is expensive.
@@ -157,11 +155,6 @@ const TRANSLATED_BYTES = {
   taggedEvent(stored: Buffer) {
     const tagged = withoutFormatByte(stored)
     return toClassicEvent(tagged, 0, longestKey(tagged)).length
-  },
-  /** An `Event` of dcb.proto. */
-  dcbEvent(event: Buffer) {
-    validateMessage(event, DCB_EVENT)
-    return toClassicEvent(withoutFormatByte(encodeWithEmptyTags(event)), 0).length
   },
   /** A snapshot of either API. Snapshots are never translated. */
   snapshot: () => 0

@@ -8,7 +8,7 @@ import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
 import { type SavedTagChanges, TagKeyKind } from './tag-changes.js'
-import type { DcbOptions } from './tag-limits.js'
+import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
 export class DcbApi {
@@ -19,7 +19,7 @@ export class DcbApi {
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
-    options: DcbOptions
+    private readonly options: DcbOptions
   ) {
     this.appends = new ConditionalAppends(store, state, options)
     this.reads = new DcbReads(store, state, options)
@@ -38,6 +38,12 @@ export class DcbApi {
   /** Throws AXONIQ-2311 unless this is a DCB context (see `isActive`). */
   requireActive(): void {
     this.state.current.requireActive()
+  }
+
+  /** Throws unless this context would accept the `TaggedEvent` in an append. */
+  validateEvent(tagged: Buffer): void {
+    this.requireActive()
+    validateTaggedEvent(tagged, this.options)
   }
 
   /** Whether some appends need offloaded events, and so fail while no node can supply them. */

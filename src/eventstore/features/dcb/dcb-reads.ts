@@ -4,7 +4,7 @@ import type { ApiServices } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
+import { type Criteria, type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './index/match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -67,6 +67,16 @@ export class DcbReads {
       if (token < 0 || token >= head) return head
       const isExact = scanStoredEvent(await readEventAt(state.segments, token)).timestampMs === instantMs
       return isExact || token === state.segments.firstToken ? token : token - 1
+    })
+  }
+
+  /** Returns the tokens of up to `count` matches on each side of `from`, which defaults to the head. It reads only the index. */
+  async tokensAround(criteria: Criteria, from: number | undefined, count: number) {
+    const head = await this.head()
+    const at = Math.min(from ?? head, head)
+    return this.state.read(async state => {
+      const search = state.search(criteria, this.store.createTimeSlicer({ cancelled: false }))
+      return { before: await search.lastTokens(at, count), after: await search.firstTokens(at, head, count) }
     })
   }
 

@@ -95,6 +95,32 @@ export class TagSearch {
     return token
   }
 
+  /** Returns the tokens of the first `count` matches. */
+  async firstTokens(from: number, to: number, count: number): Promise<number[]> {
+    const tokens: number[] = []
+    for (let at = from; at < to && tokens.length < count; ) {
+      const { found, next } = await this.#page({ from: at, to, limit: count - tokens.length })
+      tokens.push(...found.map(({ token }) => token))
+      at = next
+    }
+    return tokens
+  }
+
+  /** Returns the tokens of the last `count` matches before `to`. It steps back in ranges that grow while they have few matches. */
+  async lastTokens(to: number, count: number): Promise<number[]> {
+    const tokens: number[] = []
+    for (let end = to, span = MATCHES_PER_PAGE; end > 0 && tokens.length < count; ) {
+      const found = await this.firstTokens(Math.max(0, end - span), end, MATCHES_PER_PAGE + 1)
+      if (found.length > MATCHES_PER_PAGE) span /= 2
+      else {
+        tokens.unshift(...found)
+        end -= span
+        span *= 2
+      }
+    }
+    return tokens.slice(-count)
+  }
+
   /**
    * Yields all matches in batches. An empty batch signals that a large event follows, so that the caller can wait for memory. If the search
    * reaches deleted events, it awaits `onDeleted` before yielding any later match. This also applies to events deleted during the search.

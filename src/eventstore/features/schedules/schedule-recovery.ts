@@ -3,28 +3,23 @@ import { readStringField } from '../../../wire/index.js'
 import { asClassicEvent, withoutFormatByte, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureRecovery, RecoveryInput } from '../../core/feature.js'
-import {
-  decodeScheduleBody,
-  digestOf,
-  encodeScheduleBody,
-  ScheduleEntry,
-  ScheduleStore
-} from './schedule-state.js'
+import { digestOf, encodeScheduleBody, KEY_PREFIX, ScheduleEntry, subjectOf } from './schedule-entries.js'
+import { type SavedSchedules, ScheduleStore } from './schedule-store.js'
 
 /** Field number of `Event.message_identifier` in event.proto. */
 const IDENTIFIER_FIELD = 1
 
 /**
  * Recovers the schedules after the log has lost entries. If a lost entry published a scheduled event, the event is already in the event
- * files and must not be published again. `count` is the number of schedules that were pending at the checkpoint.
+ * files and must not be published again.
  */
 export async function recoverSchedules(
   lost: RecoveryInput,
-  count: number
-): Promise<FeatureRecovery<number> | undefined> {
-  const schedules = new ScheduleStore(lost, count)
+  saved: SavedSchedules
+): Promise<FeatureRecovery<SavedSchedules> | undefined> {
+  const schedules = new ScheduleStore(lost, saved)
   for await (const { index, data } of lost.remaining()) await replay(schedules, data, lost.storing.has(index))
-  if (schedules.count === 0) return undefined
+  if (saved === 0 && schedules.save() === 0) return undefined
   const pending = await tokensByEvent(schedules, lost.newestAtMs)
   const published = new Set<string>()
   return {
@@ -37,33 +32,28 @@ export async function recoverSchedules(
       const token = same ?? unclaimed(identifierOf(event))
       if (token === undefined) return undefined
       published.add(token)
-      if (same !== undefined) return { kind: ScheduleEntry.fire, body: Buffer.from(token) }
+      // A `fire` could depend on a lost entry that armed the context or moved the key's due time.
+      if (same !== undefined && schedules.isArmed && !token.startsWith(KEY_PREFIX))
+        return { kind: ScheduleEntry.fire, body: Buffer.from(token) }
       const body = encodeScheduleBody({ token: '', replaces: token, dueMs: 0, event })
       return { kind: ScheduleEntry.publish, body: Buffer.concat(body) }
     },
     async finish() {
       for (const token of published) await remove(schedules, token)
-      return schedules.count
+      return schedules.save()
     }
   }
 }
 
 /** A publication counts only if it `hasStored` its event, because the fence may have refused it. */
 async function replay(schedules: ScheduleStore, data: Buffer, hasStored: boolean): Promise<void> {
-  const { kind } = decodeEntryHeader(data)
-  const body = entryBody(data)
-  if (kind === ScheduleEntry.schedule || kind === ScheduleEntry.move) {
-    const schedule = decodeScheduleBody(body)
-    await schedules.prepare(schedule.replaces)
-    schedules.replace(schedule, kind === ScheduleEntry.move)
-  } else if (kind === ScheduleEntry.update || kind === ScheduleEntry.postpone) {
-    const schedule = decodeScheduleBody(body)
-    await schedules.prepare(schedule.replaces)
-    schedules[kind === ScheduleEntry.update ? 'update' : 'postpone'](schedule)
-  } else if (kind === ScheduleEntry.publish && hasStored)
-    await remove(schedules, decodeScheduleBody(body).replaces)
-  else if (kind === ScheduleEntry.cancel || (kind === ScheduleEntry.fire && hasStored))
-    await remove(schedules, body.toString())
+  const header = decodeEntryHeader(data)
+  if (!Object.values<number>(ScheduleEntry).includes(header.kind)) return
+  const token = subjectOf(header.kind, entryBody(data))
+  await schedules.prepare(token)
+  if (header.kind !== ScheduleEntry.fire && header.kind !== ScheduleEntry.publish)
+    schedules.change(header, entryBody(data))
+  else if (hasStored) schedules.remove(token)
 }
 
 /**

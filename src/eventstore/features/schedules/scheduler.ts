@@ -1,7 +1,12 @@
-import { type Clock, DelayedTask } from '../../../kernel/index.js'
+import { type Clock, DelayedTask, token } from '../../../kernel/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import type { ApiServices, LeaderTask } from '../../core/feature.js'
-import type { ScheduleState } from './schedule-state.js'
+import { redactToken } from './schedule-entries.js'
+import type { ScheduleStore } from './schedule-store.js'
+
+/** The time that scheduled events follow. Only `myelin/testing` provides one; a node otherwise uses its `Clock`. */
+export type ScheduleClock = Pick<Clock, 'now'>
+export const ScheduleClock = token<ScheduleClock>('eventstore/ScheduleClock@1')
 
 /** Maximum timer delay. Timers ignore jumps of the wall clock, so a forward jump can make an event late by up to this amount. */
 const SLEEP_MS_MAX = 10_000
@@ -13,7 +18,6 @@ const INTERCEPTED_BATCH = 32
 
 /** Runs on a context's leader and publishes scheduled events when they are due. It uses a single timer and reads due events in batches. */
 export class SchedulePublisher implements LeaderTask {
-  readonly #clock: Clock
   readonly #nextRun: DelayedTask
   /** Wall-clock time of the next run. */
   #wakeMs = 0
@@ -23,15 +27,15 @@ export class SchedulePublisher implements LeaderTask {
   /** Starts the scheduler. Its first run picks up all events that are already due. */
   constructor(
     private readonly store: Pick<ApiServices, 'name' | 'options' | 'fence'>,
-    private readonly state: Pick<ScheduleState, 'stored' | 'onScheduled'>,
+    private readonly stored: ScheduleStore,
+    private readonly clock: ScheduleClock,
     private readonly fire: (tokens: readonly string[]) => Promise<(ServerError | undefined)[]>
   ) {
-    this.#clock = store.options.clock
-    this.#nextRun = new DelayedTask(this.#clock, () => void this.#run())
-    state.onScheduled = dueMs => {
+    this.#nextRun = new DelayedTask(store.options.clock, () => void this.#run())
+    stored.onScheduled = dueMs => {
       if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
     }
-    this.#wakeAt(this.#clock.now())
+    this.#wakeAt(this.clock.now())
   }
 
   stop(): void {
@@ -40,7 +44,7 @@ export class SchedulePublisher implements LeaderTask {
 
   #wakeAt(atMs: number): void {
     this.#wakeMs = atMs
-    const delayMs = Math.max(0, Math.min(atMs - this.#clock.now(), SLEEP_MS_MAX))
+    const delayMs = Math.max(0, Math.min(atMs - this.clock.now(), SLEEP_MS_MAX))
     this.#nextRun.reschedule(delayMs)
   }
 
@@ -57,7 +61,7 @@ export class SchedulePublisher implements LeaderTask {
         { context: this.store.name, retryMs: this.#retryMs, error },
         'failed to publish a scheduled event; retrying'
       )
-      this.#wakeAt(this.#clock.now() + this.#retryMs)
+      this.#wakeAt(this.clock.now() + this.#retryMs)
       this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
     } finally {
       this.#running = false
@@ -68,9 +72,9 @@ export class SchedulePublisher implements LeaderTask {
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
       const limit = this.store.fence.key === '' ? BATCH : INTERCEPTED_BATCH
-      const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, limit)
-      const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
-      if (this.#nextRun.isStopped) return undefined
+      const entries = await this.stored.due(Number.MAX_SAFE_INTEGER, limit)
+      const due = entries.filter(entry => entry.dueMs <= this.clock.now())
+      if (this.#nextRun.isStopped || !this.stored.isArmed) return undefined
       const failures = await this.fire(due.map(({ token }) => token))
       for (const [i, { token }] of due.entries()) this.#logFailure(token, failures[i])
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
@@ -80,7 +84,7 @@ export class SchedulePublisher implements LeaderTask {
   #logFailure(token: string, failure: ServerError | undefined): void {
     if (failure === undefined) return
     this.store.options.log.error(
-      { context: this.store.name, token, reason: failure.message },
+      { context: this.store.name, token: redactToken(token), reason: failure.message },
       'marked a scheduled event as failed because it can never be published'
     )
   }

@@ -47,6 +47,7 @@ export class EntityClient {
     await this.handleCommand(context, `entity-${generation}-${random.below(2)}`)
     if (world.has('readDeleted')) await this.#readOldest(context)
     if (world.has('schedules') && random.chance(0.1)) await this.#schedule(context)
+    if (world.has('scheduleKeys') && random.chance(0.2)) await this.#replaceByKey(context)
   }
 
   /** Loads an entity and appends events to it. Resolves with whether they were acknowledged. */
@@ -138,6 +139,31 @@ export class EntityClient {
     const firstToken = replica?.store.firstToken() ?? 0
     const entity = firstToken > 0 && replica!.history.at(firstToken)?.entity
     if (entity) await this.load(replica!, entity)
+  }
+
+  /** Replaces an event that is due with one that never will be. Then cancels that, or replaces it with one that must be published. */
+  async #replaceByKey(context: string): Promise<void> {
+    const { world, random } = this
+    const history = route(world, random, context, 'leader')?.history
+    if (history === undefined || history.isDcb) return
+    const newEvent = () => world.ledger.newEvent(history, '', 0)
+    const [due, distant, last] = [newEvent(), newEvent(), newEvent()]
+    const token = `key:${due.id}`
+    const send = async (event?: EventRecord, delayMs = 0) => {
+      const leader = route(world, random, context, 'leader')
+      if (leader?.history !== history) return false
+      const result = await world.request<unknown>(leader.server, () => {
+        const [schedules, { key }] = [leader.store.feature(scheduleFeature), leader.store.fence]
+        if (event === undefined) return schedules.cancel(token)
+        event.scheduledStamp = stampIn(Buffer.from(key)) ?? ''
+        return schedules.schedule(world.wallMs + delayMs, classicEvent(event), token, key)
+      })
+      return result.isOk
+    }
+    distant.refuse(new Error('it is not due'))
+    if (!(await send(due, pick(random, [-60_000, 0, 20]))) || !(await send(distant, 1e13))) return
+    if (random.chance(0.5)) await send()
+    else last.isScheduled = await send(last, 500)
   }
 
   async #schedule(context: string): Promise<void> {

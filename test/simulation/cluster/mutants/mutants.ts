@@ -28,6 +28,20 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     seed: 4
   },
   {
+    name: 'replacement-published-early',
+    description: 'the publication of a scheduled event stores the later event that has taken over its key',
+    patches: [
+      {
+        file: 'src/eventstore/features/schedules/schedule-store',
+        find: 'found.dueMs > atMs',
+        replace: 'false'
+      }
+    ],
+    invariant: 'definite refusals',
+    with: ['scheduleKeys'],
+    seed: 1
+  },
+  {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
     patches: [{ file: 'src/eventstore/core/feature-set', find: 'KeyKind.erasure,', replace: '' }],

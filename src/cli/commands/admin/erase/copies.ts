@@ -22,7 +22,7 @@ import type { Masking } from './stored-events.js'
 const CONCURRENCY = 16
 /** Why the server may leave a scheduled event as it is, by error code. */
 const UPDATE_FAILURES: Record<string, string> = {
-  'AXONIQ-2610': 'published or cancelled in the meantime',
+  'AXONIQ-2610': 'published, replaced or cancelled in the meantime',
   'AXONIQ-3004': 'a plugin has refused its new content'
 }
 
@@ -121,17 +121,26 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
   if (type === BLANK_TYPE) return
   const literalsIn = (event: Buffer) => literalsOf(READ.event(event).message!, event)
   const literals = literalsIn(original)
-  const isAttributed = subject !== undefined && isAbout(subject, original, literals, masking)
+  const isAttributed =
+    subject !== undefined &&
+    (item.tag.includes(`${subject.key}=${subject.id}`) || isAbout(subject, original, literals, masking))
   const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each))
+  // Decisions may depend on an event with tags, so it is never blanked.
   const erased =
     isAttributed &&
-    (masking ? maskEvent(original, [...masking.fields, ...copied]) : { event: blankEvent(original) })
+    (masking
+      ? maskEvent(original, [...masking.fields, ...copied])
+      : item.tag.length === 0 && { event: blankEvent(original) })
   const event = erased ? erased.event : undefined
-  if (event !== undefined) copies.scheduled.push({ ...item, content: { $case: 'event', value: event } })
+  if (event !== undefined)
+    copies.scheduled.push({ ...item, tag: [], content: { $case: 'event', value: event } })
 
   const mayBeSubjects = isAttributed || literals.some(each => mayIdentify(each, subject))
   const mayHaveField = () => !masking || maskEvent(original, withoutReplacements(masking))?.found.size !== 0
+  // The key and the tag values stay.
+  const identifiers = [item.scheduleToken, ...item.tag].flatMap(text => /[:=](.*)/s.exec(text)?.[1] ?? [])
   if (
+    identifiers.some(value => masking?.values.areInIdentifier(value)) ||
     holdsValue(event === undefined ? literals : literalsIn(event), masking) ||
     (!erased && (isOpaque(READ.event(original).message!, search) || (mayBeSubjects && mayHaveField())))
   )

@@ -1,18 +1,17 @@
-import { checkDeliverableSize, type EventStore, scheduleFeature } from '../../src/eventstore/index.js'
-import { InstructionAck } from '../../src/wire/generated/common.js'
-import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
-import type { GrpcService, ServerCall } from '../../src/wire/grpc/index.js'
+import { type EventStore, scheduleFeature } from '../../../src/eventstore/index.js'
+import { InstructionAck } from '../../../src/wire/generated/common.js'
+import { CancelScheduledEventRequest, ScheduleToken } from '../../../src/wire/generated/event.js'
+import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
   LastFields,
   type MessageSchema,
   messageSchema,
   requestDecoder,
-  ServerError,
-  validateMessage,
-  WRITTEN
-} from '../../src/wire/index.js'
-import { type EventServiceOptions, leaderMethod } from './methods.js'
+  validateMessage
+} from '../../../src/wire/index.js'
+import { type EventServiceOptions, leaderMethod } from '../methods.js'
+import { admitEvent, withMetadataTags } from './new-events.js'
 
 const decodeCancelScheduledEventRequest = requestDecoder(
   'event.CancelScheduledEventRequest',
@@ -33,9 +32,6 @@ const DCB_SCHEMAS = {
   reschedule: messageSchema('event.dcb.RescheduleEventRequest')
 }
 
-/** The server sets the timestamp of a scheduled event when it publishes the event. */
-const PUBLICATION_TIME_BYTES = 8
-
 /** A decoded schedule or reschedule request. `event` is left encoded, which preserves any fields that this version does not know. */
 interface ScheduleRequest {
   readonly dueMs: number
@@ -46,27 +42,21 @@ interface ScheduleRequest {
 /** Creates the EventScheduler and DcbEventScheduler services, whose messages differ only in the event type. */
 export function schedulerService(
   eventStore: EventStore,
-  { messageBytesMax, interception }: Pick<EventServiceOptions, 'messageBytesMax' | 'interception'>
+  options: Pick<EventServiceOptions, 'messageBytesMax' | 'interception'>
 ): GrpcService {
   const schedules = (call: ServerCall) => eventStore.get(call.context).feature(scheduleFeature)
   const put = (
     kind: 'classicEvent' | 'dcbEvent',
     { dueMs, event, replaces }: ScheduleRequest,
     call: ServerCall
-  ) => {
-    if (event === undefined)
-      throw new ServerError('AXONIQ-0001', 'The schedule request contains no event. Set the "event" field')
-    const isDcb = kind === 'dcbEvent'
-    return interception.write(
+  ) =>
+    admitEvent(
+      eventStore,
+      options,
       call,
-      isDcb ? WRITTEN.dcbScheduled : WRITTEN.scheduled,
-      [event],
-      ([edited], key) => {
-        checkDeliverableSize(kind, edited!, messageBytesMax - PUBLICATION_TIME_BYTES)
-        return schedules(call)[isDcb ? 'scheduleDcbEvent' : 'schedule'](dueMs, edited!, replaces, key)
-      }
+      event && withMetadataTags(event, kind === 'dcbEvent'),
+      (admitted, key) => schedules(call).schedule(dueMs, admitted, replaces, key)
     )
-  }
   const methodsOf = (
     service: string,
     schemas: typeof CLASSIC_SCHEMAS,

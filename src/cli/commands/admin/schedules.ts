@@ -1,0 +1,84 @@
+import type { SchedulesJson } from '../../../api/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
+import { counted } from '../../progress.js'
+import type { AdminClient } from './admin-client.js'
+import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
+import { confirmName, YES_OPTION } from './prompts.js'
+import { autoWidthTable } from './table.js'
+
+/** `mode` is a `SchedulerMode`, whose module would slow down the start of every command. */
+const MODES = {
+  arm: {
+    mode: 0,
+    warning: 'Overdue events are published at once, even if another context publishes them too.'
+  },
+  disarm: {
+    mode: 1,
+    warning: 'No scheduled event is published, and applications cannot schedule or cancel any.'
+  }
+}
+
+export const schedules: AdminCommand = {
+  name: 'schedules',
+  summary: 'list the scheduled events of a context, or cancel one',
+  description:
+    'The earliest events come first. The token of an event with a key is key:KEY. A disarmed context neither publishes nor accepts scheduled events. See docs/how-to/schedule-events.md.',
+  operands: { usage: '[action...]', description: 'list, cancel TOKEN, arm or disarm (default: list)' },
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
+    { flags: '--all', description: 'also list the events that have failed, and sort by token' },
+    { flags: '--prefix <text>', description: 'like --all, for the keys that start with this text' },
+    { flags: '--limit <count>', description: 'the number of events to list, up to 1000 (default: 100)' },
+    { flags: '--after <cursor>', description: 'continue an earlier list' },
+    YES_OPTION,
+    GRPC_OPTION
+  ],
+  example: 'schedules --prefix pay/',
+  async run(args, server) {
+    const [action = 'list', ...tokens] = args.operands
+    if (
+      !['list', 'cancel', 'arm', 'disarm'].includes(action) ||
+      tokens.length !== (action === 'cancel' ? 1 : 0)
+    )
+      throw new Error(
+        'expected "schedules list", "schedules cancel TOKEN", "schedules arm" or "schedules disarm"'
+      )
+    const context = args.nonEmpty('context', 'default')
+    if (action === 'list') return list(args, server, context)
+    const client = await server.connect(context)
+    try {
+      if (action === 'arm' || action === 'disarm') {
+        const { mode, warning } = MODES[action]
+        await confirmName(args, context, warning)
+        await responsesOf(client.call((await loadRpcs()).Schedules.SetMode, [{ mode }]))
+      } else await client.events.cancelSchedule({ token: tokens[0]! })
+    } finally {
+      await client.close()
+    }
+    const message =
+      action === 'cancel'
+        ? `No event with the token ${tokens[0]} is scheduled now.`
+        : `The scheduled events of context ${context} are ${action}ed.`
+    return `${server.isJson ? JSON.stringify({ success: true, message }) : message}\n`
+  }
+}
+
+async function list(args: ParsedArguments, server: AdminClient, context: string): Promise<string> {
+  const query = new URLSearchParams({ context, all: `${args.has('all')}` })
+  for (const name of ['prefix', 'limit', 'after']) if (args.isGiven(name)) query.set(name, args.text(name)!)
+  const page = await server.get<SchedulesJson>(`/v1/scheduled-events?${query}`)
+  if (server.isJson) return `${JSON.stringify(page)}\n`
+  const rows = page.events.map(({ dueMs, token, type, tags, failure }) => [
+    new Date(dueMs).toISOString(),
+    token,
+    type,
+    tags.join(' '),
+    failure
+  ])
+  return [
+    `Context ${context} has ${counted(page.pending, 'pending event')}, and is ${page.mode}.\n`,
+    rows.length > 0 ? autoWidthTable([['Due', 'Token', 'Type', 'Tags', 'Failure'], ...rows]) : '',
+    page.next && `For the next page, add --after ${page.next}\n`
+  ].join('')
+}

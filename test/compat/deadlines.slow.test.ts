@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { EventPage } from '../../plugins/dashboard/state.js'
+import { collect } from '../client/support/helpers.js'
+import { missingProgram } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { until } from '../support/cluster-processes.js'
+import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { repository } from '../support/repository.js'
+import { becomes } from '../support/retry.js'
+import { testServer } from '../support/test-server.js'
+
+const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
+const samples = read('docs/how-to/schedule-events.md').match(/(?<=```java\n)[^`]+/g)!
+const FRAMEWORKS = [
+  { version: 4, java: 'java', project: 'framework', main: 'myelin.compat.framework.Deadlines' },
+  { version: 5, java: JAVA_21, project: 'framework5', main: 'myelin.compat.dcb.Deadlines' }
+] as const
+
+for (const [i, { version, java, project, main }] of FRAMEWORKS.entries()) {
+  const options = { skip: missingProgram(java, 'mvn') ?? false, timeout: 500_000 }
+  t.test(`Axon Framework ${version} schedules by key, and its events are related`, options, async t => {
+    t.match(
+      read(`test/compat/java/${project}/src/main/java/${main.replaceAll('.', '/')}.java`),
+      samples[i]!,
+      'the guide shows this code'
+    )
+    const classPath = await javaProject(project)
+    const server = await testServer(t, { dcb: true })
+    const { commands, events } = server.client
+    const program = new ClientProgram([java, ...JAVA_OPTIONS, '-cp', classPath, main, server.address])
+    t.teardown(() => program.end(0))
+    const prints = (text: string) => until(text, async () => program.output.includes(text), 60_000)
+    await prints('= scheduled')
+
+    const place = () => commands.dispatch({ type: `${main}$Place`, data: { order: '17' } })
+    await becomes('Java handles commands', () => place().then(Boolean), true)
+    await becomes('the order is billed', () => events.head(), 3)
+    await place()
+    await becomes('the other request is billed', () => events.head(), 6)
+    const related = async (from: number) => {
+      const response = await fetch(`${server.url}/internal/dashboard/events?related=true&from=${from}`)
+      return ((await response.json()) as EventPage).events.map(
+        ({ position, relation }) => `${position} ${relation}`
+      )
+    }
+    t.same(await related(0), ['1 Same cause', '2 Effect'])
+    t.same(await related(2), ['0 Cause', '1 Same request'])
+
+    await server.clock.advance('15m')
+    t.equal(await events.head(), 7)
+    const [overdue] = await collect(events.source([{ tags: { order: '17' } }]))
+    t.match(overdue!.type, /PaymentOverdue$/)
+    t.same(overdue!.metadata, {})
+    if (version === 4) await prints('= PaymentOverdue[order=17]')
+  })
+}
