@@ -46,13 +46,7 @@ import { diskMeters, diskSpaceHealth, storeDirectories } from './disk-space.js'
 import { groupAdminService } from './group-admin-service.js'
 import { clusterHealth, raftHealth, upgradeHealth } from './health.js'
 import { licenseService } from './license-service.js'
-import {
-  clusterMetrics,
-  processorMetrics,
-  quarantineMetrics,
-  scrubMetrics,
-  statusMetrics
-} from './metrics.js'
+import { clusterMetrics, quarantineMetrics, scrubMetrics, statusMetrics } from './metrics.js'
 import { quotaHealth, quotaMetrics } from './quota-status.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { ROUTES_BINDING } from './routes/index.js'
@@ -142,9 +136,6 @@ export default definePlugin({
 
     contribute(MetricsSource, ClusterToken, ({ repair }) => scrubMetrics(repair)),
     contribute(MetricsSource, ClusterToken, retentionMetrics),
-    contribute(MetricsSource, TRAFFIC, ({ messaging, eventStore }) =>
-      processorMetrics(messaging, eventStore)
-    ),
     contribute(MetricsSource, EventStoreToken, quotaMetrics),
     contribute(MetricsSource, REPLICAS, ({ cluster, eventStore }) =>
       quarantineMetrics(cluster.quarantine, eventStore)

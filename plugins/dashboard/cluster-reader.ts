@@ -9,11 +9,12 @@ import {
   ServerError
 } from '../../src/wire/index.js'
 import { type PageRequest, readPage } from './event-pages.js'
-import { createNodeStatsReader, type EventPosition, type NodeStats, type StatsSources } from './node-stats.js'
+import { createNodeStatsReader, type NodeStats, type StatsSources } from './node-stats.js'
 import { readRelated } from './related-events.js'
 import type { EventPage } from './state.js'
 
-const STATS = defineRpc<readonly EventPosition[], NodeStats>('/myelin.Dashboard/Figures', {
+/** Release 0.4 requires the two empty lists. */
+const STATS = defineRpc<[], NodeStats & { timestamps: [] }>('/myelin.Dashboard/Figures', {
   timeoutMs: 900
 })
 const eventsRpc = (name: string) =>
@@ -43,7 +44,7 @@ export class ClusterReader implements NodeService {
     this.#rpc = new RpcClient(calls, sources.clock)
     this.#localStats = createNodeStatsReader(sources)
     this.methods = [
-      rpcHandler(STATS, positions => this.#localStats(positions)),
+      rpcHandler(STATS, async () => ({ ...(await this.#localStats()), timestamps: [] as [] })),
       ...[EVENTS, SELECTED_EVENTS].map(rpc =>
         rpcHandler(rpc, ({ caller, ...request }) => {
           const authorized = { operation: 'LIST_EVENTS', context: request.context } as const
@@ -54,15 +55,15 @@ export class ClusterReader implements NodeService {
   }
 
   /** Returns the stats of this node and all connected nodes, by node name. Nodes that do not respond in time are omitted. */
-  async stats(positions: readonly EventPosition[]): Promise<ReadonlyMap<string, NodeStats>> {
+  async stats(): Promise<ReadonlyMap<string, NodeStats>> {
     const { administration } = this.sources
     const others = administration
       .nodes()
       .filter(({ name, connected }) => connected && name !== administration.node)
       .map(({ name }) => name)
     const [own, { responses }] = await Promise.all([
-      this.#localStats(positions),
-      this.#rpc.broadcast(others, STATS, positions)
+      this.#localStats(),
+      this.#rpc.broadcast(others, STATS, [])
     ])
     return new Map([[administration.node, own], ...responses])
   }

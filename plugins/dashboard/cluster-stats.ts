@@ -1,5 +1,11 @@
-import { type ProcessorStatus, processorOverview, processorWarnings } from '../../src/messaging/index.js'
-import type { EventPosition, NodeStats } from './node-stats.js'
+import {
+  type ProcessorSample,
+  type ProcessorStatus,
+  processorOverview,
+  processorWarnings,
+  segmentLag
+} from '../../src/messaging/index.js'
+import type { NodeStats } from './node-stats.js'
 import type { Client, ConnectionStats, FailedMessages, Handler, Processor, StoreStats } from './state.js'
 import { sumConnections, sumFailures, sumHandlers } from './sums.js'
 
@@ -15,28 +21,19 @@ export interface ClusterStats {
   readonly processors: readonly Processor[]
 }
 
-/** The status of an event processor, and whether it is balanced automatically. */
-export type ProcessorListEntry = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
+/** The status of an event processor, its progress, and whether it is balanced automatically. */
+export type ProcessorListEntry = ProcessorStatus &
+  Pick<Processor, 'isKeptBalanced'> & { readonly sample: ProcessorSample | undefined }
 
-/** Combines the stats of all nodes, and computes the lag of each event processor. */
+/** Combines the stats of all nodes. */
 export function combineStats(
   byNode: ReadonlyMap<string, NodeStats>,
-  statuses: readonly ProcessorListEntry[],
-  nowMs: number
+  statuses: readonly ProcessorListEntry[]
 ): ClusterStats {
   const nodes = [...byNode.values()]
   const replicas = nodes.flatMap(node => node.stores).sort((one, other) => one.lastToken - other.lastToken)
   const stores = new Map(replicas.map(store => [store.context, store]))
-  const timestamps = nodes.flatMap(node => node.timestamps)
-  const processors = statuses.map(status => {
-    const next = slowestSegmentPosition(status)
-    const found = timestamps.find(({ context, token }) => context === next?.context && token === next.token)
-    return describeProcessor(
-      status,
-      stores.get(status.context),
-      found && Math.max(0, nowMs - found.timestampMs)
-    )
-  })
+  const processors = statuses.map(describeProcessor)
   return {
     byNode,
     stores,
@@ -52,23 +49,9 @@ export function combineStats(
   }
 }
 
-/** Returns the position of the next event that the slowest segment must handle, or undefined if no segment is claimed. */
-export function slowestSegmentPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
-  const tokens = instances.flatMap(({ segments }) => segments.map(segment => segment.tokenPosition))
-  if (tokens.length === 0) return undefined
-  return { context, token: Math.max(0, tokens.reduce((one, other) => Math.min(one, other)) + 1) }
-}
-
-function describeProcessor(
-  status: ProcessorListEntry,
-  store: StoreStats | undefined,
-  behindMs: number | undefined
-): Processor {
+function describeProcessor(status: ProcessorListEntry): Processor {
   const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status
   const { trackers, freeThreadInstances, canPause, canPlay, canSplit, canMerge } = processorOverview(status)
-  const eventsAfter = (token: number) => store && Math.max(0, store.lastToken - token)
-  const next = slowestSegmentPosition(status)
-  const behindEvents = next && eventsAfter(next.token - 1)
   return {
     freeThreadInstances,
     canPause,
@@ -85,10 +68,8 @@ function describeProcessor(
       instances.some(({ isInError }) => isInError) || trackers.some(({ errorState }) => errorState !== ''),
     isKeptBalanced: status.isKeptBalanced,
     warnings: isStreaming ? processorWarnings(status) : [],
-    segments: trackers.map(segment =>
-      Object.assign(segment, { behindEvents: eventsAfter(segment.tokenPosition) })
-    ),
-    behindEvents,
-    behindMs: behindEvents === 0 ? 0 : behindMs
+    segments: trackers.map(segment => Object.assign(segment, { lag: segmentLag(status.sample, segment) })),
+    isStalled: false,
+    ...status.sample?.progress
   }
 }

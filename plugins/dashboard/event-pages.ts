@@ -136,13 +136,6 @@ async function readDcbAggregatePage(
   }
 }
 
-/** Returns the timestamp of the event at `token`, in milliseconds since the epoch, or undefined if the event does not exist yet. */
-export async function timestampAt(store: ContextStore, token: number): Promise<number | undefined> {
-  if (token > store.lastToken()) return undefined
-  const [event] = await readRun(store, token, 1)
-  return event && readEventContent(event).event.timestamp
-}
-
 async function startPosition(store: ContextStore, { aggregate, from, sinceMs }: PageRequest) {
   return from ?? (aggregate === undefined && sinceMs !== undefined ? store.tokenAt(sinceMs) : undefined)
 }

@@ -88,12 +88,15 @@ function createReader({ calls, checks, ...sources }: Resolved<typeof READER>): C
 }
 
 function createCollector({ reader, messaging, clock }: Resolved<typeof COLLECTOR>): StatsCollector {
-  const { processors, processorBalancer } = messaging
+  const { progress, processorBalancer } = messaging
   return new StatsCollector({
-    stats: positions => reader.stats(positions),
+    stats: () => reader.stats(),
     processors: async () =>
-      (await processors.list()).map(status =>
-        Object.assign(status, { isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled' })
+      (await progress.measure()).statuses.map(status =>
+        Object.assign(status, {
+          sample: progress.sampleOf(status),
+          isKeptBalanced: processorBalancer.strategyOf(status) !== 'disabled'
+        })
       ),
     clock
   })

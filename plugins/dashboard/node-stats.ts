@@ -2,7 +2,6 @@ import type { Administration, ReplicaStatus } from '../../src/cluster/index.js'
 import type { ContextStore, EventStore, TransformationSummary } from '../../src/eventstore/index.js'
 import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
-import { timestampAt } from './event-pages.js'
 import { MessageRates } from './message-rates.js'
 import { RateTracker } from './rate-tracker.js'
 import type {
@@ -14,11 +13,6 @@ import type {
   PersistentStreamSummary,
   StoreStats
 } from './state.js'
-
-export interface EventPosition {
-  readonly context: string
-  readonly token: number
-}
 
 /** The stats that one node reports about itself. Nodes of different versions exchange them as JSON, so new members must be optional. */
 export interface NodeStats {
@@ -32,8 +26,6 @@ export interface NodeStats {
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
-  /** The event timestamps at the requested positions. Covers only the contexts that this node leads. */
-  readonly timestamps: readonly (EventPosition & { readonly timestampMs: number })[]
 }
 
 /** The services that supply a node's stats. */
@@ -49,23 +41,13 @@ export interface StatsSources {
   readonly backupHealth?: () => Health | Promise<Health> | undefined
 }
 
-/** Returns a function that reads the stats of this node, including the timestamps of the events at `positions`. */
+/** Returns a function that reads the stats of this node. */
 export function createNodeStatsReader(sources: StatsSources) {
   const { administration, messaging, eventStore, streams, transformations, info, clock } = sources
   const messages = new MessageRates(messaging, clock)
   const rates = new RateTracker(clock)
-  return async (positions: readonly EventPosition[]): Promise<NodeStats> => {
+  return async (): Promise<NodeStats> => {
     const led = administration.replicas().filter(({ state }) => state === 'leader')
-    const timestamps = []
-    for (const store of eventStore
-      .stores()
-      .filter(({ name }) => led.some(({ context }) => context === name))) {
-      for (const position of positions.filter(({ context }) => context === store.name)) {
-        // Corrupt events are reported by the health check, so just omit the timestamp here.
-        const timestampMs = await timestampAt(store, position.token).catch(() => undefined)
-        if (timestampMs !== undefined) timestamps.push({ ...position, timestampMs })
-      }
-    }
     const backup = await sources.backupHealth?.()
     return {
       process: {
@@ -94,8 +76,7 @@ export function createNodeStatsReader(sources: StatsSources) {
       })),
       streams: streams(),
       transformations: await transformations(),
-      led,
-      timestamps
+      led
     }
   }
 }

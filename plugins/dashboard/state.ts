@@ -1,7 +1,7 @@
 // The JSON that the server sends to the dashboard. An unknown value is undefined, never 0.
 // This file is also compiled for the browser, so it imports only types, from files that do not depend on Node.js.
 
-import type { ScrubStatus } from '../../src/api/index.js'
+import type { ProcessorProgress, ScrubStatus } from '../../src/api/index.js'
 import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
 import type { PersistentStreamSummary } from '../../src/eventstore/features/streams/stream-summary.js'
@@ -176,7 +176,7 @@ export interface Handler {
 }
 
 /** An event processor, combined from the reports of all its instances. */
-export interface Processor {
+export interface Processor extends ProcessorProgress {
   readonly name: string
   readonly context: string
   readonly tokenStoreIdentifier: string
@@ -193,10 +193,6 @@ export interface Processor {
   readonly canSplit: boolean
   readonly canMerge: boolean
   readonly segments: readonly Segment[]
-  /** Number of events that the slowest segment has not handled. */
-  readonly behindEvents: number | undefined
-  /** Age of the next event that the slowest segment must handle. */
-  readonly behindMs: number | undefined
 }
 
 export interface Segment {
@@ -206,7 +202,7 @@ export interface Segment {
   readonly tokenPosition: number
   readonly replaying: boolean
   readonly errorState: string
-  readonly behindEvents: number | undefined
+  readonly lag: number | undefined
 }
 
 /** What one node reports to administrators. Nodes of different versions exchange it as JSON, so new members must be optional. */

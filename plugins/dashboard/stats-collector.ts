@@ -1,20 +1,13 @@
 import { type Clock, SingleFlight, withTimeout, yieldToEventLoop } from '../../src/kernel/index.js'
-import {
-  type ClusterStats,
-  combineStats,
-  type ProcessorListEntry,
-  slowestSegmentPosition
-} from './cluster-stats.js'
-import type { EventPosition, NodeStats } from './node-stats.js'
+import { type ClusterStats, combineStats, type ProcessorListEntry } from './cluster-stats.js'
+import type { NodeStats } from './node-stats.js'
 
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
 export const COLLECTION_INTERVAL_MS = 1000
 const PROCESSORS_WAIT_MS = 300
-/** Maximum number of timestamp lookups per round. Each costs the leader one read. Processors beyond this limit show no time lag. */
-const POSITIONS_MAX = 200
 
 export interface StatsCollectorDeps {
-  readonly stats: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeStats>>
+  readonly stats: () => Promise<ReadonlyMap<string, NodeStats>>
   readonly processors: () => Promise<readonly ProcessorListEntry[]>
   readonly clock: Clock
 }
@@ -50,15 +43,12 @@ export class StatsCollector {
   async #collect(): Promise<ClusterStats> {
     this.rounds++
     const processors = await this.#newestProcessors()
-    const positions = processors
-      .flatMap(processor => slowestSegmentPosition(processor) ?? [])
-      .slice(0, POSITIONS_MAX)
     // With long lists, each step takes tens of milliseconds, so let other work run in between.
     const { stats, clock } = this.deps
     await yieldToEventLoop(clock)
-    const byNode = await stats(positions)
+    const byNode = await stats()
     await yieldToEventLoop(clock)
-    const combined = combineStats(byNode, processors, clock.now())
+    const combined = combineStats(byNode, processors)
     await yieldToEventLoop(clock)
     return combined
   }

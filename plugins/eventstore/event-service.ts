@@ -30,6 +30,7 @@ import {
 import {
   encodeInt64Fields,
   encodeMessage,
+  identityOf,
   READ,
   requestDecoder,
   type ServerError,
@@ -211,6 +212,7 @@ export class ListEventsCall implements StreamListener {
     const isFirst = this.#tracker === undefined
     this.#tracker ??= this.store.track(request.trackingToken, {
       clientId: request.clientId.length <= NAME_LENGTH_MAX ? request.clientId : '',
+      caller: identityOf(this.call.memory.owner),
       purpose: [request.processor, request.componentName]
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),

@@ -88,8 +88,11 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
   }
 }
 
-/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a client of this node reports a processor in error. */
-export function processorHealth({ processors }: Pick<Messaging, 'processors'>): HealthCheck {
+/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a processor fails or stalls, or a rule fits no consumer. */
+export function processorHealth({
+  processors,
+  progress
+}: Pick<Messaging, 'processors' | 'progress'>): HealthCheck {
   return {
     name: 'eventProcessors',
     check: () => {
@@ -105,7 +108,32 @@ export function processorHealth({ processors }: Pick<Messaging, 'processors'>): 
           command: ['processors', 'segments', '-c', context]
         })
       )
-      return healthOf(problems, { inError: problems.length })
+      const stalled = progress.stalled().map(
+        ({ context, name, progress: { lag, nextToken } }): Problem => ({
+          kind: 'processorStalled',
+          severity: 'degraded',
+          context,
+          isClusterWide: true,
+          title: `An event processor of ${context} is stalled: ${name}`,
+          meaning: `It has work, but has not advanced for over a minute. ${lag === undefined ? 'No segment is claimed' : `It has not passed event ${nextToken}. Events behind: ${lag}`}`,
+          remedy:
+            "Look in the application's log and threads for a handler that fails or hangs. To find the segment and its instance",
+          command: ['processors', 'segments', '-c', context]
+        })
+      )
+      const mismatches = progress.mismatches().map(
+        ({ context, rule, reason }): Problem => ({
+          kind: 'consumerMissing',
+          severity: 'degraded',
+          context,
+          isClusterWide: true,
+          title: `A consistency rule of ${context} matches no projection: ${rule.name}`,
+          meaning: `Its queries can time out, because ${reason}`,
+          remedy: `Start the application, or correct the context properties consistency.${rule.name}.*. To see what is running`,
+          command: [`${rule.consumer.kind}s`, '-c', context]
+        })
+      )
+      return healthOf([...problems, ...stalled, ...mismatches], { inError: problems.length })
     }
   }
 }

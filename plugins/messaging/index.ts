@@ -26,11 +26,13 @@ import { processorHealth, routerHealth } from './health.js'
 import { messagingNode, messagingOptions } from './options.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
+import { processorMetrics } from './processor-metrics.js'
 import { queryService } from './query-service.js'
 import { commandMetrics, queryMetrics } from './router-metrics.js'
 import { clientRoutes } from './routes/client-routes.js'
 import { handlerRoutes } from './routes/handler-routes.js'
 import { processorRoutes } from './routes/processor-routes.js'
+import { waitRoute } from './routes/wait-route.js'
 
 const MESSAGING = {
   scheduler: SchedulerToken,
@@ -64,9 +66,10 @@ export default definePlugin({
     ),
     contribute(GrpcService, MessagingToken, processorAdminService),
     contribute(HttpRoutes, MessagingToken, messaging => ({
-      routes: [clientRoutes, handlerRoutes, processorRoutes].flatMap(routes => routes(messaging))
+      routes: [clientRoutes, handlerRoutes, processorRoutes, waitRoute].flatMap(routes => routes(messaging))
     })),
     contribute(NodeService, MessagingToken, ({ peers }) => peers ?? false),
+    contribute(NodeService, MessagingToken, ({ progressSources }) => progressSources),
     contribute(HealthCheck, MessagingToken, processorHealth),
     contribute(HealthCheck, MONITORING, ({ messaging, clock }) =>
       routerHealth('command', messaging.commands, clock)
@@ -80,6 +83,7 @@ export default definePlugin({
     contribute(MetricsSource, MONITORING, ({ messaging, settings }) =>
       queryMetrics(messaging.queries, withLegacyNames(settings))
     ),
+    contribute(MetricsSource, MessagingToken, processorMetrics),
     contribute(MetricsSource, MessagingToken, connectionMetrics),
     contribute(MetricsSource, MessagingToken, peerMetrics)
   ],

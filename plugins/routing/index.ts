@@ -1,9 +1,12 @@
 import { PluginHostToken } from '../../src/activation/index.js'
 import { ClusterToken, ContextRouter, ReaderFlusher } from '../../src/cluster/index.js'
+import { EventStoreToken } from '../../src/eventstore/index.js'
 import { Admission, Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
+import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeService } from '../../src/peers/index.js'
 import { ContextGate, RouteResolver } from '../../src/wire/grpc/index.js'
 import { ClientPlacement } from './client-placement.js'
+import { createEventLogs } from './event-logs.js'
 
 /** Routes clients and their calls by the role of each node: PRIMARY, MESSAGING_ONLY, ACTIVE_BACKUP or PASSIVE_BACKUP. */
 export default definePlugin({
@@ -32,9 +35,13 @@ export default definePlugin({
     placement: ClientPlacement,
     host: PluginHostToken,
     cluster: ClusterToken,
+    router: ContextRouter,
+    eventStore: EventStoreToken,
+    messaging: MessagingToken,
     readers: ReaderFlusher
   },
-  start({ placement, cluster, readers }) {
+  start({ placement, cluster, router, eventStore, messaging, readers }) {
+    messaging.followEvents(createEventLogs(cluster, router, eventStore))
     cluster.view.eventStore.flushReaders = context => readers.flush(context)
     return placement.start()
   }

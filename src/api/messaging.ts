@@ -1,5 +1,6 @@
 import { ContextName, NodeName, StringMap } from './common.js'
 import type { Infer } from './infer.js'
+import { ProcessorProgress } from './progress.js'
 import * as Type from './type.js'
 
 export const ClientId = Type.String({ description: 'Client ID', examples: ['1@shop'] })
@@ -20,6 +21,7 @@ const SegmentJson = Type.Object({
   caughtUp: Type.Boolean(),
   replaying: Type.Boolean(),
   tokenPosition: Type.Int64({ examples: [1199] }),
+  lag: ProcessorProgress.properties.lag,
   errorState: Type.String({ description: 'Empty unless the segment has failed', examples: [''] }),
   onePartOf: Type.Integer({ description: 'The segment handles 1/n of the events', examples: [2] })
 })
@@ -44,6 +46,7 @@ export const ApplicationProcessorJson = Type.Object({
 
 export const ProcessorJson = Type.Object({
   ...ApplicationProcessorJson.properties,
+  ...ProcessorProgress.properties,
   components: Type.Array(ComponentName),
   strategy: Type.String({ description: 'Load-balancing strategy', examples: ['disabled'] })
 })

@@ -19,3 +19,11 @@ export const Progress = Type.Object({
   isStalled: Type.Boolean({ description: 'It has work, is not paused, and has not advanced for a minute' })
 })
 export type Progress = Infer<typeof Progress>
+
+export const ProcessorProgress = Type.Object({
+  ...Progress.properties,
+  nextToken: Type.Optional(
+    Type.Int64({ description: 'The first event that it may not have handled', examples: [1200] })
+  )
+})
+export type ProcessorProgress = Infer<typeof ProcessorProgress>

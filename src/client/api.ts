@@ -234,6 +234,11 @@ export interface Queries<T = QueryTypes<Schema>> {
 export interface QueryOptions extends Abortable {
   /** The Java class of the expected result, by which Axon Framework 4 selects its handler. Other handlers ignore it. */
   readonly resultType?: string | undefined
+  /**
+   * Waits only until the projection has handled the events before this position, such as the `marker` of an append, instead of all
+   * acknowledged events. The query needs a consistency rule, which names the projection; without one it fails with AXONIQ-2001.
+   */
+  readonly position?: number | undefined
 }
 
 export interface QueryRegistration<Type extends string = string, Data = unknown, Result = unknown>

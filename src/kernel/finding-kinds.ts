@@ -227,6 +227,18 @@ export const PROBLEM_KINDS = {
       "A port's updated certificate files are invalid or inconsistent. The node still serves the previous certificate, but could not restart.",
     remedy: 'Correct the files. The node loads them without a restart.'
   },
+  consumerMissing: {
+    meaning:
+      'For a minute, a consistency rule has matched no event processor or persistent stream, or has listed other events than its processor reads.',
+    remedy:
+      'Start the application, or correct the rule with `myelin update-context`. Until then, its queries can time out.'
+  },
+  processorStalled: {
+    meaning:
+      'An event processor has work and is not paused, but its slowest segment has not advanced for a minute.',
+    remedy:
+      'Look for a handler that fails or hangs, or a segment that nobody claims. `myelin processors segments` shows each instance.'
+  },
   processorFailing: {
     meaning: 'An application reports that one of its event processors is in error.',
     remedy: 'Fix the cause in the application. `myelin processors segments` shows the error of each segment.'

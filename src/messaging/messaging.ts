@@ -28,6 +28,11 @@ import { TopologyPublisher } from './platform/topology-publisher.js'
 import { EventProcessors } from './processor/event-processors.js'
 import { ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorReports } from './processor/processor-reports.js'
+import type { EventLogs } from './progress/event-logs.js'
+import { ProgressMonitor } from './progress/progress-monitor.js'
+import { ProgressSources } from './progress/progress-sources.js'
+import { ProgressWaits } from './progress/progress-waits.js'
+import { ConsistencyGate } from './query/consistency-gate.js'
 import { QueryRouter } from './query/query-router.js'
 import type { QueryOptions } from './query/query-router-state.js'
 import { ShutdownGate } from './shutdown-gate.js'
@@ -88,6 +93,9 @@ export class Messaging {
   /** The components that talk to other nodes, or undefined if this node has no peer transport. */
   readonly peers: PeerMessaging | undefined
   readonly activity: ClusterActivity
+  readonly progressSources: ProgressSources
+  readonly progress: ProgressMonitor
+  readonly waits: ProgressWaits
   readonly cutOff: CutOffMonitor
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
@@ -119,7 +127,7 @@ export class Messaging {
       scheduler
     }
     this.commands = new CommandRouter(options.commands, routerDeps)
-    this.queries = new QueryRouter(options.queries, routerDeps)
+    this.queries = new QueryRouter(options.queries, routerDeps, new ConsistencyGate(served, () => this.waits))
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
@@ -154,6 +162,22 @@ export class Messaging {
     this.processors = new EventProcessors(processors, platform, scheduler, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
+    const { activity, peers } = this
+    const sources = new ProgressSources({
+      ...components,
+      node: node.name,
+      processors,
+      activity,
+      rpc: peers?.rpc
+    })
+    this.progressSources = sources
+    this.waits = new ProgressWaits(sources, components)
+    this.progress = new ProgressMonitor({
+      ...components,
+      processors: this.processors,
+      sources,
+      waits: this.waits
+    })
     const placementDeps = { ...components, node: node.name, loads: this.peers?.loads }
     this.cutOff = new CutOffMonitor(options.peers.electionGraceMs, placementDeps)
     this.placement = new ClientPlacement({ ...placementDeps, cutOff: this.cutOff })
@@ -172,6 +196,12 @@ export class Messaging {
     this.served.onChange(() => this.#moveUnservedClients())
     this.served.follow(peers)
     this.cutOff.start(() => peers.leaderless(this.peers?.loads.unheard ?? []))
+  }
+
+  /** Starts measuring the progress of consumers against these events. Call at most once. */
+  followEvents(logs: EventLogs): void {
+    this.progressSources.logs = logs
+    this.progress.start()
   }
 
   /** Asks a client to reconnect, in one context or in all. Searches every node, and returns false if no responding node has the client. */
@@ -205,6 +235,7 @@ export class Messaging {
     this.queries.stop()
     this.platform.stop()
     this.processorBalancer.stop()
+    this.progress.stop()
     this.balancer.stop()
     this.cutOff.stop()
     this.#moves.stop()

@@ -14,9 +14,11 @@ import {
   isSameProcessor,
   type Messaging,
   type ProcessorIdentity,
+  type ProcessorSample,
   type ProcessorStatus,
   processorOverview,
-  STRATEGY_NAMES
+  STRATEGY_NAMES,
+  segmentLag
 } from '../../../src/messaging/index.js'
 import {
   clusterWideResponse,
@@ -92,14 +94,16 @@ const INSTRUCTIONS = [
 export function processorRoutes({
   processors,
   processorBalancer,
+  progress,
   served,
   scheduler
 }: Messaging): HttpRoute[] {
   const list = async <Json>(
     scope: ListScope & { readonly component?: string },
-    toJson: (statuses: readonly ProcessorStatus[]) => Json
+    toJson: (statuses: readonly ProcessorStatus[]) => Json,
+    gathering = processors.gather()
   ) => {
-    const { statuses, silent } = await processors.gather()
+    const { statuses, silent } = await gathering
     const { component } = scope
     const selected = statuses
       .filter(createScopeFilter(scope))
@@ -154,12 +158,17 @@ export function processorRoutes({
       summary: 'List all event processors',
       responses: clusterWideResponse(LIST_NOTE, Type.Array(ProcessorJson)),
       handle: ({ rights }) =>
-        list({ rights }, statuses =>
-          statuses.map(status => ({
-            ...processorJson(status),
-            components: componentsOf(status),
-            strategy: processorBalancer.strategyOf(status)
-          }))
+        list(
+          { rights },
+          statuses =>
+            statuses.map(status => ({
+              ...processorJson(status, progress.sampleOf(status)),
+              isStalled: false,
+              ...progress.sampleOf(status)?.progress,
+              components: componentsOf(status),
+              strategy: processorBalancer.strategyOf(status)
+            })),
+          progress.measure()
         )
     }),
     defineRoute({
@@ -169,7 +178,9 @@ export function processorRoutes({
       summary: 'List the event processors of an application',
       responses: clusterWideResponse(LIST_NOTE, Type.Array(ApplicationProcessorJson)),
       handle: ({ params: { component }, query, rights }) =>
-        list({ rights, component, contexts: query.context }, statuses => statuses.map(processorJson))
+        list({ rights, component, contexts: query.context }, statuses =>
+          statuses.map(status => processorJson(status))
+        )
     }),
     defineRoute({
       ...LIST,
@@ -296,7 +307,7 @@ async function instruct(send: () => Promise<InstructionOutcome>, message: string
   }
 }
 
-function processorJson(status: ProcessorStatus) {
+function processorJson(status: ProcessorStatus, sample?: ProcessorSample) {
   const overview = processorOverview(status)
   const { name, context, mode, isStreaming } = status
   if (!isStreaming) return { name, context, mode, isStreaming, fullName: name, warnings: [] }
@@ -308,16 +319,6 @@ function processorJson(status: ProcessorStatus) {
     ...overview,
     warnings: overview.warnings.map(message => ({ message })),
     tokenStoreIdentifier: status.tokenStoreIdentifier,
-    trackers: overview.trackers.map(
-      ({ clientId, segmentId, caughtUp, replaying, tokenPosition, errorState, onePartOf }) => ({
-        clientId,
-        segmentId,
-        caughtUp,
-        replaying,
-        tokenPosition,
-        errorState,
-        onePartOf
-      })
-    )
+    trackers: overview.trackers.map(segment => Object.assign(segment, { lag: segmentLag(sample, segment) }))
   }
 }

@@ -6,7 +6,7 @@ import { Permits } from '../calls/permits.js'
 import { EndlessRetry, failOnMove, isTransient, resuming, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import type { HeldMemory } from '../channel.js'
-import { checkName, checkOptions } from '../check.js'
+import { checkInteger, checkName, checkOptions } from '../check.js'
 import { ConnectionError, HandlerError, hasCode, MyelinError } from '../errors.js'
 import { encodeData, heldBytesOf, toEnvelope, toReply, toValue } from '../messages.js'
 import type { Message, Reply, Update } from '../types.js'
@@ -32,8 +32,8 @@ export class QueriesClient {
     options: QueryOptions & { readonly streaming?: boolean } = {}
   ): AsyncIterable<Reply> {
     const { session } = this
-    const { signal, resultType, streaming = false } = checkOptions(options, 'resultType', 'streaming')
-    const nextRequest = this.#prepare(message, resultType, streaming)
+    const { signal, streaming = false } = checkOptions(options, 'resultType', 'position', 'streaming')
+    const nextRequest = this.#prepare(message, options, streaming)
     return {
       [Symbol.asyncIterator]() {
         let hasResult = false
@@ -55,7 +55,7 @@ export class QueriesClient {
   }
 
   async first(message: Message, options: QueryOptions = {}): Promise<Reply> {
-    const results = this.query(message, checkOptions(options, 'resultType'))
+    const results = this.query(message, checkOptions(options, 'resultType', 'position'))
     const takeFirst = async () => {
       for await (const reply of results) return reply
       throw new HandlerError(`The query ${message.type} had no result`, { code: 'AXONIQ-5001' })
@@ -64,8 +64,8 @@ export class QueriesClient {
   }
 
   subscribe(message: Message, options: QueryOptions = {}): AsyncIterable<Update> {
-    const { signal, resultType } = checkOptions(options, 'resultType')
-    const nextRequest = this.#prepare(message, resultType, false)
+    const { signal } = checkOptions(options, 'resultType', 'position')
+    const nextRequest = this.#prepare(message, options, false)
     return {
       [Symbol.asyncIterator]: () => {
         let hasResult = false
@@ -155,7 +155,11 @@ export class QueriesClient {
   }
 
   /** Checks a query, and returns a function that creates the request for each attempt. */
-  #prepare(message: Message, resultType: string | undefined, isStreaming: boolean): () => QueryRequest {
+  #prepare(
+    message: Message,
+    { resultType, position }: QueryOptions,
+    isStreaming: boolean
+  ): () => QueryRequest {
     const { clientId, name: componentName, randomId } = this.session.options
     const instruction = (key: ProcessingKey, value: unknown) => ({ key, value: toValue('streaming', value) })
     const request: QueryRequest = {
@@ -177,6 +181,8 @@ export class QueriesClient {
         instruction(ProcessingKey.CLIENT_SUPPORTS_STREAMING, isStreaming)
       ]
     }
+    if (position !== undefined)
+      request.metaData['myelin-position'] = toValue('position', checkInteger('position', position))
     let attempts = 0
     // The server may not have noticed yet that the previous attempt has ended, and would refuse its id as a duplicate.
     return () => (attempts++ === 0 ? request : { ...request, messageIdentifier: randomId() })

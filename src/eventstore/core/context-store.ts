@@ -15,6 +15,7 @@ import { type ApiServices, type QuotaRule, throwIfServerError } from './feature.
 import type { FeatureInstances } from './feature-set.js'
 import { FENCED_OFF, type InterceptorFence, pluginsChangedError } from './interceptor-fence.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './pacing/time-slicer.js'
+import { EventTimestamps } from './read/event-timestamps.js'
 import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
@@ -32,6 +33,7 @@ export class ContextStore implements ApiServices {
   readonly stats: ContextStats
   readonly searchScheduler: SearchScheduler
   readonly outOfRangeReaders: OutOfRangeDetector = new OutOfRangeDetector(this)
+  readonly timestamps: EventTimestamps = new EventTimestamps(this)
   readonly quota: StorageQuota = new StorageQuota(this)
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */

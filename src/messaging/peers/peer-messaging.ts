@@ -27,7 +27,7 @@ const ClientsRpc = {
   reconnect: defineRpc<ReconnectRequest, boolean>('/myelin.Clients/Reconnect', BROADCAST)
 }
 
-interface ReportJson extends Omit<ProcessorReport, 'client'> {
+export interface ReportJson extends Omit<ProcessorReport, 'client'> {
   readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
     readonly tags: Readonly<Record<string, string>>
   }
@@ -101,10 +101,7 @@ class RemoteClients implements RemoteProcessors {
       {}
     )
     const reports = [...responses].flatMap(([node, nodeReports]) =>
-      nodeReports.map(({ client, ...report }) => ({
-        client: { ...client, tags: new Map(Object.entries(client.tags)), node },
-        ...report
-      }))
+      nodeReports.map(report => fromReportJson(report, node))
     )
     return { reports, silent: failed }
   }
@@ -142,10 +139,14 @@ class RemoteClients implements RemoteProcessors {
 }
 
 /** Omits the client's tags. No node needs them, and they would be repeated for each event processor. */
-function toReportJson({ client, ...report }: ProcessorReport): ReportJson {
-  const { clientId, componentName, version, context, streamId } = client
+export function toReportJson({ client, ...report }: ProcessorReport): ReportJson {
+  const { clientId, componentName, version, context, streamId, caller } = client
   return {
-    client: { clientId, componentName, version, context, streamId, tags: {} },
+    client: { clientId, componentName, version, context, streamId, caller, tags: {} },
     ...report
   }
+}
+
+export function fromReportJson({ client, ...report }: ReportJson, node: string): ProcessorReport {
+  return { client: { ...client, tags: new Map(Object.entries(client.tags)), node }, ...report }
 }

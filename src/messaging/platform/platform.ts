@@ -80,6 +80,17 @@ export class Platform {
     return this.deps.instructions.send(targets, request)
   }
 
+  /** Asks a client to report on an event processor now, and waits for its response. A client that has disconnected has no reports left. */
+  requestReport(client: ConnectedClient, processorName: string): Promise<InstructionOutcome> {
+    const targets = [...(this.#byClientId.get(client.clientId) ?? [])].filter(
+      session => session.client === client
+    )
+    return this.deps.instructions.send(targets, {
+      $case: 'requestEventProcessorInfo',
+      value: { processorName }
+    })
+  }
+
   /** Asks a client to reconnect, in one context or in all contexts. Returns false if the client is not connected to this node. */
   requestReconnect(clientId: string, reason: string, context?: string): boolean {
     let isConnected = false

@@ -77,9 +77,10 @@ export class ProcessorReports {
     this.#byClient.delete(client)
   }
 
-  /** Returns the current reports, ordered by when each client first reported. */
-  *all(): Iterable<ProcessorReport> {
+  /** Returns the current reports of one context or of all, ordered by when each client first reported. */
+  *all(context?: string): Iterable<ProcessorReport> {
     for (const [client, reports] of this.#byClient) {
+      if (client.context !== (context ?? client.context)) continue
       this.#removeExpired(client, reports)
       for (const { info, isRestricted } of reports.values()) yield { client, info, isRestricted }
     }

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../kernel/index.js'
 import { type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
@@ -36,6 +37,10 @@ export interface LocalCallerQueryOptions {
 
 /** A query from a local caller. Scatters the request to the selected handlers and gathers their responses. */
 export class LocalCallerQuery extends RunningQuery {
+  /** The handlers that had caught up when a consistency rule released the query. Undefined without a rule. */
+  eligible: ReadonlySet<QueryHandler> | undefined
+  /** Cancels the wait for that release. */
+  cancelWait: (() => void) | undefined
   readonly #output: BoundedOutput
   readonly #owner: QueryOwner
   #unfinished = 0
@@ -50,6 +55,10 @@ export class LocalCallerQuery extends RunningQuery {
     super(head, request, owner, waitMs)
     this.#output = output
     this.#owner = owner
+  }
+
+  get callerMemory(): Reservation {
+    return this.#output.out.memory
   }
 
   get hasSource(): boolean {
@@ -230,6 +239,7 @@ export class LocalCallerQuery extends RunningQuery {
   #conclude(): boolean {
     if (this.#isEnded) return false
     this.#isEnded = true
+    this.cancelWait?.()
     this.#owner.ended(this)
     for (const target of this.targets) target.cancel()
     return true

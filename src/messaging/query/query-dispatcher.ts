@@ -37,7 +37,8 @@ export class QueryDispatcher implements QueryOwner {
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
     this.shared.admission.checkMessage(this.context, head.clientId, () => scanRequestMetaData(request))
     this.shared.stats.received(this.context)
-    const registrations = this.#select(head, request)
+    const isGated = this.shared.gate?.applies(this.context, head.query, request)
+    const registrations = isGated ? this.#candidates(head, request) : this.#select(head, request)
     const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
     const failure = isHandled ? this.#checkAdmission(head, request) : noHandlerFailure(head.query)
     if (failure !== undefined) {
@@ -49,7 +50,8 @@ export class QueryDispatcher implements QueryOwner {
     // Copy the request. It is a slice of a larger receive buffer, which would otherwise stay in memory for the query's lifetime.
     const query = new LocalCallerQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)
-    if (registrations.length > 0) query.dispatch(registrations)
+    if (isGated) this.#awaitProgress(query)
+    else if (registrations.length > 0) query.dispatch(registrations)
     else this.#awaitHandler(query)
     return query
   }
@@ -146,11 +148,11 @@ export class QueryDispatcher implements QueryOwner {
   }
 
   substitute(
-    { head, request }: LocalCallerQuery,
+    { head, request, eligible }: LocalCallerQuery,
     { stream }: QueryRegistration
   ): QueryRegistration | undefined {
     return this.routes
-      .select(head.query, request)
+      .select(head.query, request, eligible)
       .find(registration => registration.stream.componentName === stream.componentName)
   }
 
@@ -163,20 +165,48 @@ export class QueryDispatcher implements QueryOwner {
 
   /** Tries again to route a query that had no handler. If `isLate` is set, the query has waited too long and fails. */
   retry(query: LocalCallerQuery, isLate: boolean): void {
-    const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
+    const isGated = !isLate && this.shared.gate?.applies(this.context, query.head.query, query.request)
+    const registrations = isLate || isGated ? [] : this.routes.select(query.head.query, query.request)
     this.#release(query)
-    if (registrations.length > 0) query.dispatch(registrations)
+    if (isGated) this.#awaitProgress(query)
+    else if (registrations.length > 0) query.dispatch(registrations)
     else if (isLate) query.reject(noHandlerFailure(query.head.query))
     else this.#awaitHandler(query)
   }
 
-  #select(head: ScannedQuery, request: Buffer): QueryRegistration[] {
-    const registrations = this.routes.select(head.query, request)
+  #select(head: ScannedQuery, request: Buffer, eligible?: ReadonlySet<QueryHandler>): QueryRegistration[] {
+    const registrations = this.routes.select(head.query, request, eligible)
+    return registrations.length > 0 ? registrations : this.#retired(head, request)
+  }
+
+  /** Returns all handlers among which `#select` chooses. */
+  #candidates(head: ScannedQuery, request: Buffer): QueryRegistration[] {
+    const registrations = [...this.routes.registrations(head.query)]
+    return registrations.length > 0 ? registrations : this.#retired(head, request)
+  }
+
+  #retired(head: ScannedQuery, request: Buffer): QueryRegistration[] {
     const { admission } = this.shared
-    if (registrations.length > 0 || !admission.isLeaving) return registrations
-    return admission.isNeeded(head.clientId, () => scanRequestMetaData(request))
-      ? this.routes.retired(head.query)
-      : registrations
+    const isNeeded =
+      admission.isLeaving && admission.isNeeded(head.clientId, () => scanRequestMetaData(request))
+    return isNeeded ? this.routes.retired(head.query) : []
+  }
+
+  #awaitProgress(query: LocalCallerQuery): void {
+    const { head, request, heldBytes } = query
+    query.cancelWait = this.shared.gate!.hold(this.context, {
+      name: head.query,
+      request,
+      timeoutMs: head.timeoutMs,
+      memory: query.callerMemory,
+      heldBytes,
+      candidates: () => this.#candidates(head, request),
+      release: eligible => {
+        query.eligible = eligible
+        query.dispatch(this.#select(head, request, eligible))
+      },
+      fail: failure => query.reject(failure)
+    })
   }
 
   #add(query: RunningQuery): void {

@@ -1,5 +1,6 @@
 import { type RouterOptions, RouterState } from '../handlers/router-state.js'
 import { emptySubscriptionCounts } from '../subscription/subscription-stats.js'
+import type { ConsistencyGate } from './consistency-gate.js'
 import { type HandlerSelector, LocalRoundRobinSelector } from './handler-selector.js'
 import { LoadBalancer } from './load-balancer.js'
 
@@ -19,6 +20,7 @@ export interface QueryOptions extends RouterOptions {
 /** The state that all contexts of the query router share. Subscription queries are counted separately from other queries. */
 export class QueryRouterState extends RouterState<QueryOptions> {
   readonly subscriptions = emptySubscriptionCounts()
+  gate: ConsistencyGate | undefined
   /** Number of times that an instance was ejected for a query name. */
   ejections = 0
   #ejectionLoggedAtMs = Number.NEGATIVE_INFINITY

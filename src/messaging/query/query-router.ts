@@ -3,6 +3,7 @@ import { MessageRouter } from '../handlers/message-router.js'
 import type { RouterDeps } from '../handlers/router-state.js'
 import type { SubscriptionCall } from '../subscription/subscription-call.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
+import type { ConsistencyGate } from './consistency-gate.js'
 import type { LocalCallerQuery } from './local-caller-query.js'
 import { QueryContextRouter } from './query-context-router.js'
 import type { QueryHandler, QueryRegistration } from './query-handler.js'
@@ -11,8 +12,9 @@ import { type QueryOptions, QueryRouterState } from './query-router-state.js'
 
 /** Forwards each query to one handler per component, and forwards the responses and updates to the caller. Payloads are not decoded. */
 export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContextRouter> {
-  constructor(options: QueryOptions, deps: RouterDeps) {
+  constructor(options: QueryOptions, deps: RouterDeps, gate?: ConsistencyGate) {
     super(new QueryRouterState('query', options, deps))
+    this.shared.gate = gate
   }
 
   /** Number of outlier ejections since startup. */

@@ -69,15 +69,17 @@ export class QueryRoutes {
 
   /**
    * Selects one instance of every component that handles the query. Prefers instances with matching tags. The
-   * component's `HandlerSelector` chooses among the remaining candidates.
+   * component's `HandlerSelector` chooses among the remaining candidates. If `eligible` is given, no other handler is selected.
    */
-  select(query: string, request: Buffer): QueryRegistration[] {
+  select(query: string, request: Buffer, eligible?: ReadonlySet<QueryHandler>): QueryRegistration[] {
     const selected: QueryRegistration[] = []
     const components = this.#queries.get(query)
     if (components === undefined) return selected
     let scanned: MetaDataText | undefined
     const metaData = () => (scanned ??= scanRequestMetaData(request))
-    for (const { registrations, selector } of components.values()) {
+    for (const { registrations: all, selector } of components.values()) {
+      const registrations = eligible === undefined ? all : all.filter(({ stream }) => eligible.has(stream))
+      if (registrations.length === 0) continue
       const preferred = registrations.length === 1 ? registrations : this.#preferred(registrations, metaData)
       const registration = selector.next(preferred)
       if (registration !== undefined) selected.push(registration)

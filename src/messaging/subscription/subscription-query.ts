@@ -52,6 +52,8 @@ export class SubscriptionQuery {
   readonly subscriber: Subscriber
   /** The open handlers to which this subscription query has been announced. */
   readonly handlers = new Set<QueryHandler>()
+  /** Cancels the wait that a consistency rule imposes on the initial result. */
+  cancelWait: (() => void) | undefined
   /** The request for the initial result. Set only while the request is waiting for a handler. */
   #waitingRequest: Buffer | undefined
   /** The handlers that have yet to send the initial result. */
@@ -124,6 +126,7 @@ export class SubscriptionQuery {
   }
 
   ended(): void {
+    this.cancelWait?.()
     this.#initialResultOwedBy.clear()
     for (const counted of this.counts) counted.active--
     for (const attempt of this.#attempts?.values() ?? []) attempt.end('abandoned')

@@ -3,6 +3,7 @@ import {
   GrpcStatus,
   identityOf,
   overloadError,
+  retainableSlice,
   ServerError,
   scanRequestMetaData,
   scanSubscriptionQueryResponse
@@ -127,7 +128,9 @@ export class Subscriptions implements SubscriptionHost {
     this.awaited.remove(subscription)
     // A new request replaces one that is still waiting for a handler.
     subscription.takeRequest()
-    if (this.#sendInitialResultRequest(subscription, request)) return
+    subscription.cancelWait?.()
+    if (this.#awaitProgress(subscription, request) || this.#sendInitialResultRequest(subscription, request))
+      return
     if (!subscription.holdRequest(request))
       subscription.subscriber.initialResultFailed('AXONIQ-1900', subscription.memory.refuse(request.length))
     else if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
@@ -239,11 +242,34 @@ export class Subscriptions implements SubscriptionHost {
     return this.shared.randomId()
   }
 
+  /** Holds a request for the initial result until a handler has caught up. Returns false if no consistency rule applies. */
+  #awaitProgress(subscription: SubscriptionQuery, request: Buffer): boolean {
+    const { query: name, subscriber } = subscription
+    const queryRequest = extractQueryRequest(subscription.subscriptionQuery)
+    if (!this.shared.gate?.applies(this.context, name, queryRequest)) return false
+    const held = retainableSlice(request)
+    subscription.cancelWait = this.shared.gate.hold(this.context, {
+      name,
+      request: queryRequest,
+      memory: subscriber.memory,
+      heldBytes: held.length + queryRequest.length,
+      candidates: () => this.routes.registrations(name),
+      release: eligible => this.#sendInitialResultRequest(subscription, held, eligible),
+      fail: ({ code, message }) => subscriber.initialResultFailed(code, message)
+    })
+    return true
+  }
+
   /** Requests the initial result from one instance of every component. Returns false if there is no handler. */
-  #sendInitialResultRequest(subscription: SubscriptionQuery, request: Buffer): boolean {
+  #sendInitialResultRequest(
+    subscription: SubscriptionQuery,
+    request: Buffer,
+    eligible?: ReadonlySet<QueryHandler>
+  ): boolean {
     const selected = this.routes.select(
       subscription.query,
-      extractQueryRequest(subscription.subscriptionQuery)
+      extractQueryRequest(subscription.subscriptionQuery),
+      eligible
     )
     const message = wrapSubscriptionRequest(request)
     for (const { stream, load } of selected) {

@@ -69,6 +69,7 @@ export async function failingComponents(
     tlsHealth(tls, inDays(90)),
     tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
     processorHealth({
+      progress: { stalled: () => [], mismatches: () => [] },
       processors: { failing: () => [{ context: 'x', name: 'orders', clientId: '1@shop' }] }
     } as never),
     streamHealth({ stores: () => [{ name: 'x', feature: () => streams }] } as never),

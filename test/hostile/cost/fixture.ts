@@ -28,6 +28,11 @@ const CLUSTER_ROLES: readonly string[] = ['ADMIN', 'VIEW_CONFIGURATION']
 const LARGE_EVENTS = 4
 /** With their long names, they make the attacker's dashboard state about a megabyte long. */
 const CLIENTS = 200
+const CONSISTENCY_RULE = {
+  'consistency.held.queries': 'held',
+  'consistency.held.processor': 'view',
+  'consistency.held.timeout': '20s'
+}
 const base64 = (bytes: number, fill = 'x') => Buffer.alloc(bytes, fill).toString('base64')
 
 export interface FixtureOptions {
@@ -193,7 +198,8 @@ export class Fixture {
       await this.administer('POST', '/v1/context', {
         context,
         replicationGroup: 'default',
-        dcbContext: context === DCB_CONTEXT
+        dcbContext: context === DCB_CONTEXT,
+        metaData: context === CLASSIC_CONTEXT ? CONSISTENCY_RULE : {}
       })
     const create = (
       name: Parameters<typeof tokenOf>[0],

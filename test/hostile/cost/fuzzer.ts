@@ -10,7 +10,7 @@ import {
   waitAtMost
 } from './attack.js'
 import { Fixture, type FixtureOptions } from './fixture.js'
-import { grpcTargets } from './grpc-targets.js'
+import { grpcTargets, heldQueryTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
 import { pluginTargets } from './plugin-targets.js'
 import type { Reading } from './probe.js'
@@ -106,7 +106,7 @@ class Fuzzer {
   async run(): Promise<Report> {
     const { fixture } = this
     const { random, shares, only, isCluster } = this.options
-    const all = [...(await httpTargets(fixture)), ...grpcTargets(fixture)]
+    const all = [...(await httpTargets(fixture)), ...grpcTargets(fixture), ...heldQueryTargets(fixture)]
     // An administrator would take the cluster apart.
     const targets = isCluster
       ? [...pluginTargets(fixture), ...all.filter(({ attacker }) => attacker !== 'ADMIN')]
@@ -119,7 +119,9 @@ class Fuzzer {
         attack => random.chance(shares[attack.kind]) && isSelected(attack)
       )
       if (attacks.length === 0 && !isSelected(target.example)) continue
-      const expected = new Set(OUTCOMES_UNDER_LOAD.concat(DUPLICATE_ERRORS[target.name] ?? []))
+      const expected = new Set(
+        OUTCOMES_UNDER_LOAD.concat(DUPLICATE_ERRORS[target.name.replace(' with a rule', '')] ?? [])
+      )
       for (const attack of [target.example, ...attacks]) await this.#escalate(target, attack, expected)
     }
     this.#findings.push(...(await this.#checkReleased()))

@@ -101,6 +101,26 @@ export function grpcTargets(fixture: Fixture): Target[] {
     })
 }
 
+/** Returns targets whose requests wait for an event processor that never catches up. */
+export function heldQueryTargets(fixture: Fixture): Target[] {
+  return Object.entries({
+    Query: '{"messageIdentifier":"1","query":"held"}',
+    Subscription:
+      '{"subscribe":{"subscriptionIdentifier":"1","numberOfPermits":1000000,"queryRequest":{"query":"held"}}}'
+  }).map(([method, json]) => {
+    const name = `query.QueryService/${method}`
+    const rpc = fixture.rpcs.find(({ path }) => path === PACKAGE + name)!
+    return new GrpcTarget(
+      `${name} with a rule`,
+      'DISPATCH_QUERY',
+      CLASSIC_CONTEXT,
+      rpc,
+      fixture.encode(rpc.path, json),
+      fixture
+    )
+  })
+}
+
 class GrpcTarget implements Target {
   readonly example: Attack
   readonly attacks: Attack[]

@@ -20,7 +20,8 @@ const response = {
 
 /**
  * The attacker's own application: an event processor with many segments, and handlers that respond with 1 MiB to the command `place`, the
- * query `find` and the subscription query `watch`. Once they have sent `bytesLeft`, they are stuck.
+ * query `find` and the subscription query `watch`. Once they have sent `bytesLeft`, they are stuck. A consistency rule
+ * makes the query `held` wait for the processor, which never advances.
  */
 export class LargeResponder {
   readonly #streams: Stream[] = []
@@ -106,7 +107,8 @@ export class LargeResponder {
   async #handleQueries(): Promise<void> {
     const stream = await this.#subscribe('query.QueryService/OpenStream', [
       { query: 'find' },
-      { query: 'watch' }
+      { query: 'watch' },
+      { query: 'held' }
     ])
     const send = (request: QueryProviderOutbound['request']) =>
       stream.write(encodeMessage(QueryProviderOutbound, { request, instructionId: '' }))

@@ -62,7 +62,7 @@ export class TestCluster {
     )
     const node = { name, messaging, memory }
     this.#nodes.set(name, node)
-    this.network.serve(name, messaging.peers!.methods)
+    this.network.serve(name, [...messaging.peers!.methods, ...messaging.progressSources.methods])
     messaging.follow(this.#peers(name))
     this.#changed()
     return node

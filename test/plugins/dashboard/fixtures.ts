@@ -9,7 +9,6 @@ export function nodeStats(changes: Partial<NodeStats> = {}): NodeStats {
     handlers: [],
     stores: [],
     led: [],
-    timestamps: [],
     ...changes
   }
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { combineStats, type ProcessorListEntry } from '../../../plugins/dashboard/cluster-stats.js'
+import { combineStats } from '../../../plugins/dashboard/cluster-stats.js'
 import { MessageRates } from '../../../plugins/dashboard/message-rates.js'
 import { RateTracker } from '../../../plugins/dashboard/rate-tracker.js'
 import { COLLECTION_INTERVAL_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
@@ -15,68 +15,15 @@ import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js
 import { stagedCluster } from '../../support/staged-cluster.js'
 import { nodeStats } from './fixtures.js'
 
-function processorAt(...tokens: number[]): ProcessorListEntry {
-  const context = 'default'
-  const client = {
-    clientId: 'c',
-    componentName: 'shop',
-    context,
-    streamId: 's',
-    tags: new Map(),
-    version: ''
-  }
-  const segments = tokens.map((tokenPosition, segmentId) => ({
-    segmentId,
-    tokenPosition,
-    onePartOf: tokens.length,
-    caughtUp: false,
-    replaying: false,
-    errorState: ''
-  }))
-  const instances = [
-    {
-      client,
-      segments,
-      isRunning: true,
-      isInError: false,
-      activeThreads: 1,
-      availableThreads: 0,
-      capacity: 2
-    }
-  ]
-  return {
-    name: 'p',
-    context,
-    tokenStoreIdentifier: '',
-    mode: '',
-    isStreaming: true,
-    isKeptBalanced: false,
-    loadBalancingStrategy: '',
-    silentNodes: [],
-    instances
-  }
-}
-
-t.test(
-  'dashboards share one bounded collection round, and nothing is collected while none is open',
-  async t => {
-    const clock = new ManualClock()
-    const requested: number[] = []
-    const collector = new StatsCollector({
-      clock,
-      processors: async () => Array.from({ length: 300 }, (_, token) => processorAt(token)),
-      stats: async positions => {
-        requested.push(positions.length)
-        return new Map()
-      }
-    })
-    for (let page = 0; page < 10; page++) await collector.latest()
-    clock.advance(100 * COLLECTION_INTERVAL_MS)
-    t.equal(collector.rounds, 1)
-    await collector.latest()
-    t.same(requested, [200, 200])
-  }
-)
+t.test('dashboards share one collection round, and nothing is collected while none is open', async t => {
+  const clock = new ManualClock()
+  const collector = new StatsCollector({ clock, processors: async () => [], stats: async () => new Map() })
+  for (let page = 0; page < 10; page++) await collector.latest()
+  clock.advance(100 * COLLECTION_INTERVAL_MS)
+  t.equal(collector.rounds, 1)
+  await collector.latest()
+  t.equal(collector.rounds, 2)
+})
 
 t.test('a hung processor listing does not delay a round', async t => {
   const clock = new ManualClock()
@@ -87,25 +34,6 @@ t.test('a hung processor listing does not delay a round', async t => {
   }).latest()
   clock.advance(COLLECTION_INTERVAL_MS)
   t.same((await round).processors, [])
-})
-
-t.test('the lag of a processor is that of its slowest segment, or undefined if it is unknown', async t => {
-  const store = { context: 'default', firstToken: 0, lastToken: 100, bytes: 1, eventsPerSecond: 0 }
-  const nodes = new Map([
-    [
-      'leader',
-      nodeStats({ stores: [store], timestamps: [{ context: 'default', token: 41, timestampMs: 2000 }] })
-    ],
-    ['late', nodeStats({ stores: [{ ...store, lastToken: 50 }] })]
-  ])
-  const lagOf = (status: ProcessorListEntry, byNode = nodes) => {
-    const { behindEvents, behindMs } = combineStats(byNode, [status], 9000).processors[0]!
-    return [behindEvents, behindMs]
-  }
-  t.strictSame(lagOf(processorAt(90, 40)), [60, 7000])
-  t.strictSame(lagOf(processorAt(100)), [0, 0])
-  t.strictSame(lagOf(processorAt()), [undefined, undefined])
-  t.strictSame(lagOf(processorAt(40), new Map()), [undefined, undefined])
 })
 
 t.test('a rate follows its counter, and falls to 0 when the counter stops increasing', async t => {
@@ -174,7 +102,7 @@ t.test('the progress of transformations is listed by node name', async t => {
     ['node-2', progress(7)],
     ['node-1', progress(0)]
   ])
-  const combined = combineStats(byNode, [], 0)
+  const combined = combineStats(byNode, [])
   const sources = { administration, wait: undefined, clock: new ManualClock() }
   const { contexts } = buildUserState(sources, combined, { rights: ALL_RIGHTS, wantsDetails: false })
   t.match(contexts.find(({ name }) => name === 'default')?.transformations?.work, [

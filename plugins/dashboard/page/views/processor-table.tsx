@@ -38,8 +38,8 @@ export function ProcessorTable({
         },
         { title: 'State', cell: renderProcessorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : NO_VALUE) },
-        { title: 'Events behind', value: row => row.behindEvents },
-        { title: 'Time behind', value: row => row.behindMs, format: formatDuration }
+        { title: 'Events behind', value: row => row.lag },
+        { title: 'Time behind', value: row => row.lagMs, format: formatDuration }
       ]}
     />
   )
@@ -52,6 +52,7 @@ export function processorLink({ name, context, tokenStoreIdentifier }: Processor
 export function renderProcessorStatus(processor: Processor) {
   const { isInError, isStreaming, canPause, canPlay, warnings, segments } = processor
   if (isInError) return <Status is="broken">Error</Status>
+  if (processor.isStalled) return <Status is="broken">Stalled</Status>
   if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partially paused' : 'Paused'}</Status>
   if (warnings.length > 0) return <Status is="degraded">{formatCount(warnings.length, 'warning')}</Status>
   return <Status is="works">{segments.some(row => row.replaying) ? 'Replaying' : 'Running'}</Status>

@@ -4,8 +4,9 @@ import { DialogButton } from '../components/dialog.js'
 import { Select } from '../components/form.js'
 import { Heading, NotFound, Status, Tile, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatDuration, formatNames, formatNumber } from '../format.js'
-import { encodeQueryString, type RouteParams, route } from '../route.js'
+import { Time } from '../components/time.js'
+import { formatDuration, formatNames, formatNumber, NO_VALUE } from '../format.js'
+import { encodeQueryString, link, type RouteParams, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
 import { ProcessorTable, renderProcessorStatus, SegmentBar } from './processor-table.js'
 
@@ -43,7 +44,7 @@ export function Processors({ state }: { state: State }) {
 }
 
 function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
-  const { name, context, tokenStoreIdentifier, isKeptBalanced, warnings } = processor
+  const { name, context, tokenStoreIdentifier, isKeptBalanced, warnings, advancedAtMs } = processor
   const { canPlay, canPause, canSplit, canMerge } = processor
   const instruction = (path: string) => () => instruct(processor, path)
   const balance = (method: string, path: string, strategy: string) =>
@@ -78,17 +79,16 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
       </Heading>
       <div class="tiles">
         <Tile label="State" value={renderProcessorStatus(processor)} />
-        <Tile label="Events behind" value={formatNumber(processor.behindEvents)} />
-        <Tile label="Time behind" value={formatDuration(processor.behindMs)} />
+        <Tile label="Events behind" value={formatNumber(processor.lag)} />
+        <Tile label="Time behind" value={formatDuration(processor.lagMs)} />
+        <Tile
+          label="Last advanced"
+          value={advancedAtMs === undefined ? NO_VALUE : <Time ms={advancedAtMs} />}
+        />
         {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'Manual'} />}
       </div>
       {processor.isStreaming && <SegmentBar processor={processor} />}
-      {processor.isInError && (
-        <p class="callout broken">
-          <strong>The processor has failed.</strong> Find the cause in the application's log and fix it. Then
-          start the processor if it has stopped.
-        </p>
-      )}
+      {(processor.isInError || processor.isStalled) && <Diagnosis processor={processor} />}
       {warnings.map(warning => (
         <p key={warning.message} class="callout degraded">
           <strong>{warning.message}.</strong> {remedyOf(warning, processor)}
@@ -105,14 +105,18 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
           { title: 'Instance', cell: row => row.clientId },
           {
             title: 'State',
-            cell: row => (
-              <Status is={row.errorState ? 'broken' : 'works'}>
-                {row.errorState || (row.replaying ? 'Replaying' : 'Running')}
-              </Status>
-            )
+            cell: row => {
+              const problem =
+                row.errorState || (processor.isStalled && row.lag === processor.lag && 'Stalled')
+              return (
+                <Status is={problem ? 'broken' : 'works'}>
+                  {problem || (row.replaying ? 'Replaying' : 'Running')}
+                </Status>
+              )
+            }
           },
           { title: 'Token', kind: 'numeric', cell: row => row.tokenPosition },
-          { title: 'Events behind', kind: 'numeric', cell: row => formatNumber(row.behindEvents) },
+          { title: 'Events behind', kind: 'numeric', cell: row => formatNumber(row.lag) },
           maySteer && {
             title: 'Actions',
             kind: 'actions',
@@ -121,6 +125,31 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
         ]}
       />
     </>
+  )
+}
+
+/** Says where a processor is stuck, and why if the application reports it. */
+function Diagnosis({
+  processor: { context, isInError, segments, lag, nextToken }
+}: {
+  processor: Processor
+}) {
+  const culprit = segments.find(row => row.errorState) ?? segments.find(row => row.lag === lag)
+  return (
+    <p class="callout broken">
+      <strong>The processor {isInError ? 'has failed' : 'is stalled'}.</strong>{' '}
+      {nextToken !== undefined && (
+        <>
+          It has not passed <a href={link('events', { context, at: nextToken })}>event {nextToken}</a>; the
+          cause may be a later event of the same batch.{' '}
+        </>
+      )}
+      {culprit &&
+        `Segment ${culprit.segmentId} on ${culprit.clientId} reports ${culprit.errorState || 'no error'}. `}
+      {isInError || culprit === undefined
+        ? "Find the cause in the application's log and fix it. Then start the processor if it has stopped."
+        : 'Take a thread dump of that instance to see what its handler is waiting for.'}
+    </p>
   )
 }
 

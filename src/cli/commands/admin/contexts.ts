@@ -15,7 +15,7 @@ import {
   removeMember
 } from './members.js'
 import { confirmName, YES_OPTION } from './prompts.js'
-import { autoWidthTable, byName, formatMembers, sortedTable } from './table.js'
+import { autoWidthTable, byName, formatAge, formatMembers, sortedTable } from './table.js'
 
 /** The commands that manage contexts and their members. */
 export const contextCommands: readonly AdminCommand[] = [
@@ -177,12 +177,6 @@ function describeBackup({ contexts }: BackupAges, context: string): string {
   if (backup.takenAtMs === undefined)
     return `No backup of ${context} is known. Create one first with "myelin backup create".`
   return `The last backup of ${context} is ${formatAge(backup.ageSeconds)} old (${new Date(backup.takenAtMs).toISOString()}).`
-}
-
-function formatAge(seconds: number): string {
-  if (seconds < 120) return `${seconds} s`
-  if (seconds < 2 * 3600) return `${Math.floor(seconds / 60)} minutes`
-  return seconds < 2 * 86_400 ? `${Math.floor(seconds / 3600)} hours` : `${Math.floor(seconds / 86_400)} days`
 }
 
 /** Shows the failure tolerance if an operator has set it, because the status then no longer warns that more replicas are possible. */

@@ -1,36 +1,47 @@
-import type { ContextStatus, ProcessorJson } from '../../../api/index.js'
-import { escapeLine, shellQuote } from '../../../kernel/index.js'
+import type { ProcessorJson } from '../../../api/index.js'
+import { escapeLine, parseDuration, shellQuote } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import { autoWidthTable, byName } from './table.js'
+import { autoWidthTable, byName, timeColumns } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
 const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
+/** How long the response to a wait may take after its timeout. */
+const RESPONSE_MS_MAX = 5000
 
 export const processors: AdminCommand = {
   name: 'processors',
-  summary: 'list event processors and their lag, or start, pause, split, merge or move one',
+  summary: 'list event processors and their lag, or wait for, start, pause, split, merge or move one',
   description:
-    'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
+    'The lag is the number of events from the first one that the slowest segment has yet to handle. "processors wait NAME" returns once the processor has handled all events that are stored now, and fails at the timeout. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
   operands: {
     usage: '[action-and-name...]',
-    description: `one of ${[...LISTS, ...CHANGES].join(', ')}, followed by the name of a processor (default: list)`
+    description: `one of ${[...LISTS, 'wait', ...CHANGES].join(', ')}, followed by the name of a processor (default: list)`
   },
   options: [
     { flags: '-c, --context <name>', description: 'select only processors in this context' },
     { flags: '--token-store <id>', description: 'select only processors that use this token store' },
     { flags: '--segment <number>', description: 'the segment to move' },
-    { flags: '--to <client>', description: 'the client to move the segment to' }
+    { flags: '--to <client>', description: 'the client to move the segment to' },
+    { flags: '--stream', description: 'wait for the persistent stream NAME instead of a processor' },
+    { flags: '--position <number>', description: 'wait only for the events before this position' },
+    {
+      flags: '--events <names>',
+      description:
+        'the events that the awaited Axon Framework 5 processor handles (default: those of its rule)'
+    },
+    { flags: '--timeout <duration>', description: 'how long to wait, at most 1h (default: 30s)' }
   ],
   example: 'processors move orders --segment 1 --to 2@shop',
   run: async (args, client) => {
     const [action = 'list', name, ...rest] = args.operands
     const isChange = CHANGES.includes(action)
-    if (rest.length > 0 || (isChange ? name === undefined : !LISTS.includes(action)))
+    if (rest.length > 0 || (isChange || action === 'wait' ? name === undefined : !LISTS.includes(action)))
       throw new Error(
-        `expected "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
+        `expected "processors ${LISTS.join('|')} [NAME]" or "processors wait|${CHANGES.join('|')} NAME"`
       )
+    if (action === 'wait') return wait(name!, args, client)
     const found = (await client.get<ProcessorJson[]>('/v1/processors'))
       .filter(
         processor =>
@@ -44,7 +55,7 @@ export const processors: AdminCommand = {
         `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
       )
     if (isChange) return change(requireSingle(found), args, client)
-    const listed = await withProcessorLag(found, client)
+    const listed = found.map(withLag)
     if (client.isJson) return `${JSON.stringify(listed)}\n`
     return action === 'segments' ? segmentTable(listed) : processorTable(listed)
   }
@@ -87,24 +98,23 @@ async function change(
   return `${client.isJson ? JSON.stringify({ success: true, message }) : escapeLine(message)}\n`
 }
 
-/** Adds `lag` to each processor and segment: the number of events after its position, or null if unknown. */
-async function withProcessorLag(
-  processors: readonly ProcessorJson[],
-  client: AdminClient
-): Promise<LaggingProcessor[]> {
-  const contexts = [...new Set(processors.map(({ context }) => context))]
-  const lastTokens = await Promise.all(
-    contexts.map(async context => {
-      const status = await client.get<ContextStatus>(`/v1/public/status?${new URLSearchParams({ context })}`)
-      return status.eventRate === null ? undefined : status.nrOfEvents
-    })
-  )
-  return processors.map(processor => withLag(processor, lastTokens[contexts.indexOf(processor.context)]))
+async function wait(name: string, args: ParsedArguments, client: AdminClient): Promise<string> {
+  const timeoutMs = parseDuration(args.text('timeout') ?? '30s', 's')
+  if (timeoutMs === undefined) throw new Error('--timeout must be a duration, such as 30s or 5m')
+  const query = new URLSearchParams({
+    kind: args.has('stream') ? 'stream' : 'processor',
+    timeoutMs: String(timeoutMs)
+  })
+  for (const option of ['context', 'position', 'events'])
+    if (args.isGiven(option)) query.set(option, args.required(option))
+  const path = `/v1/processors/${encodeURIComponent(name)}/wait?${query}`
+  const result = await client.get<{ position: number }>(path, timeoutMs + RESPONSE_MS_MAX)
+  return `${client.isJson ? JSON.stringify(result) : `${name} has reached position ${result.position}`}\n`
 }
 
 function processorTable(processors: readonly LaggingProcessor[]): string {
   return autoWidthTable([
-    ['Processor', 'Context', 'Application', 'State', 'Segments', 'Lag', 'Warnings'],
+    ['Processor', 'Context', 'Application', 'State', 'Segments', 'Lag', 'Behind', 'Advanced', 'Warnings'],
     ...processors.map(processor => [
       processor.name,
       processor.context,
@@ -112,6 +122,7 @@ function processorTable(processors: readonly LaggingProcessor[]): string {
       stateOf(processor),
       processor.trackers.length,
       processor.lag ?? '-',
+      ...timeColumns(processor),
       processor.warnings.map(({ message }) => message).join('; ')
     ])
   ])
@@ -135,18 +146,16 @@ function segmentTable(processors: readonly LaggingProcessor[]): string {
   ])
 }
 
-function withLag(processor: ProcessorJson, lastToken: number | undefined) {
-  const trackers = (processor.trackers ?? []).map(segment => ({
-    ...segment,
-    lag: lastToken === undefined ? null : Math.max(0, lastToken - segment.tokenPosition)
-  }))
-  const lags = trackers.flatMap(({ lag }) => lag ?? [])
-  return { ...processor, trackers, lag: lags.length === 0 ? null : Math.max(...lags) }
+/** In the JSON output, an unknown lag is null. */
+function withLag(processor: ProcessorJson) {
+  const trackers = (processor.trackers ?? []).map(segment => ({ ...segment, lag: segment.lag ?? null }))
+  return { ...processor, trackers, lag: processor.lag ?? null }
 }
 
-function stateOf({ mode, canPause, canPlay, trackers }: LaggingProcessor): string {
+function stateOf({ mode, canPause, canPlay, trackers, isStalled }: LaggingProcessor): string {
   if (canPause === undefined) return mode.toLowerCase()
   if (trackers.some(({ errorState }) => errorState !== '')) return 'error'
+  if (isStalled) return 'stalled'
   if (!canPause) return 'paused'
   return canPlay ? 'partially paused' : 'running'
 }

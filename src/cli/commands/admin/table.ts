@@ -1,4 +1,4 @@
-import type { MembershipJson } from '../../../api/index.js'
+import type { MembershipJson, Progress } from '../../../api/index.js'
 
 /** Formats rows as a table. A positive width left-aligns a column, a negative width right-aligns it, and 0 adds no padding. */
 export function fixedWidthTable(widths: readonly number[], rows: readonly (readonly unknown[])[]): string {
@@ -48,4 +48,19 @@ function formatPin(pin: MembershipJson['pinnedLeader']): string {
 /** Returns a comparator that sorts entries by the given name. */
 export function byName<Entry>(name: (entry: Entry) => string): (one: Entry, other: Entry) => number {
   return (one, other) => (name(one) < name(other) ? -1 : 1)
+}
+
+export function formatAge(seconds: number): string {
+  if (seconds < 120) return `${seconds} s`
+  if (seconds < 2 * 3600) return `${Math.floor(seconds / 60)} minutes`
+  return seconds < 2 * 86_400 ? `${Math.floor(seconds / 3600)} hours` : `${Math.floor(seconds / 86_400)} days`
+}
+
+/** Returns the cells of a consumer's columns Behind and Advanced. */
+export function timeColumns({ lagMs, advancedAtMs }: Pick<Progress, 'lagMs' | 'advancedAtMs'>): string[] {
+  const age = (ms: number) => formatAge(Math.max(0, Math.round(ms / 1000)))
+  return [
+    lagMs === undefined ? '-' : age(lagMs),
+    advancedAtMs === undefined ? '-' : `${age(Date.now() - advancedAtMs)} ago`
+  ]
 }

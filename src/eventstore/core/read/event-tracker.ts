@@ -19,6 +19,8 @@ type Cursor = Pick<EventCursor, 'nextEncoded' | 'close'>
 export interface EventTrackerSink {
   /** Id of the reading client, shown to operators. */
   readonly clientId?: string | undefined
+  /** The identity of the reading application, or undefined without access control. */
+  readonly caller?: string | undefined
   /** The event processor and application that are reading, if the client reports them. Shown to operators. */
   readonly purpose?: string | undefined
   /** Sends EventWithToken messages. Returns false if the tracker must wait for `resume` before sending more. */
@@ -101,6 +103,10 @@ export class EventTracker {
     return this.sink.clientId ?? ''
   }
 
+  get caller(): string | undefined {
+    return this.sink.caller
+  }
+
   /** A description of the client, truncated and safe to print. */
   get reader(): string {
     const text = `${this.sink.purpose || 'an application'} (${this.clientId})`
@@ -131,6 +137,15 @@ export class EventTracker {
     this.#blacklist.add(key)
     this.#blacklistCharacters = characters
     return true
+  }
+
+  /** Sends the last event after all if the blacklist has skipped it, so that the client's token catches up with the stream. */
+  sendLastSkipped(): void {
+    if (this.#skipped === 0 || this.#skipped === Number.POSITIVE_INFINITY) return
+    this.#skipped = Number.POSITIVE_INFINITY
+    this.#nextToken--
+    this.reread()
+    this.#schedule()
   }
 
   /** Resumes sending after backpressure from the transport. */

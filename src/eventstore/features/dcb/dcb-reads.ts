@@ -5,6 +5,7 @@ import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type Criteria, type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
+import { encodeTerm } from '../../core/tags/terms.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './index/match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -20,9 +21,15 @@ interface Idle {
   readonly until: Promise<void>
 }
 
+interface OpenStream {
+  readonly criteria: Criteria
+  /** The position after the last event that was sent. */
+  position: number
+}
+
 /** Implements the read RPCs of the DcbEventStore service. DCB positions are tokens. */
 export class DcbReads {
-  readonly #streams = new Set<AbortController>()
+  readonly #streams = new Map<AbortController, OpenStream>()
 
   constructor(
     private readonly store: ApiServices,
@@ -30,12 +37,39 @@ export class DcbReads {
     private readonly options: DcbOptions
   ) {
     store.streamsEnded.addEventListener('abort', () => {
-      for (const stream of this.#streams) stream.abort(this.#closedError())
+      for (const stream of this.#streams.keys()) stream.abort(this.#closedError())
     })
   }
 
   get openStreams(): number {
     return this.#streams.size
+  }
+
+  get streams(): Iterable<Readonly<OpenStream>> {
+    return this.#streams.values()
+  }
+
+  /** Returns whether an open stream selects events by exactly these names. */
+  hasStreamOf(events: readonly string[]): boolean {
+    const wanted = new Set(events.map(nameTerm))
+    return [...this.streams].some(
+      ({ criteria }) =>
+        criteria.every(({ names }) => names.length > 0 && names.every(name => wanted.has(name))) &&
+        new Set(criteria.flatMap(({ names }) => names)).size === wanted.size
+    )
+  }
+
+  /** Returns the first token with `from` ≤ token < `to` whose event has one of these names. */
+  firstNamed(
+    events: readonly string[],
+    from: number,
+    to: number,
+    caller: Cancellable
+  ): Promise<number | undefined> {
+    const criteria = [{ tags: [], names: events.map(nameTerm) }]
+    return this.state.read(state =>
+      state.search(criteria, this.store.createTimeSlicer(caller)).first(from, to)
+    )
   }
 
   /** Decodes the start position and criteria of a read request. Throws if the criteria have too many terms. */
@@ -112,7 +146,8 @@ export class DcbReads {
       caller.cancelled = true
       wake()
     })
-    this.#streams.add(controller)
+    const open = { criteria, position: from }
+    this.#streams.set(controller, open)
     const removeReader = store.addReader({ reader }, from)
     try {
       // Catch up, so that the stream sees every acknowledged tag change. Without a leader, the stream still delivers the local events.
@@ -120,7 +155,7 @@ export class DcbReads {
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1
         if (next < head) {
-          yield* this.#select({ from: next, criteria }, format, { head, caller, deleted: 'skip' })
+          yield* this.#select({ from: next, criteria }, format, { head, caller, deleted: 'skip', open })
           next = head
           continue
         }
@@ -141,7 +176,12 @@ export class DcbReads {
   #select(
     { from, criteria }: EventQuery,
     format: BatchFormat,
-    { head, caller, deleted }: { head: number; caller: Cancellable; deleted: 'fail' | 'skip' }
+    {
+      head,
+      caller,
+      deleted,
+      open
+    }: { head: number; caller: Cancellable; deleted: 'fail' | 'skip'; open?: OpenStream }
   ): AsyncGenerator<EventBatch> {
     const slicer = this.store.createTimeSlicer(caller)
     let next = from
@@ -152,7 +192,9 @@ export class DcbReads {
           throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)
       })
     return this.state.readChunks(read, batch => {
-      if (batch.count > 0) next = batch.nextToken
+      if (batch.count === 0) return
+      next = batch.nextToken
+      if (open !== undefined) open.position = next
     })
   }
 
@@ -164,3 +206,5 @@ export class DcbReads {
     )
   }
 }
+
+const nameTerm = (name: string) => encodeTerm(Buffer.from(name))

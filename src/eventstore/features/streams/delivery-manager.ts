@@ -112,6 +112,17 @@ export class DeliveryManager implements StreamDeliveryDeps {
     }
   }
 
+  /** Returns for each selected stream the position after the events that all its segments have handled, and the ids of its clients. */
+  positions(isSelected: (id: string) => boolean): { id: string; position: number; clientIds: string[] }[] {
+    return [...this.state.current.records.values()]
+      .filter(({ id }) => isSelected(id))
+      .map(record => ({
+        id: record.id,
+        position: Math.min(...this.positionsOf(record)) + 1,
+        clientIds: this.get(record.id)?.clientIds ?? []
+      }))
+  }
+
   forget(id: string): void {
     this.#byId.delete(id)
   }

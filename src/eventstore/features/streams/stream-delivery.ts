@@ -55,6 +55,10 @@ export class StreamDelivery {
     return this.#consumers.size
   }
 
+  get clientIds(): string[] {
+    return [...this.#consumers].map(({ clientId }) => clientId)
+  }
+
   get storedErrors(): StreamRecord['errors'] {
     return this.deps.state.current.records.get(this.id)?.errors ?? {}
   }

@@ -1,0 +1,65 @@
+import type { Cluster, ContextRouter } from '../../src/cluster/index.js'
+import { type ContextStore, dcbFeature, type EventStore, streamFeature } from '../../src/eventstore/index.js'
+import {
+  type EventLogs,
+  type LogRequest,
+  type LogResponse,
+  matchesName,
+  readerKey
+} from '../../src/messaging/index.js'
+
+/** The caller has given up by then, and its next request must not find the search still running. */
+const SEARCH_MS_MAX = 2000
+
+/** Gives messaging what it needs from the event store to tell the progress of consumers. */
+export function createEventLogs(cluster: Cluster, router: ContextRouter, eventStore: EventStore): EventLogs {
+  const storesOf = (context?: string) => eventStore.stores().filter(({ name }) => name === (context ?? name))
+  return {
+    nodeFor: (context, route) => router.nodeFor(context, route),
+    isDcb: context => cluster.admin.metadata.find(context)?.dcb === true,
+    pollStreams: context => storesOf(context).flatMap(store => [...pollStreams(store)]),
+    hasStreamOf: (context, events) =>
+      storesOf(context).some(store => store.feature(dcbFeature).reads.hasStreamOf(events)),
+    read: request => readLog(eventStore.get(request.context), request)
+  }
+}
+
+function* pollStreams(store: ContextStore) {
+  const context = store.name
+  for (const tracker of store.trackers) {
+    yield { context, reader: readerKey(tracker), position: tracker.nextToken }
+    tracker.sendLastSkipped()
+  }
+  for (const { position } of store.feature(dcbFeature).reads.streams) yield { context, position }
+}
+
+async function readLog(
+  store: ContextStore,
+  { isLinearizable, lookups, streams: pattern }: LogRequest
+): Promise<LogResponse> {
+  const head = (isLinearizable ? await store.currentLastToken() : store.lastToken()) + 1
+  const streams =
+    pattern === undefined
+      ? []
+      : store.feature(streamFeature).deliveries.positions(id => matchesName(pattern, id))
+  const caller = { cancelled: false }
+  const timer = store.options.clock.after(SEARCH_MS_MAX, () => {
+    caller.cancelled = true
+  })
+  try {
+    const positions = []
+    for (const { position: reported, events } of lookups) {
+      let position = Math.min(head, Math.max(reported, store.firstToken()))
+      if (events.length > 0)
+        position = (await store.feature(dcbFeature).reads.firstNamed(events, position, head, caller)) ?? head
+      positions.push(position)
+    }
+    const timestamps = isLinearizable
+      ? undefined
+      : await store.timestamps.read(positions.filter(position => position < head))
+    const found = positions.map(position => ({ position, timestampMs: timestamps?.get(position) }))
+    return { head, found, streams }
+  } finally {
+    timer.cancel()
+  }
+}

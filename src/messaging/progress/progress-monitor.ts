@@ -1,0 +1,237 @@
+import type { ProcessorProgress } from '../../api/index.js'
+import { batched, groupBy, Mutex, SingleFlight, type Timer, withTimeout } from '../../kernel/index.js'
+import type { MessagingComponents } from '../components.js'
+import type { EventProcessors } from '../processor/event-processors.js'
+import {
+  type ProcessorIdentity,
+  type ProcessorStatus,
+  processorKey,
+  type SegmentStatus
+} from '../processor/processor-status.js'
+import { type ConsistencyRule, matchesName } from '../rules.js'
+import { type OpenStream, readerKey } from './event-logs.js'
+import { mayHaveHandledOnlyEvent, processorPosition, segmentPosition } from './processor-position.js'
+import type { ProgressSources } from './progress-sources.js'
+import type { ProgressWaits } from './progress-waits.js'
+
+export interface ProgressMonitorDeps extends MessagingComponents {
+  readonly processors: EventProcessors
+  readonly sources: ProgressSources
+  readonly waits: ProgressWaits
+}
+
+/** The latest measurement of a streaming event processor. */
+export interface ProcessorSample extends ProcessorIdentity {
+  readonly progress: ProcessorProgress
+  readonly head: number
+  readonly isFiltered: boolean
+  /** The position of the slowest segment, or its last known one while segments are unclaimed. */
+  readonly position: number | undefined
+  /** The monotonic time since which it has had work at that position. */
+  readonly waitingSinceMs: number | undefined
+  readonly takenAtMs: number
+}
+
+/** A consistency rule that does not fit any consumer. */
+interface Mismatch {
+  readonly context: string
+  readonly rule: ConsistencyRule
+  readonly reason: string
+  readonly sinceMs: number
+}
+
+type Gathered = Awaited<ReturnType<EventProcessors['gather']>>
+
+const INTERVAL_MS = 5000
+const MEASURE_WAIT_MS = 500
+/** How long a stall or a mismatch must last to be reported. Deployments and rebalancing cause shorter ones. */
+const GRACE_MS = 60_000
+/** A processor that disappears keeps its sample for this long, because reconnecting does not cure a stall. */
+const SAMPLE_AGE_MS_MAX = 15_000
+/** Beyond this many samples, those are dropped at once, so that clients cannot pile them up by changing names. */
+const SAMPLES_MAX = 10_000
+
+/** Measures the progress of all event processors in the cluster. Every node does so, so that a failover does not restart the clock of a stall. */
+export class ProgressMonitor {
+  readonly #samples = new Map<string, ProcessorSample>()
+  #mismatches = new Map<string, Mismatch>()
+  #timer: Timer | undefined
+  #latest: Gathered | undefined
+  readonly #measureLatest = batched(new Mutex(), () => this.#measureAll(this.#latest!))
+
+  constructor(private readonly deps: ProgressMonitorDeps) {}
+
+  start(): void {
+    const [measuring, checking] = [new SingleFlight<unknown>(), new SingleFlight()]
+    this.#timer = this.deps.clock.every(INTERVAL_MS, () => {
+      void measuring.run(() => this.measure())
+      void checking.run(() => this.#checkRules())
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  sampleOf(processor: ProcessorIdentity): ProcessorSample | undefined {
+    return this.#samples.get(processorKey(processor))
+  }
+
+  stalled(): ProcessorSample[] {
+    return [...this.#samples.values()].filter(({ progress }) => progress.isStalled)
+  }
+
+  mismatches(): Mismatch[] {
+    return [...this.#mismatches.values()].filter(({ sinceMs }) => this.#hasLasted(sinceMs))
+  }
+
+  /** Like `EventProcessors.gather`, and also renews the samples. If that takes long, it returns while they are still the previous ones. */
+  async measure(): Promise<Gathered> {
+    const gathered = await this.deps.processors.gather()
+    this.#latest = gathered
+    await withTimeout({ clock: this.deps.clock, timeoutMs: MEASURE_WAIT_MS }, () =>
+      this.#measureLatest(undefined)
+    )
+    return gathered
+  }
+
+  async #measureAll({ statuses, silent }: Gathered): Promise<void> {
+    const { sources, scheduler } = this.deps
+    await scheduler.call(() => this.#expire(statuses))
+    const byContext = groupBy(
+      statuses.filter(({ isStreaming }) => isStreaming),
+      ({ context }) => context
+    )
+    if (byContext.size === 0) return
+    const open = await sources.streams()
+    const streams = groupBy(open.rows, ({ reader, context, position }) => reader ?? `${context}@${position}`)
+    const isPartial = [...silent, ...open.silent].some(node => this.deps.served.otherNodes.includes(node))
+    // A context that cannot be read has findings of its own.
+    await Promise.allSettled(
+      [...byContext].map(([context, some]) =>
+        scheduler.call(() => this.#measureContext(context, some, streams, isPartial), context)
+      )
+    )
+  }
+
+  /** `streams` has the classic streams by reader, and the DCB streams by context and position. It `isPartial` if a node did not respond. */
+  async #measureContext(
+    context: string,
+    statuses: readonly ProcessorStatus[],
+    streams: ReadonlyMap<string, OpenStream[]>,
+    isPartial: boolean
+  ): Promise<void> {
+    const { sources, clock, scheduler } = this.deps
+    const readings = statuses.map(status => this.#read(status, streams))
+    const lookups = readings.map(({ position = 0, events }) => ({ position, events }))
+    const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
+    await scheduler.forEach(context, statuses.entries(), ([i, status]) => {
+      const { position, isComplete, isFiltered, isIdle, events } = readings[i]!
+      const { name, tokenStoreIdentifier, instances } = status
+      const previous = this.sampleOf(status)
+      const next = isIdle ? { position: head, timestampMs: undefined } : found[i]!
+      const lag = head - next.position
+      const isPaused = !instances.some(({ isRunning, isInError }) => isRunning || isInError)
+      const needsAllNodes = !isComplete || (isFiltered && !isIdle && events.length === 0)
+      const isUncertain = (isPartial && needsAllNodes) || mayHaveHandledOnlyEvent(readings[i]!, head)
+      const hasMoved = previous?.position !== undefined && position !== previous.position
+      const takenAtMs = clock.monotonicMs()
+      const sinceMs = hasMoved ? takenAtMs : (previous?.waitingSinceMs ?? takenAtMs)
+      const waitingSinceMs = lag > 0 && !isPaused && !isUncertain ? sinceMs : undefined
+      const ageMs = next.timestampMs === undefined ? undefined : Math.max(0, clock.now() - next.timestampMs)
+      const progress = {
+        ...(position !== undefined &&
+          !isUncertain && {
+            lag,
+            lagMs: lag === 0 ? 0 : ageMs,
+            nextToken: lag === 0 ? undefined : next.position
+          }),
+        advancedAtMs: hasMoved ? clock.now() : previous?.progress.advancedAtMs,
+        isStalled: waitingSinceMs !== undefined && this.#hasLasted(waitingSinceMs)
+      }
+      this.#samples.set(processorKey(status), {
+        context,
+        name,
+        tokenStoreIdentifier,
+        progress,
+        head,
+        isFiltered,
+        position,
+        waitingSinceMs,
+        takenAtMs
+      })
+    })
+  }
+
+  #read(status: ProcessorStatus, streams: ReadonlyMap<string, OpenStream[]>) {
+    const { context, name, instances } = status
+    const classicReaders = {
+      has: (key: string) => streams.get(key)?.some(stream => stream.context === context) === true
+    }
+    const {
+      isComplete,
+      isFiltered,
+      position: claimed
+    } = processorPosition(status, this.deps.sources.isDcb(context), classicReaders)
+    // A pooled processor releases a failing segment between attempts. The others go on, which must not look like progress.
+    const position = isComplete ? claimed : (this.sampleOf(status)?.position ?? claimed)
+    const rule = this.deps.served
+      .rules(context)
+      .consistency.find(
+        rule =>
+          rule.events.length > 0 &&
+          matchesName(rule.consumer.name, name) &&
+          !this.#mismatches.has(`${context}/${rule.name}`)
+      )
+    const events = isFiltered ? (rule?.events ?? []) : []
+    // Without its event names, a DCB reader is idle if a stream has sent nothing beyond its position. That stream could be another
+    // processor's, so this can miss a stall, and is not good enough for queries.
+    const isAtEndOfStream = isFiltered && events.length === 0 && streams.has(`${context}@${position}`)
+    // An application may report here a processor that reads another context.
+    const isIdleElsewhere = instances.some(({ client }) =>
+      streams
+        .get(readerKey(client))
+        ?.some(stream => stream.context !== context && stream.position === position)
+    )
+    return {
+      position,
+      isComplete,
+      isFiltered,
+      events,
+      isIdle: isComplete && (isAtEndOfStream || isIdleElsewhere)
+    }
+  }
+
+  #expire(statuses: readonly ProcessorStatus[]): void {
+    const cutoffMs = this.deps.clock.monotonicMs() - SAMPLE_AGE_MS_MAX
+    const current = this.#samples.size > SAMPLES_MAX ? new Set(statuses.map(processorKey)) : undefined
+    for (const [key, { takenAtMs }] of this.#samples)
+      if (takenAtMs < cutoffMs || current?.has(key) === false) this.#samples.delete(key)
+  }
+
+  async #checkRules(): Promise<void> {
+    const { served, waits, clock } = this.deps
+    const mismatches = new Map<string, Mismatch>()
+    await Promise.allSettled(
+      [...served.peers.keys()].map(async context => {
+        for (const rule of served.rules(context).consistency) {
+          const { mismatch: reason } = await waits.view(context, rule)
+          const key = `${context}/${rule.name}`
+          const sinceMs = this.#mismatches.get(key)?.sinceMs ?? clock.monotonicMs()
+          if (reason !== undefined) mismatches.set(key, { context, rule, reason, sinceMs })
+        }
+      })
+    )
+    this.#mismatches = mismatches
+  }
+
+  #hasLasted(sinceMs: number): boolean {
+    return this.deps.clock.monotonicMs() - sinceMs >= GRACE_MS
+  }
+}
+
+/** Returns how many events one segment of a processor is behind, if that is known. */
+export function segmentLag(sample: ProcessorSample | undefined, segment: SegmentStatus): number | undefined {
+  if (sample?.progress.lag === undefined) return undefined
+  return Math.max(0, Math.min(sample.progress.lag, sample.head - segmentPosition(segment, sample.isFiltered)))
+}

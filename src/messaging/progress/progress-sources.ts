@@ -1,0 +1,147 @@
+import { TIMED_OUT, withTimeout } from '../../kernel/index.js'
+import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
+import type { UnaryMethod } from '../../wire/grpc/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { ClusterActivity, ClusterWideRows } from '../activity/cluster-activity.js'
+import type { ConnectedClient } from '../clients/client-registry.js'
+import type { MessagingComponents } from '../components.js'
+import { fromReportJson, type ReportJson, toReportJson } from '../peers/peer-messaging.js'
+import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
+import { processorStatuses } from '../processor/processor-status.js'
+import { matchesName } from '../rules.js'
+import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-logs.js'
+
+export interface ProgressSourcesDeps extends MessagingComponents {
+  readonly node: string
+  readonly processors: ProcessorReports
+  readonly activity: ClusterActivity
+  readonly rpc: RpcClient | undefined
+}
+
+interface PollRequest {
+  readonly context: string
+  /** A pattern of processor names. */
+  readonly name: string
+  readonly events: readonly string[]
+}
+
+interface PollResponse {
+  /** The reports of the `silentClients` have no segments. */
+  readonly reports: readonly ReportJson[]
+  readonly silentClients: readonly string[]
+  readonly classicReaders: readonly string[]
+  readonly hasStreamOfEvents: boolean
+}
+
+const POLL = defineRpc<PollRequest, PollResponse>('/myelin.Progress/Poll')
+const STREAMS = defineRpc<object, readonly OpenStream[]>('/myelin.Progress/Streams')
+const LOG = defineRpc<LogRequest, LogResponse>('/myelin.Progress/Log')
+/** How long a poll waits for a client. It must be below the timeout of `POLL`. */
+const REPORT_TIMEOUT_MS = 1000
+
+/** Fetches what progress is computed from, from whichever nodes have it: the clients' reports, their open streams, and the stored events. */
+export class ProgressSources {
+  /** Set when the node starts. */
+  logs: EventLogs | undefined
+  /** The clients that owe a report for too long. They are not asked again meanwhile, so that one hung client does not delay every poll. */
+  readonly #overdue = new Set<ConnectedClient>()
+
+  constructor(private readonly deps: ProgressSourcesDeps) {}
+
+  get methods(): UnaryMethod[] {
+    return [
+      rpcHandler(POLL, request => this.#pollLocal(request)),
+      rpcHandler(STREAMS, () => this.#localStreams()),
+      rpcHandler(LOG, request => this.#readLocal(request))
+    ]
+  }
+
+  isDcb(context: string): boolean {
+    return this.#logs.isDcb(context)
+  }
+
+  /** Asks the clients of all nodes for new reports. An earlier one proves nothing, because its processor may have been reset since. */
+  async poll(request: PollRequest) {
+    const { served, rpc, node } = this.deps
+    const others = (served.nodesOf(request.context) ?? []).flatMap(({ name }) => (name === node ? [] : name))
+    const [own, remote] = await Promise.all([this.#pollLocal(request), rpc?.broadcast(others, POLL, request)])
+    const responses = [...(remote?.responses ?? []), [node, own] as const]
+    const reports = responses.flatMap(([from, { reports }]) =>
+      reports.map(json => fromReportJson(json, from))
+    )
+    return {
+      statuses: processorStatuses(reports, []).filter(({ isStreaming }) => isStreaming),
+      silentNodes: remote?.failed ?? [],
+      silentClients: responses.flatMap(([, response]) => response.silentClients),
+      classicReaders: new Set(responses.flatMap(([, response]) => response.classicReaders)),
+      hasStreamOfEvents: responses.some(([, response]) => response.hasStreamOfEvents)
+    }
+  }
+
+  /** Lists the open event streams of all contexts. */
+  async streams(): Promise<ClusterWideRows<OpenStream>> {
+    return this.deps.activity.gather({ method: STREAMS, request: {}, own: await this.#localStreams() })
+  }
+
+  async read(request: LogRequest): Promise<LogResponse> {
+    const node = this.#logs.nodeFor(request.context, request.isLinearizable ? 'leader' : 'store')
+    if (node === undefined) throw new ServerError('AXONIQ-2100', `Context ${request.context} has no leader`)
+    return node === this.deps.node ? this.#readLocal(request) : this.deps.rpc!.call(node, LOG, request)
+  }
+
+  get #logs(): EventLogs {
+    if (this.logs === undefined) throw new ServerError('AXONIQ-1400', `${this.deps.node} is still starting`)
+    return this.logs
+  }
+
+  #readLocal(request: LogRequest): Promise<LogResponse> {
+    return this.deps.scheduler.call(() => this.#logs.read(request), request.context)
+  }
+
+  #localStreams(): Promise<OpenStream[]> {
+    return this.deps.scheduler.call(() => this.logs?.pollStreams() ?? [])
+  }
+
+  #pollLocal({ context, name, events }: PollRequest): Promise<PollResponse> {
+    const { processors, scheduler } = this.deps
+    // A restricted client could release the queries of others by reporting any position.
+    const matching = () =>
+      [...processors.all(context)].filter(
+        ({ info, isRestricted }) => !isRestricted && matchesName(name, info.processorName)
+      )
+    return scheduler.call(async () => {
+      const classicReaders = [
+        ...new Set(this.#logs.pollStreams(context).flatMap(({ reader }) => reader ?? []))
+      ]
+      const silent = new Set<ConnectedClient>()
+      const requests: Promise<unknown>[] = []
+      await scheduler.forEach(context, matching(), report => {
+        requests.push(this.#refresh(report).then(isFresh => isFresh || silent.add(report.client)))
+      })
+      await Promise.all(requests)
+      return {
+        reports: matching().map(({ client, info }) =>
+          toReportJson({ client, info: silent.has(client) ? { ...info, segmentStatus: [] } : info })
+        ),
+        silentClients: [...silent].map(({ clientId }) => clientId),
+        classicReaders,
+        hasStreamOfEvents: events.length > 0 && this.#logs.hasStreamOf(context, events)
+      }
+    }, context)
+  }
+
+  /** Returns whether the client has renewed its report in time. It sends the report before the result of the instruction. */
+  async #refresh({ client, info }: ProcessorReport): Promise<boolean> {
+    const { platform, clock } = this.deps
+    if (this.#overdue.has(client)) return false
+    const request = platform.requestReport(client, info.processorName).then(
+      () => true,
+      () => false
+    )
+    const isFresh = await withTimeout({ clock, timeoutMs: REPORT_TIMEOUT_MS }, () => request)
+    if (isFresh !== TIMED_OUT) return isFresh
+    this.#overdue.add(client)
+    void request.then(() => this.#overdue.delete(client))
+    return false
+  }
+}

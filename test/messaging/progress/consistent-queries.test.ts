@@ -1,0 +1,185 @@
+import t from 'tap'
+import { unlimitedReservation } from '../../../src/kernel/index.js'
+import { readerKey } from '../../../src/messaging/index.js'
+import { smallAdmission, testOwner } from '../../support/admission.js'
+import { Caller, queryRequest, Subscriber } from '../query/fixtures.js'
+import { at, ProgressCluster } from './fixtures.js'
+
+const position = (value: string) =>
+  ({ metaData: { 'myelin-position': { data: { $case: 'textValue', value } } } }) as const
+
+function setUp(info = at(9, 5), rule: Record<string, string> = {}) {
+  const cluster = new ProgressCluster(rule)
+  return { cluster, processor: cluster.processor('one', info), handler: cluster.handler('one') }
+}
+
+t.test('every kind of query waits for all segments, but not for later events', async t => {
+  const { cluster, processor, handler } = setUp()
+  cluster.query({ id: 'plain' })
+  cluster.query({ id: 'streaming', streaming: true })
+  const subscriber = new Subscriber(cluster.get('a').queries)
+  subscriber.subscribe('s', { numberOfPermits: 9 })
+  subscriber.requestInitialResult('s')
+  await cluster.pass()
+  processor.info = at(9, 8)
+  await cluster.pass()
+  t.same(handler.calls, ['subscribe s'])
+  cluster.events.push('Wanted')
+  processor.info = at(9, 9)
+  await cluster.pass()
+  t.same(handler.calls.sort(), ['getInitialResult s', 'query plain', 'query streaming', 'subscribe s'])
+  subscriber.requestInitialResult('s')
+  t.match(await cluster.failure(), /5000 ms: event processor p is 1 event behind/)
+  t.same(subscriber.results, ['initial AXONIQ-5006'])
+})
+
+t.test('a report from before the query does not release it', async t => {
+  const { cluster, processor, handler } = setUp(at(9))
+  processor.info = at(2)
+  t.match(await cluster.failure(), /7 events behind/, 'after a reset')
+  processor.info = at(9)
+  await cluster.pass(5000)
+  processor.isHung = true
+  t.match(await cluster.failure(), /one does not report/)
+  t.same(handler.calls, [])
+})
+
+t.test('a query never shares a poll that has read the head already', async t => {
+  for (let steps = 0; steps < 20; steps++) {
+    const { cluster, handler } = setUp(at(9))
+    cluster.query()
+    for (let i = 0; i < steps; i++) await new Promise(setImmediate).then(() => cluster.network.step())
+    cluster.events.push('Wanted')
+    cluster.query({ id: 'late' })
+    await cluster.pass()
+    t.notOk(handler.calls.includes('query late'))
+  }
+})
+
+t.test('positions that prove nothing release nothing', async t => {
+  const halfAndItsQuarters = [
+    ...at(9, undefined).segmentStatus,
+    ...at(9, undefined, 9, undefined).segmentStatus
+  ]
+  const cases = [
+    [at(9, undefined), /unclaimed/],
+    [{ segmentStatus: halfAndItsQuarters }, /unclaimed/],
+    [{ ...at(), running: false }, /paused/],
+    [at(50), /beyond the last event/],
+    [{ ...at(9), processorName: 'other' }, /no application reports a streaming event processor p/]
+  ] as const
+  for (const [info, message] of cases) t.match(await setUp(info).cluster.failure(), message)
+})
+
+t.test('the report of a restricted client does not count, even if it is the only one', async t => {
+  const cluster = new ProgressCluster({})
+  cluster.handler('one')
+  cluster.processor('one', at(9), { isRestricted: true })
+  t.match(await cluster.failure(), /USE_CONTEXT/)
+})
+
+t.test("in a DCB context, only the client's own classic stream makes its position a token", async t => {
+  const cluster = new ProgressCluster({})
+  cluster.isDcb = true
+  cluster.processor('one', at(9), { caller: 'shop' })
+  const handler = cluster.handler('one')
+  for (const caller of ['forger', 'shop']) {
+    cluster.streams = [{ context: 'default', reader: readerKey({ caller, clientId: 'one' }), position: 10 }]
+    await cluster.failure({ id: caller })
+  }
+  t.same(handler.calls, ['query shop'])
+})
+
+t.test('an instance is judged by its own token store, also when a query is rerouted', async t => {
+  const { cluster, handler } = setUp(at(9))
+  cluster.processor('rebuilding', { ...at(3), tokenStoreIdentifier: 'memory' })
+  const others = [cluster.handler('rebuilding'), cluster.handler('unreported')]
+  for (let i = 0; i < 20; i++) cluster.query()
+  await cluster.pass()
+  t.equal(handler.queries.length, 20)
+  const query = cluster.get('a').queries.query('default', queryRequest(), new Caller())!
+  await cluster.pass()
+  const [remote] = query.eligible!
+  cluster.get('a').queries.context('default').routes.remove('find', remote!)
+  query.returned(remote!)
+  await cluster.pass()
+  t.same(
+    others.flatMap(({ calls }) => calls),
+    []
+  )
+  t.equal(cluster.get('a').waits.counts.get('default'), 1, 'it waits again')
+})
+
+t.test('an application without the processor waits for all its copies, and for every node', async t => {
+  const { cluster, handler } = setUp(at(9))
+  const reader = cluster.handler('reader', 'readers')
+  const second = cluster.processor('two', { ...at(3), tokenStoreIdentifier: 'memory' })
+  t.match(await cluster.failure(), /6 events behind/)
+  second.info = { ...second.info, ...at(9) }
+  await cluster.failure({ id: 'both' })
+  t.same([handler.calls, reader.calls], [['query both'], ['query both']])
+  cluster.leader = 'a'
+  cluster.network.serve('c', [])
+  t.match(await cluster.failure(), /c, whose clients may run event processor p, does not respond/)
+})
+
+t.test('all rules that name a query apply', async t => {
+  const { cluster } = setUp(at(9))
+  cluster.setRule('second', { queries: 'f*', processor: 'q' })
+  cluster.processor('one', { ...at(7), processorName: 'q' })
+  t.match(await cluster.failure(), /processor q is 2 events behind/)
+})
+
+t.test('a query waits for the next leader', async t => {
+  const { cluster, handler } = setUp(at(9))
+  cluster.leader = undefined
+  t.match(await cluster.failure(), /progress of event processor p is unknown.*no leader/)
+  cluster.query({ id: 'q' })
+  await cluster.pass()
+  cluster.leader = 'b'
+  await cluster.pass()
+  t.same(handler.calls, ['query q'])
+})
+
+t.test('a position or a maximum lag replaces the head', async t => {
+  const { cluster, handler } = setUp(at(5), { 'max-lag': '4' })
+  await cluster.failure({ id: 'lag 4' })
+  cluster.events.push('Wanted')
+  await cluster.failure({ id: 'lag 5' })
+  for (const id of ['6', '7']) await cluster.failure({ id, ...position(id) })
+  t.same(handler.calls, ['query lag 4', 'query 6'])
+  t.match(await cluster.failure(position('-1')), /not an integer/)
+  cluster.properties = {}
+  t.match(await cluster.failure(position('1')), /no consistency rule/)
+})
+
+t.test('waits share their polls, are charged to their caller, and release their memory', async t => {
+  const { cluster, processor } = setUp()
+  const { memory } = smallAdmission()
+  const send = (owner: string) =>
+    cluster.query({}, Object.assign(new Caller(), { memory: memory.reserve(testOwner(owner)) }))
+  const callers = Array.from({ length: 300 }, () => send('greedy'))
+  t.same([callers[0]!.results, callers.at(-1)!.results, send('modest').results], [[], ['AXONIQ-1900'], []])
+  await cluster.settle()
+  t.equal(processor.requests, 1)
+  cluster.get('a').closeContext('default')
+  await cluster.pass()
+  t.same([memory.used, cluster.get('a').waits.counts.size], [0, 0])
+})
+
+t.test('a context has a limited number of explicit waits', async t => {
+  const { cluster, processor } = setUp()
+  const options = {
+    context: 'default',
+    timeoutMs: 1000,
+    memory: unlimitedReservation(),
+    signal: new AbortController().signal
+  }
+  const wait = () =>
+    cluster.get('a').waits.until({ consumer: { kind: 'processor', name: 'p' }, events: [] }, options)
+  const waits = Array.from({ length: 32 }, wait)
+  await t.rejects(wait(), { code: 'AXONIQ-1900' })
+  processor.info = at(9, 9)
+  t.same(await cluster.finish(Promise.all(waits)), Array(32).fill(10))
+  t.equal(await cluster.finish(wait()), 10)
+})

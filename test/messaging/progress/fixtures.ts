@@ -1,0 +1,103 @@
+import type { EventLogs, OpenStream } from '../../../src/messaging/progress/event-logs.js'
+import type { EventProcessorInfo } from '../../../src/wire/generated/control.js'
+import { TestCluster } from '../peers/cluster.js'
+import { connect, type SessionOptions } from '../platform-fixtures.js'
+import { processorInfo, processorSegment } from '../processor-fixtures.js'
+import { Caller, Handler, queryRequest, type RequestOptions } from '../query/fixtures.js'
+
+/** Returns equal segments that report these tokens. Those without one are not claimed. */
+export function at(...tokens: (number | undefined)[]): Pick<EventProcessorInfo, 'segmentStatus'> {
+  return {
+    segmentStatus: tokens.flatMap((tokenPosition, id) =>
+      tokenPosition === undefined ? [] : { ...processorSegment(id, tokens.length), tokenPosition }
+    )
+  }
+}
+
+/** Three nodes in virtual time. Callers use `a`, applications use `b`, and `c` has the events, at first the tokens 0 to 9. */
+export class ProgressCluster extends TestCluster {
+  /** The name of each event. */
+  readonly events = Array<string>(10).fill('Wanted')
+  leader: string | undefined = 'c'
+  isDcb = false
+  streams: OpenStream[] = []
+
+  constructor(rule?: Record<string, string>) {
+    super(['a', 'b', 'c'])
+    if (rule !== undefined) this.setRule('r', rule)
+    const timestampMs = this.clock.now()
+    const logs: EventLogs = {
+      nodeFor: () => this.leader,
+      isDcb: () => this.isDcb,
+      pollStreams: () => this.streams,
+      hasStreamOf: (_, events) => events.join() === 'Wanted',
+      read: async ({ lookups }) => ({
+        head: this.events.length,
+        streams: [],
+        found: lookups.map(({ position, events }) => {
+          const token = this.events.findIndex(
+            (name, i) => i >= position && (events.length === 0 || events.includes(name))
+          )
+          return { position: token < 0 ? this.events.length : token, timestampMs }
+        })
+      })
+    }
+    for (const node of ['a', 'b', 'c']) this.get(node).followEvents(logs)
+  }
+
+  setRule(name: string, settings: Record<string, string>): void {
+    const entries = Object.entries({ queries: 'find', processor: 'p', ...settings })
+    this.properties = {
+      ...this.properties,
+      ...Object.fromEntries(entries.map(([key, value]) => [`consistency.${name}.${key}`, value]))
+    }
+  }
+
+  /** Connects a client that reports its `info` on request, and every five seconds. */
+  processor(
+    clientId: string,
+    info: Partial<EventProcessorInfo>,
+    options: SessionOptions & { isRestricted?: boolean } = {}
+  ) {
+    const { out, session } = connect(this.get('b'), { clientId, component: 'answers', ...options })
+    const client = { info, isHung: false, requests: 0, session }
+    const report = () => session.processorInfo(processorInfo(client.info), options)
+    out.onWrite = () => {
+      const { instructionId } = out.instructions().at(-1)!
+      client.requests++
+      if (client.isHung) return
+      report()
+      session.result({ instructionId, success: true, error: undefined })
+    }
+    report()
+    this.clock.every(5000, report)
+    return client
+  }
+
+  handler(clientId: string, component = 'answers'): Handler {
+    const handler = new Handler(this.get('b').queries, { clientId, component })
+    this.network.settle()
+    return handler
+  }
+
+  query(options: RequestOptions = {}, caller = new Caller()): Caller {
+    this.get('a').queries.query('default', queryRequest(options), caller)
+    return caller
+  }
+
+  /** Sends a query, and returns its error message, if it has one once a wait would have timed out. */
+  async failure(options: RequestOptions = {}): Promise<string | undefined> {
+    const caller = this.query(options)
+    await this.pass(5000)
+    return caller.responses[0]?.errorMessage?.message
+  }
+
+  async pass(durationMs = 100): Promise<void> {
+    const stepMs = Math.min(1000, durationMs / 5)
+    await this.settle()
+    for (let ms = 0; ms < durationMs; ms += stepMs) {
+      this.clock.advance(stepMs)
+      await this.settle()
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import t from 'tap'
+import { processorHealth } from '../../../plugins/messaging/health.js'
+import { processorMetrics } from '../../../plugins/messaging/processor-metrics.js'
+import { readerKey } from '../../../src/messaging/index.js'
+import { processorIdentity } from '../processor-fixtures.js'
+import { at, ProgressCluster } from './fixtures.js'
+
+async function findingsAfter(cluster: ProgressCluster, seconds = 70): Promise<string[]> {
+  await cluster.pass(seconds * 1000)
+  const { problems = [] } = await processorHealth(cluster.get('a')).check()
+  return problems.map(({ kind, meaning }) => `${kind}: ${meaning}`)
+}
+
+const progressOf = (cluster: ProgressCluster) =>
+  cluster.get('a').progress.sampleOf(processorIdentity)?.progress
+
+t.test(
+  'one unhandled event is a stall after a minute, however long the processor was idle before',
+  async t => {
+    const cluster = new ProgressCluster()
+    const processor = cluster.processor('one', at(9, 9))
+    t.same(await findingsAfter(cluster), [])
+    cluster.events.push('Wanted')
+    processor.info = at(10, 9)
+    t.same(await findingsAfter(cluster, 50), [])
+    t.match(await findingsAfter(cluster, 20), [/processorStalled.*event 10/])
+    t.match(progressOf(cluster), { lag: 1, lagMs: 140_000 })
+    const metrics = [...processorMetrics(cluster.get('b')).measurements()]
+    t.match(metrics.slice(-2), [
+      { name: 'myelin.processors.lag', value: 1 },
+      { name: 'myelin.processors.behind', value: 140 }
+    ])
+    processor.info = at(10, 10)
+    t.same(await findingsAfter(cluster, 5), [])
+    t.match(progressOf(cluster), { lag: 0, lagMs: 0, advancedAtMs: cluster.clock.now() })
+  }
+)
+
+t.test('a slow processor and a paused one are not stalled', async t => {
+  const cluster = new ProgressCluster()
+  const processor = cluster.processor('one', at(1))
+  for (const token of [2, 3, 4]) {
+    processor.info = at(token)
+    t.same(await findingsAfter(cluster, 40), [])
+  }
+  processor.info = { ...at(), running: false }
+  t.same(await findingsAfter(cluster), [])
+  t.match(progressOf(cluster), { lag: 5 })
+})
+
+t.test('a segment that is released after each failure is stalled, although the others advance', async t => {
+  const cluster = new ProgressCluster()
+  const processor = cluster.processor('one', at(9, 4))
+  for (let i = 0; i < 7; i++) {
+    processor.info = at(cluster.events.push('Wanted') - 1, i % 2 === 0 ? 4 : undefined)
+    await cluster.pass(10_000)
+  }
+  t.match(await findingsAfter(cluster, 0), [/processorStalled.*event 5/])
+})
+
+for (const rule of [undefined, { events: 'Wanted' }])
+  t.test(
+    `a DCB reader of rare events is behind only once it has one, ${rule ? 'with' : 'without'} a rule`,
+    async t => {
+      const cluster = new ProgressCluster(rule)
+      cluster.isDcb = true
+      cluster.processor('one', at(10))
+      cluster.events.push('Other', 'Other')
+      cluster.streams = [{ context: 'default', position: 10 }]
+      t.same(await findingsAfter(cluster), [])
+      t.match(progressOf(cluster), { lag: 0 })
+      cluster.streams = [{ context: 'default', position: cluster.events.push('Wanted') }]
+      t.match(await findingsAfter(cluster), [rule ? /event 12/ : /event 10/])
+    }
+  )
+
+t.test('no stall is claimed for the only event of a context, or for a reader of another context', async t => {
+  const cluster = new ProgressCluster()
+  const processor = cluster.processor('one', at(3))
+  cluster.streams = [{ context: 'other', reader: readerKey({ clientId: 'one' }), position: 4 }]
+  t.same(await findingsAfter(cluster), [])
+  cluster.events.length = 1
+  processor.info = at(0)
+  t.same(await findingsAfter(cluster), [])
+})
+
+t.test('a rule without its processor, or with the wrong events, is a finding', async t => {
+  const cluster = new ProgressCluster({ events: 'Misspelt' })
+  cluster.isDcb = true
+  t.same(await findingsAfter(cluster, 50), [])
+  t.match(await findingsAfter(cluster, 20), [/consumerMissing.*no application reports/])
+  cluster.processor('one', at(10))
+  t.match(await findingsAfter(cluster, 5), [/does not read exactly the events Misspelt/])
+  cluster.setRule('r', { events: 'Wanted' })
+  t.same(await findingsAfter(cluster, 5), [])
+})
