@@ -10,6 +10,7 @@ import { encryption } from './limits/encryption.js'
 import { importRate } from './limits/import.js'
 import { javaClients } from './limits/java-clients.js'
 import { protection } from './limits/protection.js'
+import { receipts } from './limits/receipts.js'
 import { streams } from './limits/streams.js'
 import { typescriptClient } from './limits/typescript-client.js'
 import { type Benchmark, Run } from './measuring/run.js'
@@ -24,6 +25,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   streams,
   protection,
   encryption,
+  receipts,
   scrub,
   backup,
   search,

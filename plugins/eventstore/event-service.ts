@@ -1,12 +1,17 @@
 import {
   aggregateFeature,
   type ContextStore,
+  causeOf,
   checkDeliverableSize,
   checkTransactionSize,
   type EventStore,
   type EventTracker,
   isBlankSnapshot,
-  snapshotFeature
+  mayHaveMark,
+  type Propose,
+  receiptFeature,
+  snapshotFeature,
+  validateClassicEvent
 } from '../../src/eventstore/index.js'
 import type { Reservation } from '../../src/kernel/index.js'
 import {
@@ -170,13 +175,25 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
   }
 
   commit(memory: Reservation): Promise<number | undefined> {
+    const [first] = this.#events
+    if (first === undefined || !mayHaveMark(first)) return this.write(memory)
+    validateClassicEvent(first)
+    // The log entry is copied once more, to add the claim.
+    memory.charge(this.#bytes)
+    return this.store
+      .feature(receiptFeature)
+      .appendFor(causeOf(first), propose => this.write(memory, propose))
+  }
+
+  /** Intercepts and stores the events. */
+  write(memory: Reservation, propose?: Propose): Promise<number | undefined> {
     const { store, call } = this
     const { interception, messageBytesMax } = this.options
     return interception.write(call, WRITTEN.event, this.#events, (events, key) => {
       if (events !== this.#events)
         for (const event of events) checkDeliverableSize('classicEvent', event, messageBytesMax)
       return store.stats.appends.measure(
-        () => store.feature(aggregateFeature).append(events, call, memory, key),
+        () => store.feature(aggregateFeature).append(events, call, memory, key, propose),
         () => events.length
       )
     })

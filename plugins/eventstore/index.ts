@@ -30,10 +30,11 @@ import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { importService } from './import-service.js'
-import { contributeService, readAppendLimits } from './methods.js'
+import { contributeContextMetrics, contributeService, readAppendLimits } from './methods.js'
 import { eventStoreMetrics } from './metrics.js'
 import { createReadWorkers, readWorkerMeasurements } from './read-workers/index.js'
 import { WorkerPool } from './read-workers/worker-pool.js'
+import { receiptMetrics, receiptService } from './receipt-service.js'
 import { schedulerService } from './schedules/scheduler-service.js'
 import { schedulesService } from './schedules/schedules-service.js'
 import { readStreamOptions, STREAM_BINDINGS } from './streams/index.js'
@@ -69,6 +70,8 @@ export default definePlugin({
     provide(EventStoreToken, EVENT_STORE, createEventStore),
     contributeService(eventService),
     contributeService(importService),
+    contributeService(receiptService),
+    contributeContextMetrics(receiptMetrics),
     contributeService(schedulerService),
     contributeService(schedulesService),
     ...DCB_BINDINGS,

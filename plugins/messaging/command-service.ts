@@ -1,4 +1,4 @@
-import type { CommandRouter, HandlerStream } from '../../src/messaging/index.js'
+import type { CommandRouter, HandlerStream, IdempotentCommands } from '../../src/messaging/index.js'
 import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService, UnaryCall } from '../../src/wire/grpc/index.js'
 import {
@@ -26,10 +26,19 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
 export function commandService(
   commands: CommandRouter,
   options: ServeHandlerOptions,
-  interception: Interception
+  interception: Interception,
+  idempotent?: IdempotentCommands
 ): GrpcService {
   const intake = new RequestIntake('command', commands, interception)
-  const dispatch = (call: UnaryCall, command: Buffer, reply: (response: Buffer) => void) => {
+  const dispatch = (
+    call: UnaryCall,
+    command: Buffer,
+    received: Buffer,
+    reply: (response: Buffer) => void
+  ) => {
+    // An idempotent command continues if its caller cancels, so that the retry finds it.
+    const response = idempotent?.dispatch(call, command, received)
+    if (response !== undefined) return void response.then(reply).catch(error => call.fail(error))
     const router = commands.context(call.context)
     const pending = router.dispatch(command, reply)
     if (pending !== undefined) call.onCancel(() => router.abandon(pending))
@@ -56,7 +65,13 @@ export function commandService(
               void interceptReply(call, intercepted ?? interception.begin(call), response)
             else call.reply(response)
           }
-          intake.submit(received, call, intercepted, command => dispatch(call, command, reply), reply)
+          intake.submit(
+            received,
+            call,
+            intercepted,
+            (command, sent) => dispatch(call, command, sent, reply),
+            reply
+          )
         }
       }
     ]

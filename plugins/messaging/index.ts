@@ -14,15 +14,16 @@ import {
   SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
-import { Messaging, MessagingToken } from '../../src/messaging/index.js'
+import { IdempotentCommands, Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcEndpoint, GrpcService } from '../../src/wire/grpc/index.js'
-import { HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
+import { CommandReceipts, HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
 import { connectionMetrics, peerMetrics } from './connection-metrics.js'
 import { processorHealth, routerHealth } from './health.js'
+import { idempotencyHealth } from './idempotency-health.js'
 import { messagingNode, messagingOptions } from './options.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
@@ -45,6 +46,8 @@ const MESSAGING = {
   log: Logger
 }
 const SERVICE = { messaging: MessagingToken, interception: InterceptionToken, log: Logger }
+// The `routing` plugin, which starts later, provides both the rules and the receipts.
+const IDEMPOTENT = { messaging: MessagingToken, receipts: lazy(optional(CommandReceipts)) }
 const MONITORING = { messaging: MessagingToken, settings: Settings, clock: Clock }
 
 /** Provides the gRPC services, HTTP routes, health checks and metrics for commands, queries, platform streams and event processors. */
@@ -55,8 +58,27 @@ export default definePlugin({
   services: [
     provide(MessagingToken, MESSAGING, createMessaging),
     contribute(GrpcService, MessagingToken, connectedApplicationsService),
-    contribute(GrpcService, SERVICE, ({ messaging, interception, log }) =>
-      commandService(messaging.commands, serveOptions(messaging, log), interception)
+    provide(
+      IdempotentCommands,
+      IDEMPOTENT,
+      ({ messaging: { commands, served }, receipts }) =>
+        new IdempotentCommands({
+          commands,
+          rules: context => served.rules(context),
+          receipts: () => receipts()!,
+          randomId: randomUUID
+        })
+    ),
+    contribute(
+      HealthCheck,
+      { messaging: MessagingToken, idempotent: IdempotentCommands },
+      ({ messaging, idempotent }) => idempotencyHealth(messaging, idempotent)
+    ),
+    contribute(
+      GrpcService,
+      { ...SERVICE, idempotent: IdempotentCommands },
+      ({ messaging, interception, idempotent, log }) =>
+        commandService(messaging.commands, serveOptions(messaging, log), interception, idempotent)
     ),
     contribute(GrpcService, SERVICE, ({ messaging, log }) =>
       platformService(messaging, serveOptions(messaging, log).log)

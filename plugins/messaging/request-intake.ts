@@ -47,7 +47,7 @@ export class RequestIntake {
     received: Buffer,
     call: ServerCall,
     intercepted: InterceptedCall | undefined,
-    route: (request: Buffer) => void,
+    route: (request: Buffer, received: Buffer) => void,
     respond: (response: Buffer) => void
   ): void {
     const fail = (error: unknown, isRefusal: boolean) => {
@@ -61,7 +61,7 @@ export class RequestIntake {
     }
     const proceed = (request: Buffer) => {
       try {
-        if (!call.cancelled) route(request)
+        if (!call.cancelled) route(request, received)
         else intercepted?.compensate(new Error('The caller cancelled the request before it was routed'))
       } catch (error) {
         fail(error, error instanceof ServerError && error.code === 'AXONIQ-2001')

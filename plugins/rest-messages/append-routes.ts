@@ -4,15 +4,20 @@ import {
   ContextHeader,
   defineRoute,
   type HttpRoute,
+  Protobuf,
   rpcs,
   type Scheduler,
   Type
 } from '../../src/plugin-api.js'
 import { call, singleResponse } from './calls.js'
+import { appendWithKey, idempotencyKeyOf, KeyedHeaders } from './idempotency.js'
 import { encodeEvent, type LosslessMessage, parseLossless } from './message-json.js'
 import { EventJson, EXAMPLE_EVENT } from './schemas.js'
 
-export const APPEND = {
+/** Field number of `KeyedAppendRequest.event`. */
+const KEYED_EVENT_FIELD = 3
+
+const APPEND = {
   method: 'POST',
   group: 'Events',
   headers: ContextHeader,
@@ -29,6 +34,12 @@ export const APPEND = {
     'AXONIQ-9100',
     'AXONIQ-10003'
   ]
+} as const
+
+export const KEYED_APPEND = {
+  ...APPEND,
+  headers: KeyedHeaders,
+  errors: [...APPEND.errors, 'AXONIQ-2010', 'AXONIQ-2011', 'AXONIQ-2311']
 } as const
 
 /** Returns the routes that append events and snapshots. */
@@ -51,7 +62,7 @@ export function appendRoutes(clients: Clients, clock: Clock, scheduler: Schedule
     })
   return [
     defineRoute({
-      ...APPEND,
+      ...KEYED_APPEND,
       path: '/v1/events',
       operation: 'APPEND_EVENT',
       summary: 'Append events',
@@ -64,10 +75,14 @@ export function appendRoutes(clients: Clients, clock: Clock, scheduler: Schedule
       ),
       async handle(request) {
         const exact = parseLossless<{ messages: LosslessMessage[] }>(request.text)
+        const key = idempotencyKeyOf(request)
         const events: Buffer[] = []
-        await scheduler.forEach(request.memory.owner, request.body.messages.entries(), ([i, json]) =>
-          events.push(encodeEvent(json, () => exact().messages[i]!, clock.now()))
-        )
+        await scheduler.forEach(request.memory.owner, request.body.messages.entries(), ([i, json]) => {
+          const event = encodeEvent(json, () => exact().messages[i]!, clock.now())
+          events.push(key === undefined ? event : Protobuf.wrapMessage(KEYED_EVENT_FIELD, event))
+        })
+        if (key !== undefined)
+          return { headers: (await appendWithKey(clients, request, key, events)).headers }
         await singleResponse(call(clients, request, rpcs.EventStore.AppendEvent, events))
         return {}
       }

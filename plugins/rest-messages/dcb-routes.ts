@@ -10,7 +10,7 @@ import {
   type Scheduler,
   Type
 } from '../../src/plugin-api.js'
-import { APPEND } from './append-routes.js'
+import { KEYED_APPEND } from './append-routes.js'
 import { call, encode, singleResponse } from './calls.js'
 import {
   CriteriaJson,
@@ -26,6 +26,7 @@ import {
   toTaggedEvent
 } from './dcb-json.js'
 import { chunksOfEach } from './event-stream.js'
+import { appendWithKey, idempotencyKeyOf } from './idempotency.js'
 import { jsonChunks } from './json-chunks.js'
 import { clampInteger } from './message-json.js'
 
@@ -80,13 +81,12 @@ type SourceRequest = RouteRequest<unknown, typeof SourceQuery, typeof CriteriaJs
 export function dcbRoutes(clients: Clients, clock: Clock, scheduler: Scheduler): HttpRoute[] {
   return [
     defineRoute({
-      ...APPEND,
+      ...KEYED_APPEND,
       group: GROUP,
       path: '/v2/dcbEvents',
       operation: 'APPEND_EVENT',
       summary: 'Append events with labels, optionally under a condition',
       body: AppendBody,
-      errors: [...APPEND.errors, 'AXONIQ-2311'],
       responses: {
         200: {
           description: 'The events were stored durably. The marker is the position after the last one',
@@ -96,6 +96,11 @@ export function dcbRoutes(clients: Clients, clock: Clock, scheduler: Scheduler):
       },
       async handle(request) {
         const messages = await encodeAppend(request, clock, scheduler)
+        const key = idempotencyKeyOf(request)
+        if (key !== undefined) {
+          const { firstToken, count, headers } = await appendWithKey(clients, request, key, messages)
+          return { headers, json: { firstSequence: firstToken, consistencyMarker: firstToken + count } }
+        }
         const response = await singleResponse(call(clients, request, Append, messages))
         const { sequenceOfTheFirstEvent, consistencyMarker } = Append.response.decode(response)
         return { json: { firstSequence: sequenceOfTheFirstEvent, consistencyMarker } }

@@ -1,10 +1,11 @@
 import { PluginHostToken } from '../../src/activation/index.js'
-import { ClusterToken, ContextRouter, ReaderFlusher } from '../../src/cluster/index.js'
+import { ClusterToken, ContextRouter, ReaderFlusher, ReceiptLookups } from '../../src/cluster/index.js'
 import { EventStoreToken } from '../../src/eventstore/index.js'
 import { Admission, Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeService } from '../../src/peers/index.js'
-import { ContextGate, RouteResolver } from '../../src/wire/grpc/index.js'
+import { NodeService, RpcClient } from '../../src/peers/index.js'
+import { ContextGate, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
+import { CommandReceipts } from '../../src/wire/index.js'
 import { ClientPlacement } from './client-placement.js'
 import { createEventLogs } from './event-logs.js'
 
@@ -22,6 +23,20 @@ export default definePlugin({
     }),
     provide(ContextGate, ContextRouter),
     provide(RouteResolver, ContextRouter),
+    provide(
+      ReceiptLookups,
+      { cluster: ClusterToken, routes: ContextRouter, settings: Settings, clock: Clock },
+      ({ cluster: { options, view }, routes, settings, clock }) =>
+        new ReceiptLookups({
+          eventStore: view.eventStore,
+          rpc: new RpcClient(options.calls, clock),
+          routes,
+          clock,
+          waitForLeaderMs: waitForLeaderMs(settings)
+        })
+    ),
+    provide(CommandReceipts, ReceiptLookups),
+    contribute(NodeService, ReceiptLookups),
     provide(
       ReaderFlusher,
       { cluster: ClusterToken, admission: Admission, clock: Clock },

@@ -15,7 +15,7 @@ const SECTIONS = [
     'Commands, queries and clients',
     /^myelin\.(commands?|query|queries|messages|interceptor|instructions|topology|clients|subscriptions?)\./
   ],
-  ['Event store', /^myelin\.(append|event|context|dcb|read|search|checkpoint|transformations?)\./],
+  ['Event store', /^myelin\.(append|event|context|dcb|read|receipts|search|checkpoint|transformations?)\./],
   ['Journal and state store', /^myelin\.(journal|state)\./],
   ['Backups, retention and repair', /^myelin\.(backup|retention|scrub|repair|quarantine|erasure)\./],
   ['Raft and peers', /^myelin\.(raft|peer|forwarding)\./],

@@ -48,8 +48,8 @@ type AnyIfVoid<Result> = [Result] extends [Awaited<ReturnType<() => void>>] ? un
 
 export interface Events<S = Schema> {
   /**
-   * Appends events atomically. Throws `ConflictError` if the condition or a sequence number fails. If the response is lost, an append that
-   * conflicts with itself is settled without being stored twice. Any other throws `OutcomeUnknownError`.
+   * Appends events atomically. Throws `ConflictError` if the condition or a sequence number fails. If the response is lost, the append is
+   * settled without being stored twice. It throws `OutcomeUnknownError` if that is not possible within the retry timeout.
    */
   append(
     events: readonly NewEvent<S>[],
@@ -98,6 +98,8 @@ export interface Events<S = Schema> {
 
 export interface AppendOptions<S = Schema> extends Abortable {
   readonly condition?: Condition<S> | undefined
+  /** Identifies the request, in up to 255 characters. A repeat stores nothing and gets the first result, whatever its condition says. */
+  readonly idempotencyKey?: string | undefined
 }
 
 /** `after` counts by the server's clock. `at` is a date, or milliseconds since the Unix epoch. `key` has at most 250 characters. */
@@ -110,6 +112,8 @@ export interface Appended {
   readonly ids: readonly string[]
   /** The position after the last event. Only an append with tags or a condition has one. */
   readonly marker: number | undefined
+  /** Set if an earlier attempt with the same `idempotencyKey` has stored the events. `ids` is then empty if they cannot be read. */
+  readonly isRepeat?: true
 }
 
 export interface Decision<State, S = Schema> extends Abortable {
@@ -121,6 +125,8 @@ export interface Decision<State, S = Schema> extends Abortable {
   readonly decide: (state: State) => Awaitable<readonly NewEvent<S>[]>
   /** The number of conflicts after which `ConflictError` is thrown. Defaults to 10. */
   readonly attempts?: number | undefined
+  /** Identifies the request. Once it has stored events, a repeat gets the first result instead of deciding again. */
+  readonly idempotencyKey?: string | undefined
 }
 
 export interface ReadOptions extends Abortable {
@@ -166,7 +172,10 @@ export interface SubscribeOptions extends Abortable {
 }
 
 export interface Commands<T = CommandTypes<Schema>> {
-  /** Sends a command to one handler. It is never sent twice: if the reply is lost, this throws `OutcomeUnknownError`. */
+  /**
+   * Sends a command to one handler. It is never sent twice: if the reply is lost, this throws `OutcomeUnknownError`. If an idempotency rule
+   * names the command, it is safe to dispatch it again with the same `id` or key.
+   */
   dispatch<Type extends TypeIn<T>>(
     command: Message<Type, DataOf<T[Type]>>,
     options?: DispatchOptions

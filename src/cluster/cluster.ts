@@ -15,7 +15,7 @@ import type { RecoveryFile } from './membership/recovery-file.js'
 import { Rejoiner } from './membership/rejoiner.js'
 import { AdminGroup, checkpointClusterId } from './metadata/admin-group.js'
 import type { ClusterDeps, NodeServices } from './metadata/cluster-deps.js'
-import { storageQuotaBytes } from './metadata/context-properties.js'
+import { receiptLimits, storageQuotaBytes } from './metadata/context-properties.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
 import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
@@ -115,6 +115,7 @@ export class Cluster {
       onContextsDeleted: contexts => this.#local.noteDeleted(contexts)
     })
     const metadata = () => this.admin.metadata
+    eventStore.receiptLimitsOf = context => receiptLimits(this.admin.metadata.find(context)?.metaData)
     eventStore.quotaOf = context => storageQuotaBytes(this.admin.metadata.find(context)?.metaData)
     const common = { ...options, node, admin: this.admin, metadata, rpc, connected: () => this.connected() }
     this.#deps = common

@@ -45,4 +45,5 @@ export type { QuarantineManager } from './replicas/quarantine/quarantine-manager
 export { ContextRouter } from './routing/context-router.js'
 export { LAG_THRESHOLD_MS } from './routing/node-reports.js'
 export { ReaderFlusher } from './routing/reader-flusher.js'
+export { ReceiptLookups } from './routing/receipt-lookups.js'
 export type { ContextPluginReport, LoadedPluginReport, ReplicaSummary } from './rpc/protocol.js'

@@ -5,6 +5,7 @@ import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
 import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 import { pluginFeature as plugins } from './features/plugins/plugin-feature.js'
+import { receiptFeature as receipts } from './features/receipts/receipt-feature.js'
 import { retentionFeature as retention } from './features/retention/retention-feature.js'
 import { scheduleFeature as schedules } from './features/schedules/schedule-feature.js'
 import type { ScheduleClock } from './features/schedules/scheduler.js'
@@ -35,7 +36,8 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
     configureFeature(retention, { transformations, dcb }),
     configureFeature(keyedSnapshots, { dcb }),
-    configureFeature(plugins, { transformations })
+    configureFeature(plugins, { transformations }),
+    configureFeature(receipts, {})
   ]
 }
 

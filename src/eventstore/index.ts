@@ -3,7 +3,8 @@ export {
   type AppendLimits,
   checkDeliverableSize,
   checkTransactionSize,
-  tooManyEventsError
+  tooManyEventsError,
+  validateClassicEvent
 } from './core/append/append-limits.js'
 export {
   asClassicEvent,
@@ -19,8 +20,8 @@ export {
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
-export type { ContextDefinition } from './core/event-store-options.js'
-export type { AppendResult } from './core/feature.js'
+export type { ContextDefinition, ReceiptLimits } from './core/event-store-options.js'
+export type { AppendResult, Propose } from './core/feature.js'
 export {
   type ContextPlugins,
   interceptorKey,
@@ -46,6 +47,13 @@ export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
 export { pluginFeature, pluginsOfCheckpoint } from './features/plugins/plugin-feature.js'
 export type { ValueChange } from './features/plugins/plugin-state.js'
+export { addToFingerprint } from './features/receipts/fingerprint.js'
+export { causeOf, mayHaveMark } from './features/receipts/marks.js'
+export {
+  DEFAULT_RECEIPT_LIMITS,
+  type KeyedAppendResult,
+  receiptFeature
+} from './features/receipts/receipt-feature.js'
 export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {
   firstTokenOfCheckpoint,

@@ -248,6 +248,18 @@ export const PROBLEM_KINDS = {
     remedy:
       'Fix the cause in the application. The error stays until the application clears it, or the stream is reset or deleted.'
   },
+  receiptsNearlyFull: {
+    meaning:
+      'A context holds 90% or more of the receipts that it may keep. At the limit, it refuses new idempotency keys and idempotent commands.',
+    remedy:
+      'Raise `receipts.max`, or shorten `receipts.window`. See [Make retries safe](../how-to/make-retries-safe.md#size-the-receipts).'
+  },
+  commandUnprotected: {
+    meaning:
+      "An idempotency rule names a command, but a retry could apply it twice: its handler's events do not refer to it, or its callers do not send the rule's key.",
+    remedy:
+      'Correct the application or the rule. See [Make retries safe](../how-to/make-retries-safe.md#check-that-it-works).'
+  },
   backupFailed: {
     meaning:
       "The node's last backup failed, or was written but is not current. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",

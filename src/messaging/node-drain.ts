@@ -3,6 +3,7 @@ import type { MetaDataText } from '../wire/index.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { MessagingComponents } from './components.js'
 import type { QueryRouter } from './query/query-router.js'
+import { ORIGIN_KEYS } from './rules.js'
 import type { DrainPolicy } from './shutdown-gate.js'
 
 /** The messaging components that take part in draining a node. */
@@ -31,9 +32,6 @@ const HANDOVER_FRACTION = 0.8
  * learning of the shutdown, and a client's last call can arrive after its platform stream has closed.
  */
 const LINGER_MS = 500
-
-/** Metadata keys in which Axon Framework records a message's origin: the id of its direct cause, or of the first message in the chain. */
-const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
 
 /**
  * Drains a node before shutdown, so that no response is lost. Resolves when the node may stop, or after `timeoutMs` at the latest.

@@ -37,6 +37,9 @@ export interface Rules {
   readonly invalid: readonly { readonly keys: readonly string[]; readonly reason: string }[]
 }
 
+/** Metadata keys in which Axon Framework records a message's origin: the id of its direct cause, or of the first message in the chain. */
+export const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
+
 export const NO_RULES: Rules = { consistency: [], idempotency: [], invalid: [] }
 
 /** The settings of each kind of rule. The first selects the messages, and an empty value for it turns the rule off. */
@@ -72,6 +75,11 @@ export function matchesName(pattern: string, name: string): boolean {
     name.startsWith(pattern.slice(0, star)) &&
     name.endsWith(pattern.slice(star + 1))
   )
+}
+
+/** Returns the first idempotency rule that names a command. */
+export function idempotencyRuleFor({ idempotency }: Rules, command: string): IdempotencyRule | undefined {
+  return idempotency.find(({ commands }) => commands.some(pattern => matchesName(pattern, command)))
 }
 
 function parseRules(properties: Properties): Rules {
@@ -121,10 +129,13 @@ function idempotencyRule(rule: RuleProperties): IdempotencyRule {
   const onDuplicate = rule.read('on-duplicate', 'succeed or fail', text =>
     text === 'succeed' || text === 'fail' ? text : undefined
   )
+  const key = rule.read('key', 'the name of one metadata entry', text => /^[^\s,]+$/.exec(text)?.[0])
+  if (ORIGIN_KEYS.includes(key ?? ''))
+    throw new Error(`${rule.prefix}.key cannot be ${key}, because different commands share that entry`)
   return {
     name: rule.name,
     commands: rule.messages(),
-    key: rule.read('key', 'the name of one metadata entry', text => /^[^\s,]+$/.exec(text)?.[0]),
+    key,
     onDuplicate: onDuplicate ?? 'succeed'
   }
 }

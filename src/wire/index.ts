@@ -14,6 +14,13 @@ export { isReadOnly, OPERATIONS, type Operation, readsContent } from './access/o
 export { isRole, ROLES, type Role } from './access/role.js'
 export { admit, clientOf, identityOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
+export {
+  type CommandLookup,
+  CommandReceipts,
+  type CommandStatus,
+  MARK_SEPARATOR,
+  markOf
+} from './command-receipts.js'
 export { ConnectionLimit, ConnectionShares } from './connection-limit.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export { type EventContent, readEventContent, readPayload, readTagText } from './event-content.js'

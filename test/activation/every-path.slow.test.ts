@@ -155,6 +155,8 @@ t.test('a classic context', async () => {
   await readHttp('/v1/events?aggregateId=a', 2)
   await readHttp('/v1/snapshots?aggregateId=a', 1)
   await readHttp('/internal/dashboard/events?aggregate=a', 2)
+  await call(client, rpcs.Receipts.Append, [{ key: 'k', event: event(0, 'keyed') }])
+  await read(client, rpcs.EventStore.ListAggregateEvents, [{ aggregateId: 'keyed' }], 1)
 })
 
 t.test('a DCB context', async () => {
@@ -187,7 +189,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

@@ -15,6 +15,7 @@ import { ScriptedChannel } from './support/scripted-channel.js'
 
 const { Append, Source } = rpcs.DcbEventStore
 const { AppendEvent, GetLastToken, ListAggregateEvents } = rpcs.EventStore
+const KeyedAppend = rpcs.Receipts.Append
 const CONDITION_NOT_MET = 'ConsistencyConditionException: Consistency condition is not met.'
 const EMPTY = Buffer.alloc(0)
 
@@ -109,7 +110,7 @@ t.test('bad input is a TypeError that names the argument, and nothing is sent', 
 
 t.test('retries back off, and end with the last error after the timeout', async t => {
   const { client, channel, delaysMs } = setUp()
-  for (const _ of range(100)) channel.fail(AppendEvent, 'AXONIQ-2100')
+  for (const _ of range(100)) channel.fail(KeyedAppend, 'AXONIQ-2100')
   t.has(await failure(client.events.append([{ type: 'E' }])), { name: 'MyelinError', code: 'AXONIQ-2100' })
   t.strictSame(delaysMs, [10, 20, 40, 80, 160, 320, 640, ...range(19).map(() => 1000)])
 })
@@ -126,14 +127,26 @@ t.test('only the errors that leave a commit open make an outcome unknown', async
   ] as const
   for (const [code, description, isUnknown] of cases) {
     const { client, channel } = setUp()
-    channel.fail(AppendEvent, code, description)
+    // A server without receipts is not sent the append again.
+    channel.fail(KeyedAppend, 'AXONIQ-1002').fail(AppendEvent, code, description)
     const error = await failure(client.events.append([{ type: 'E' }]))
     t.strictSame(
       [error instanceof OutcomeUnknownError, (error as MyelinError).code],
       [isUnknown, code],
       description
     )
-    t.equal(channel.calls.length, 1)
+    t.equal(channel.calls.length, 2)
+  }
+})
+
+t.test('an append that may have been stored never does without its automatic key', async t => {
+  for (const code of ['AXONIQ-1002', 'AXONIQ-2011']) {
+    const { client, channel } = setUp()
+    channel.fail(KeyedAppend, 'AXONIQ-3001').fail(KeyedAppend, code)
+    t.has(await failure(client.events.append([{ type: 'E' }])), { name: 'OutcomeUnknownError', code })
+    const [first, ...others] = channel.calls.map(({ requests }) => KeyedAppend.request.decode(requests[0]!))
+    t.strictSame(others, [first])
+    t.equal(first!.expiresAt, 20_000, 'the key expires with the retry timeout')
   }
 })
 

@@ -135,25 +135,51 @@ t.test('after a lost call', async t => {
     })
   }
 
-  await t.test('an append that would not conflict with itself is not resent', async t => {
+  await t.test('an append that would not conflict with itself is settled by its automatic key', async t => {
     const tags = { course: unique('course') }
     const cases = {
       'no condition': () => undefined,
       'other tags': (marker: number) => ({ marker, criteria: [{ tags: { ...tags, student: 'ada' } }] }),
-      'other types': (marker: number) => ({ marker, criteria: [{ tags, types: ['Closed'] }] }),
-      'a marker beyond the head': (marker: number) => ({ marker: marker + 1, criteria: [{ tags }] })
+      'other types': (marker: number) => ({ marker, criteria: [{ tags, types: ['Closed'] }] })
     }
     for (const [name, conditionAt] of Object.entries(cases)) {
       const { proxy, client, id, from, storedIds } = await setUp(t, CONTEXTS.dcb)
-      const failed = failure(
-        client.events.append([{ id, type: 'Enrolled', tags }], { condition: conditionAt(from) })
-      )
+      const appended = client.events.append([{ id, type: 'Enrolled', tags }], {
+        condition: conditionAt(from)
+      })
       const first = await proxy.capture(id)
       first.cut()
-      t.has(await failed, { name: 'OutcomeUnknownError', ids: [id] }, name)
+      await proxy.loseResponse(id)
+      t.strictSame(await appended, { ids: [id], marker: from + 1 }, name)
       await first.deliver()
       t.strictSame(await storedIds(), [id], name)
     }
+  })
+
+  await t.test('an append whose marker is beyond the head is not resent', async t => {
+    const { proxy, client, id, from, storedIds } = await setUp(t, CONTEXTS.dcb)
+    const tags = { course: unique('course') }
+    const condition = { marker: from + 1, criteria: [{ tags }] }
+    const failed = failure(client.events.append([{ id, type: 'Enrolled', tags }], { condition }))
+    const first = await proxy.capture(id)
+    first.cut()
+    t.has(await failed, { name: 'OutcomeUnknownError', ids: [id] })
+    await first.deliver()
+    t.strictSame(await storedIds(), [id])
+  })
+
+  await t.test('an append with an explicit key is settled, as a success or as a conflict', async t => {
+    const { proxy, client, direct, id, storedIds } = await setUp(t, CONTEXTS.classic)
+    const event = (sequence: number) => ({ type: 'Happened', aggregate: { type: 'Entity', id, sequence } })
+    const append = (sequence: number) =>
+      client.events.append([event(sequence)], { idempotencyKey: `${id}/${sequence}` })
+    const [{ ids }] = await Promise.all([append(0), proxy.loseResponse(id)])
+    const failed = failure(append(1))
+    const lost = await proxy.capture(id)
+    const rival = await direct.events.append([event(1)])
+    lost.cut()
+    t.ok((await failed) instanceof ConflictError)
+    t.strictSame(await storedIds(), [...ids, ...rival.ids])
   })
 
   await t.test('an append is found even if it was stored before its marker', async t => {

@@ -197,6 +197,25 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|UNIMPLEMENTED/
   },
   {
+    name: 'appending with an idempotency key',
+    since: '0.5.0',
+    async attempt(server, round) {
+      const context = `keyed-${round}`
+      const roles = ['node-1', 'node-2', 'node-3'].map(node => ({ node, role: 'PRIMARY' }))
+      await createContext(server, context, { roles })
+      return withClient(server, context, async ({ events }) => {
+        // A plain append must work all the same, without its automatic key.
+        await events.append([{ type: 'Plain' }])
+        return events.append([{ type: 'Keyed' }], { idempotencyKey: 'key' }).then(
+          () => 'accepted',
+          error => `keyed: ${error.code}`
+        )
+      })
+    },
+    accepted: /^accepted$/,
+    refused: /^keyed: AXONIQ-(1002|2311)$/
+  },
+  {
     name: 'importing events',
     since: '0.4.0',
     async attempt(server, round) {

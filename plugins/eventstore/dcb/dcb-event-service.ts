@@ -4,6 +4,7 @@ import {
   type AppendResult,
   type BatchFormat,
   type ContextStore,
+  causeOf,
   checkDeliverableSize,
   checkTransactionSize,
   dcbFeature,
@@ -12,8 +13,12 @@ import {
   estimateQueryMemoryBytes,
   inStoredEvent,
   isConflict,
-  keyedSnapshotFeature
+  keyedSnapshotFeature,
+  mayHaveMark,
+  type Propose,
+  receiptFeature
 } from '../../../src/eventstore/index.js'
+import type { Reservation } from '../../../src/kernel/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import {
@@ -206,7 +211,11 @@ const FIELD_BYTES_MAX = 8
 export const STORED_TAGGED_EVENT = inStoredEvent(WRITTEN.taggedEvent)
 
 /** Checks the count and total size of an append's messages without decoding them. The exact limits are enforced during decoding. */
-function checkMessageLimits(messages: number, bytes: number, limits: AppendLimits): ServerError | undefined {
+export function checkMessageLimits(
+  messages: number,
+  bytes: number,
+  limits: AppendLimits
+): ServerError | undefined {
   return checkTransactionSize(
     messages - EXTRA_MESSAGES_MAX,
     bytes - FIELD_BYTES_MAX * (limits.eventsMax + EXTRA_MESSAGES_MAX),
@@ -225,11 +234,13 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   constructor(
     private readonly store: ContextStore,
     private readonly call: ServerCall,
-    { interception, messageBytesMax }: EventServiceOptions
+    { interception, messageBytesMax }: EventServiceOptions,
+    onEvent?: (stored: Buffer) => void
   ) {
     this.#interception = interception
     this.#request = store.feature(dcbFeature).appends.begin(event => {
       checkDeliverableSize('taggedEvent', event, messageBytesMax)
+      onEvent?.(event)
       this.#eventBytes += Math.max(event.length, EVENT_MEMORY_BYTES_MIN)
     })
   }
@@ -253,19 +264,37 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     return checkMessageLimits(++this.#messages, this.#messageBytes, this.store.limits)
   }
 
-  commit(): Promise<AppendResult> {
+  commit(memory: Reservation): Promise<AppendResult> {
+    const reading = this.readAll()
+    if (reading !== undefined) return reading.then(() => this.commit(memory))
+    const [first] = this.#request.events
+    if (first === undefined || !mayHaveMark(first)) return this.write(memory)
+    // The log entry is copied once more, to add the claim.
+    memory.charge(this.#messageBytes)
+    return this.store
+      .feature(receiptFeature)
+      .appendFor(causeOf(first), propose => this.write(memory, propose))
+  }
+
+  /** Decodes what `add` has left for later. Returns undefined if that is nothing. */
+  readAll(): Promise<void> | undefined {
+    return this.#request.unreadBytes > 0
+      ? this.store.feature(dcbFeature).appends.readAll(this.#request)
+      : undefined
+  }
+
+  /** Intercepts and stores the events. Call `readAll` first. */
+  write(_memory: Reservation, propose?: Propose): Promise<AppendResult> {
     const { store, call } = this
     const request = this.#request
-    const { appends } = store.feature(dcbFeature)
-    const write = () =>
-      this.#interception.write(call, STORED_TAGGED_EVENT, request.events, (events, key) => {
-        request.replaceEvents(events, key)
-        return store.stats.appends.measure(
-          () => appends.commit(request, call),
-          ({ count }) => count
-        )
-      })
-    return request.unreadBytes > 0 ? appends.readAll(request).then(write) : write()
+    request.propose = propose
+    return this.#interception.write(call, STORED_TAGGED_EVENT, request.events, (events, key) => {
+      request.replaceEvents(events, key)
+      return store.stats.appends.measure(
+        () => store.feature(dcbFeature).appends.commit(request, call),
+        ({ count }) => count
+      )
+    })
   }
 
   encodeResponse({ firstToken, count }: AppendResult): Buffer {

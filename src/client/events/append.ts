@@ -1,12 +1,13 @@
-/** Sends an append, and settles it if its outcome is unknown (ADR 41). */
+/** Sends an append, and settles it if its outcome is unknown (ADRs 41 and 61). */
 import { type Rpc, rpcs } from '../../wire/generated/rpcs.js'
 import type { Appended } from '../api.js'
+import { currentCommandId } from '../calls/current-command.js'
 import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { ConflictError, hasCode, MyelinError, OutcomeUnknownError, reasonOf } from '../errors.js'
-import { inspect } from './inspect.js'
-import type { Reader } from './reader.js'
-import type { Guard, Transaction } from './transaction.js'
+import { type Finding, inspect } from './inspect.js'
+import type { Key, Receipts } from './receipts.js'
+import { keyedRequests, type Transaction } from './transaction.js'
 
 /** The codes with which a call can end although its transaction is, or will be, committed. */
 const INCONCLUSIVE_CODES = ['AXONIQ-0001', 'AXONIQ-1500', 'AXONIQ-3001', 'AXONIQ-9500', 'AXONIQ-10003']
@@ -14,41 +15,82 @@ const INCONCLUSIVE_CODES = ['AXONIQ-0001', 'AXONIQ-1500', 'AXONIQ-3001', 'AXONIQ
 export class Append {
   /** A position at or before the one that any attempt can get. */
   readonly #floor: number
+  readonly #signal: AbortSignal | undefined
+  readonly #isExplicit: boolean
+  #key: Key | undefined
+  #commandId = currentCommandId()
 
   constructor(
     private readonly session: Session,
-    private readonly reader: Reader,
+    private readonly receipts: Receipts,
     private readonly transaction: Transaction,
-    private readonly signal: AbortSignal | undefined
+    { key, signal }: { readonly key: Key | undefined; readonly signal: AbortSignal | undefined }
   ) {
-    this.#floor = reader.knownHead
+    this.#floor = receipts.reader.knownHead
+    this.#signal = signal
+    this.#isExplicit = key !== undefined
+    this.#key = key
   }
 
   async run(): Promise<Appended> {
-    const { ids, guard } = this.transaction
     const isRefused = (error: unknown) => isTransient(error) && !(error instanceof OutcomeUnknownError)
     try {
-      return {
-        ids,
-        marker: await retrying(new TimedRetry(this.session, this.signal, isRefused), () => this.#send())
-      }
+      return await retrying(new TimedRetry(this.session, this.#signal, isRefused), () => this.#sendFirst())
     } catch (error) {
-      if (!(error instanceof OutcomeUnknownError) || guard === undefined || this.signal?.aborted) throw error
-      return { ids, marker: await this.#settle(guard, error) }
+      const canSettle = (this.#key ?? this.transaction.guard) !== undefined && !this.#signal?.aborted
+      if (!(error instanceof OutcomeUnknownError && canSettle)) throw error
+      return this.#settle(error)
     }
   }
 
-  /** Makes one attempt, and returns its marker. Any error but `OutcomeUnknownError` and AXONIQ-6101 means that it stored nothing. */
-  async #send(): Promise<number | undefined> {
-    if (!this.transaction.isTagged) return void (await this.#commit(rpcs.EventStore.AppendEvent))
-    const { consistencyMarker } = await this.#commit(rpcs.DcbEventStore.Append)
-    this.reader.knownHead = Math.max(this.reader.knownHead, consistencyMarker)
-    return consistencyMarker
+  /** Makes an attempt while none can have been stored. Only then may the append get a new automatic key, or do without one. */
+  async #sendFirst(): Promise<Appended> {
+    if (this.#isExplicit) return this.#send()
+    this.#key = this.transaction.guard === undefined ? this.receipts.automaticKey() : undefined
+    try {
+      return await this.#send()
+    } catch (error) {
+      const isUnsupported = hasCode(error, 'AXONIQ-1002')
+      if (!isUnsupported && !(this.#key && hasCode(error, 'AXONIQ-2011'))) throw error
+      // A server without receipts cannot be the one that has delivered the command.
+      if (isUnsupported) this.#commandId = undefined
+      this.receipts.pause()
+      this.#key = undefined
+      return this.#send()
+    }
   }
 
-  async #commit<Request, Response>(rpc: Rpc<Request, Response>): Promise<Response> {
-    const call = await this.session.open(rpc, this.signal)
-    for (const request of this.transaction.requests) {
+  /** Makes one attempt. Any error but `OutcomeUnknownError` and AXONIQ-6101 means that it stored nothing. */
+  async #send(): Promise<Appended> {
+    const { transaction } = this
+    if (this.#key !== undefined || this.#commandId !== undefined) {
+      const receipt = await this.#commit(
+        rpcs.Receipts.Append,
+        keyedRequests(transaction, this.#key, this.#commandId)
+      )
+      const result = this.#stored(receipt.firstToken + receipt.count)
+      if (!(receipt.isRepeat && this.#isExplicit)) return result
+      return { ...result, ids: await this.receipts.idsOf(receipt), isRepeat: true }
+    }
+    if (transaction.isTagged)
+      return this.#stored((await this.#commit(rpcs.DcbEventStore.Append)).consistencyMarker)
+    await this.#commit(rpcs.EventStore.AppendEvent)
+    return this.#stored(undefined)
+  }
+
+  #stored(marker: number | undefined): Appended {
+    const { ids, isTagged } = this.transaction
+    const { reader } = this.receipts
+    reader.knownHead = Math.max(reader.knownHead, marker ?? 0)
+    return { ids, marker: isTagged ? marker : undefined }
+  }
+
+  async #commit<Request, Response>(
+    rpc: Rpc<Request, Response>,
+    requests = this.transaction.requests
+  ): Promise<Response> {
+    const call = await this.session.open(rpc, this.#signal)
+    for (const request of requests) {
       const backpressure = call.drained()
       if (backpressure !== undefined) await backpressure
       call.writeEncoded(request)
@@ -63,21 +105,40 @@ export class Append {
   }
 
   /**
-   * Finds out what became of an attempt, or makes one that succeeds. The guard lets at most one of them be stored. A conflict that the
-   * server reports proves nothing here, because it may be a conflict with an earlier attempt. Only the stored events decide.
+   * Finds out what became of an attempt, or makes one that succeeds. The key or the guard lets at most one of them be stored. A conflict
+   * that the server reports proves nothing here, because it may be a conflict with an uncommitted attempt. Only the stored events decide.
    */
-  async #settle(guard: Guard, unknown: OutcomeUnknownError): Promise<number | undefined> {
-    const { reader, transaction, signal } = this
+  async #settle(unknown: OutcomeUnknownError): Promise<Appended> {
     const isUnsettled = (error: unknown) =>
       isTransient(error) || error instanceof ConflictError || error instanceof OutcomeUnknownError
-    const finding = await retrying(new TimedRetry(this.session, signal, isUnsettled), async () => {
-      const finding = await inspect(guard, { reader, ids: transaction.ids, floor: this.#floor, signal })
-      return finding.is === 'absent' ? ({ is: 'stored', marker: await this.#send() } as const) : finding
+    const outcome = await retrying(new TimedRetry(this.session, this.#signal, isUnsettled), async () => {
+      if (this.#key !== undefined) return this.#resend()
+      const finding = await this.#inspect()
+      if (finding.is === 'absent') return this.#send()
+      if (finding.is === 'stored') return this.#stored(finding.marker)
+      return finding.is === 'conflicting' ? finding.error : unknown
     }).catch((error: unknown) => {
       throw error instanceof OutcomeUnknownError ? error : this.#unknown(error)
     })
-    if (finding.is === 'stored') return finding.marker
-    throw finding.is === 'conflicting' ? finding.error : unknown
+    if (outcome instanceof Error) throw outcome
+    return outcome
+  }
+
+  /** Repeats an attempt that has a key. Returns a conflict if no attempt can ever be stored. */
+  async #resend(): Promise<Appended | ConflictError> {
+    try {
+      return await this.#send()
+    } catch (error) {
+      if (!(error instanceof ConflictError)) throw error
+      // Unlike a sequence number, a condition fails only because of a stored event.
+      if (this.transaction.isTagged || (await this.#inspect()).is === 'conflicting') return error
+      throw error
+    }
+  }
+
+  #inspect(): Promise<Finding> {
+    const { guard, ids } = this.transaction
+    return inspect(guard!, { reader: this.receipts.reader, ids, floor: this.#floor, signal: this.#signal })
   }
 
   #unknown(cause: unknown): OutcomeUnknownError {

@@ -27,6 +27,7 @@ import type { Abortable, AggregateEvent, Criteria, NewEvent, Snapshot, StoredEve
 import { Append } from './append.js'
 import { encodeCriteria } from './criteria.js'
 import { Reader } from './reader.js'
+import { type Key, Receipts } from './receipts.js'
 import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
 import { toClassicEvent, toTransaction } from './transaction.js'
@@ -34,19 +35,29 @@ import { toClassicEvent, toTransaction } from './transaction.js'
 /** Implements `Events`, which documents the methods. It checks the arguments, and leaves the calls to the other files here. */
 export class EventsClient {
   readonly #reader: Reader
+  readonly #receipts: Receipts
 
   constructor(private readonly session: Session) {
     this.#reader = new Reader(session)
+    this.#receipts = new Receipts(session, this.#reader)
   }
 
   async append(events: readonly NewEvent[], options: AppendOptions = {}): Promise<Appended> {
-    const { condition, signal } = checkOptions(options, 'condition')
+    const { idempotencyKey } = checkOptions(options, 'condition', 'idempotencyKey')
+    return this.#append(events, options, explicitKey(idempotencyKey, false))
+  }
+
+  #append(
+    events: readonly NewEvent[],
+    { condition, signal }: AppendOptions,
+    key: Key | undefined
+  ): Promise<Appended> {
     const transaction = toTransaction(this.session, events, condition)
-    return this.session.track(new Append(this.session, this.#reader, transaction, signal).run())
+    return this.session.track(new Append(this.session, this.#receipts, transaction, { key, signal }).run())
   }
 
   async decide<State>(decision: Decision<State>): Promise<Appended> {
-    checkOptions(decision, 'criteria', 'initial', 'evolve', 'decide', 'attempts')
+    checkOptions(decision, 'criteria', 'initial', 'evolve', 'decide', 'attempts', 'idempotencyKey')
     checkFunction('evolve', decision.evolve)
     checkFunction('decide', decision.decide)
     return this.session.track(this.#decide(decision, checkInteger('attempts', decision.attempts ?? 10, 1)))
@@ -54,16 +65,20 @@ export class EventsClient {
 
   async #decide<State>(decision: Decision<State>, attempts: number): Promise<Appended> {
     const { criteria, initial, evolve, decide, signal } = decision
+    const key = explicitKey(decision.idempotencyKey, true)
     const backoff = new Backoff(this.session, signal)
     for (let attempt = 1; ; attempt++) {
       let state = typeof initial === 'function' ? (initial as () => State)() : structuredClone(initial)
       const history = this.source(criteria, { signal })
       for await (const event of history) state = evolve(state, event)
       const { marker } = history
+      // Looked up after the read, so that `decide` never sees the events of its own request.
+      const earlier = key && (await this.#receipts.find(key.key, signal))
+      if (earlier !== undefined) return earlier
       const events = checkArray('The result of decide', await decide(state))
       if (events.length === 0) return { ids: [], marker }
       try {
-        return await this.append(events, { condition: { criteria, marker }, signal })
+        return await this.#append(events, { condition: { criteria, marker }, signal }, key)
       } catch (error) {
         // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
         if (!(error instanceof ConflictError) || attempt === attempts) throw error
@@ -131,4 +146,10 @@ export class EventsClient {
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {
     return this.session.track(new Subscription(this.session, name, handle, options).run())
   }
+}
+
+function explicitKey(key: string | undefined, eventsMayDiffer: boolean): Key | undefined {
+  return key === undefined
+    ? undefined
+    : { key: checkName('idempotencyKey', key), expiresAt: 0, eventsMayDiffer }
 }

@@ -1,21 +1,29 @@
 /** Checks and encodes an append once, so that every attempt sends the same bytes. */
+import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { AppendEventsRequest, type TaggedEvent } from '../../wire/generated/dcb.js'
 import { Event } from '../../wire/generated/event.js'
-import { encode } from '../calls/call.js'
+import { KeyedAppendRequest } from '../../wire/generated/receipts.js'
+import { asBuffer, encode } from '../calls/call.js'
 import type { Session } from '../calls/session.js'
 import { checkArray, checkInteger, checkName, checkObject, invalid } from '../check.js'
 import { MESSAGE_MEMBERS, toEnvelope } from '../messages.js'
 import type { AggregatePosition, Condition, NewEvent } from '../types.js'
 import { type EncodedCriteria, encodeCriteria, encodeTags, matches } from './criteria.js'
+import type { Key } from './receipts.js'
 
 const EVENT_MEMBERS = [...MESSAGE_MEMBERS, 'tags', 'aggregate']
+/** Protobuf tag of `KeyedAppendRequest.event`. Its fields for tagged events are those of `AppendEventsRequest`. */
+const KEYED_EVENT_TAG = 26
+const NO_KEY = KeyedAppendRequest.decode(Buffer.alloc(0))
+/** A key shares the message of an event up to this size. With a larger one, it could exceed the limit on a message. */
+const SHARED_BYTES_MAX = 16 * 1024
 
 export interface Transaction {
   /** Whether `requests` are for DcbEventStore.Append, rather than for EventStore.AppendEvent. */
   readonly isTagged: boolean
   readonly requests: readonly Buffer[]
   readonly ids: readonly string[]
-  /** What makes a second attempt fail if the first was stored. Without a guard, the append must not be resent. */
+  /** What makes a second attempt fail if the first was stored. Without a guard or a key, the append must not be resent. */
   readonly guard: Guard | undefined
 }
 
@@ -35,6 +43,21 @@ export function toTransaction(
   const transaction = isTagged ? tagged(session, events, condition) : classic(session, events)
   if (new Set(transaction.ids).size < events.length) throw new TypeError('Each event must have its own id')
   return transaction
+}
+
+/** Returns the requests of a transaction for Receipts.Append. */
+export function keyedRequests(
+  { isTagged, requests }: Transaction,
+  key: Key | undefined,
+  commandId = ''
+): Buffer[] {
+  const head = encode(KeyedAppendRequest, { ...NO_KEY, ...key, commandId })
+  const keyed = requests.map(request =>
+    isTagged ? request : asBuffer(new BinaryWriter().uint32(KEYED_EVENT_TAG).bytes(request).finish())
+  )
+  if (keyed[0]!.length > SHARED_BYTES_MAX) keyed.unshift(head)
+  else keyed[0] = Buffer.concat([keyed[0]!, head])
+  return keyed
 }
 
 /** Checks and converts an event or a snapshot for the EventStore service. */

@@ -6,6 +6,7 @@ import type {
 import { ProcessingKey } from '../../wire/generated/common.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import type { DispatchOptions, HandleOptions, Handler, Registration } from '../api.js'
+import { handling } from '../calls/current-command.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import type { HeldMemory } from '../channel.js'
@@ -126,7 +127,9 @@ export class CommandsClient {
       const { handler, resultType } = registered
       memory = session.hold(bytes)
       isStarted = true
-      const result = await handler(toReceived(command, name, memory), { signal })
+      const result = await handling(id, id =>
+        handler(Object.assign(toReceived(command, name, memory), { id }), { signal })
+      )
       return toResponse(session, id, result === undefined ? undefined : toPayload(resultType, result))
     } catch (error) {
       return toErrorResponse(session, id, isStarted ? codeOf(error) : 'AXONIQ-1900', error)

@@ -1,4 +1,4 @@
-import { STORAGE_QUOTA_PROPERTY } from '../../eventstore/index.js'
+import { DEFAULT_RECEIPT_LIMITS, type ReceiptLimits, STORAGE_QUOTA_PROPERTY } from '../../eventstore/index.js'
 import { parseBoolean, parseDataSize, parseDuration, parseList } from '../../kernel/index.js'
 import { isRuleProperty, rulesOf } from '../../messaging/index.js'
 import { ServerError } from '../../wire/index.js'
@@ -13,8 +13,13 @@ export const DELETES_LAST_COPY_PROPERTY = 'event.retention-deletes-last-copy'
 export const DELETED_EVENTS_PROPERTY = 'event.deleted-events'
 /** The context property that sets how many node failures the context must survive for the status to be OK. */
 export const FAILURE_TOLERANCE_PROPERTY = 'replication.failure-tolerance'
+/** The context properties that set how long receipts are kept, and how many. */
+const RECEIPT_WINDOW_PROPERTY = 'receipts.window'
+const RECEIPTS_MAX_PROPERTY = 'receipts.max'
 /** The context properties that have an effect, apart from rules. */
 export const EFFECTIVE_PROPERTIES = [
+  RECEIPT_WINDOW_PROPERTY,
+  RECEIPTS_MAX_PROPERTY,
   STORAGE_QUOTA_PROPERTY,
   RETENTION_TIME_PROPERTY,
   DELETES_LAST_COPY_PROPERTY,
@@ -35,6 +40,8 @@ const FORMATS = new Map<string, { parse(text: string): unknown; readonly expecte
     { parse: parseQuotaBytes, expected: 'a positive size such as 500MB or 20GB, or empty for no quota' }
   ],
   [FAILURE_TOLERANCE_PROPERTY, { parse: parseTolerance, expected: 'a number of node failures from 0 to 99' }],
+  [RECEIPT_WINDOW_PROPERTY, { parse: parseReceiptWindowMs, expected: 'a duration from 1s to 365d' }],
+  [RECEIPTS_MAX_PROPERTY, { parse: parseReceiptsMax, expected: 'a number from 1 to 10000000' }],
   ['snapshot.retention-time', DURATION],
   ['event.segment-size', SIZE],
   ['snapshot.segment-size', SIZE]
@@ -94,7 +101,9 @@ export function checkProperties(properties: Properties, stored: Properties = {})
 /** Returns the keys of the properties that are set, but that a node with this feature version would store and ignore. */
 export function propertiesNewerThan(featureVersion: number, properties: Properties): string[] {
   if (featureVersion >= RULES_FEATURE_VERSION) return []
-  return Object.keys(properties).filter(key => isRuleProperty(key) && properties[key] !== '')
+  return Object.keys(properties).filter(
+    key => (isRuleProperty(key) || key.startsWith('receipts.')) && properties[key] !== ''
+  )
 }
 
 /** Returns the keys of the properties that are stored but have no effect. */
@@ -181,6 +190,24 @@ export function retentionPolicy(
 export function storageQuotaBytes(properties: Properties | undefined): number | undefined {
   const text = properties?.[STORAGE_QUOTA_PROPERTY]
   return text ? parseQuotaBytes(text) : undefined
+}
+
+/** Returns how long a context keeps receipts, and how many. */
+export function receiptLimits(properties: Properties = {}): ReceiptLimits {
+  const { [RECEIPT_WINDOW_PROPERTY]: window, [RECEIPTS_MAX_PROPERTY]: max } = properties
+  return {
+    windowMs: (window && parseReceiptWindowMs(window)) || DEFAULT_RECEIPT_LIMITS.windowMs,
+    countMax: (max && parseReceiptsMax(max)) || DEFAULT_RECEIPT_LIMITS.countMax
+  }
+}
+
+function parseReceiptWindowMs(text: string): number | undefined {
+  const windowMs = /[a-z]$/i.test(text) ? Math.floor(parseRetentionMs(text) ?? 0) : 0
+  return windowMs >= 1000 && windowMs <= 365 * 24 * 3_600_000 ? windowMs : undefined
+}
+
+function parseReceiptsMax(text: string): number | undefined {
+  return /^[1-9]\d*$/.test(text) && Number(text) <= 10_000_000 ? Number(text) : undefined
 }
 
 function parseQuotaBytes(text: string): number | undefined {

@@ -89,15 +89,13 @@ export class ContextState implements StateServices {
     return this.#states.get(feature) as State
   }
 
-  prepare(data: Buffer): Promise<void> | undefined {
-    const header = decodeEntryHeader(data)
+  prepare(data: Buffer, header = decodeEntryHeader(data)): Promise<void> | undefined {
     if (header.contextId !== this.options.contextId || this.#isFencedOff(header)) return undefined
     return this.#byEntryKind[header.kind]?.prepare(header, data)
   }
 
   /** Dispatches the entry to the feature that owns its kind. An entry for a different context has no effect. */
-  apply(entry: CommittedEntry): unknown {
-    const header = decodeEntryHeader(entry.data)
+  apply(entry: CommittedEntry, header = decodeEntryHeader(entry.data)): unknown {
     this.overlay.changesDigest = 0
     this.#wasRejected = false
     if (header.contextId !== this.options.contextId) return undefined

@@ -54,6 +54,12 @@ export interface ScrubOptions {
   readonly bytesPerSecondMax: number
 }
 
+/** How long a context keeps a receipt, and how many it keeps (the context properties receipts.window and receipts.max). */
+export interface ReceiptLimits {
+  readonly windowMs: number
+  readonly countMax: number
+}
+
 /** The directories of the state store and the journal. */
 export interface StorageDirectories {
   readonly state?: string
@@ -109,6 +115,7 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, Co
   readonly readOffloaded?: OffloadedReader | undefined
   /** Returns the current storage quota of a context, in bytes. */
   readonly quotaOf?: ((context: string) => number | undefined) | undefined
+  readonly receiptLimitsOf?: ((context: string) => ReceiptLimits) | undefined
   /** Called during `apply`, and when a state is opened, before any later event can be read. */
   readonly onPluginsChanged?: ((context: ContextDefinition, plugins: ContextPlugins) => void) | undefined
   /** Returns whether this node cannot run the plugins that the context requires. */

@@ -125,6 +125,9 @@ export interface StateServices {
   fence: InterceptorFence
   /** Assigns tokens to the events and stores them. Call it during `apply`, at most once per entry. */
   storeEvents(entry: CommittedEntry, transaction: Transaction): AppendResult
+  /** Prepares and applies another feature's entry that is nested in the current one. */
+  prepare(data: Buffer, header: EntryHeader): Promise<void> | undefined
+  apply(entry: CommittedEntry, header: EntryHeader): unknown
   /** Seals the active segment, which must not be empty. */
   sealSegment(): void
   /** Deletes the events before `token`. Call it during `apply`, and return the same token from `Feature.firstToken`. */
@@ -141,6 +144,9 @@ export interface StateServices {
  * slightly, because erasing data needs space at first. An `exempt` entry is never rejected, so repeating it must not use ever more space.
  */
 export type QuotaRule = 'limited' | 'headroom' | 'exempt'
+
+/** Replaces `ApiServices.propose` for an append, so that another feature can nest the entry in one of its own. */
+export type Propose = (entry: Buffer) => Promise<unknown>
 
 /** The services that the core provides to a feature's API. */
 export interface ApiServices {

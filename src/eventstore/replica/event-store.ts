@@ -62,6 +62,7 @@ export class EventStore {
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
   /** Returns the current storage quota of a context, in bytes. The cluster layer sets it before opening any context. */
   quotaOf: ContextOptions['quotaOf']
+  receiptLimitsOf: ContextOptions['receiptLimitsOf']
   /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
   pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins' | 'interceptAgain'> = {}
   /** It may be set after contexts have been opened, but before clients are served. */
@@ -380,6 +381,7 @@ export class EventStore {
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),
       quotaOf: this.quotaOf,
+      receiptLimitsOf: this.receiptLimitsOf,
       onPluginsChanged: (changed, plugins) => this.pluginHost.onPluginsChanged?.(changed, plugins),
       interceptAgain: (name, request) => this.pluginHost.interceptAgain?.(name, request),
       lacksPlugins: name => this.pluginHost.lacksPlugins?.(name) === true,

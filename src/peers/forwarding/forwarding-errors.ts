@@ -1,5 +1,5 @@
 import type { CallRoute } from '../../wire/grpc/index.js'
-import { type ErrorCode, ServerError, unknownOutcomeError } from '../../wire/index.js'
+import { type ErrorCode, GrpcStatus, ServerError, unknownOutcomeError } from '../../wire/index.js'
 
 /** Returns whether the connection to the peer was lost or could not be established (see `NodeCallListener.onFail`). */
 export function isConnectionFailure(error: unknown): boolean {
@@ -50,6 +50,9 @@ export function noRouteError(context: string, route: CallRoute): ServerError {
 
 /** Converts a peer's error for the client of a write. If the peer was lost after the request had left this node, the outcome is unknown. */
 export function toWriteError(peer: string, error: ServerError, isUnprocessed: boolean): ServerError {
+  // The generic code would leave the outcome open.
+  if (isUnprocessed && error.status === GrpcStatus.UNIMPLEMENTED)
+    return new ServerError('AXONIQ-1002', error.message, { status: error.status })
   return isConnectionFailure(error) && !isUnprocessed
     ? unknownOutcomeError(`${peer} was lost before it responded`, error)
     : error

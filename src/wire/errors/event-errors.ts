@@ -24,6 +24,20 @@ export const EVENT_ERRORS = {
     summary: 'The transaction contains too many events, or the query buffers too many rows.',
     remedy: 'Split the transaction, or narrow the query.'
   },
+  'AXONIQ-2010': {
+    name: 'INVALID_IDEMPOTENCY_KEY',
+    grpcStatus: GrpcStatus.INVALID_ARGUMENT,
+    httpStatus: 422,
+    summary: 'The idempotency key is empty or too long, or was used for a request with other content.',
+    remedy: 'Use a new key for each request, and the same key only for its retries.'
+  },
+  'AXONIQ-2011': {
+    name: 'RECEIPT_REFUSED',
+    grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
+    httpStatus: 429,
+    summary: 'The context cannot keep a receipt for this request, usually because it holds too many.',
+    remedy: 'Retry when some have expired, or raise the context property receipts.max.'
+  },
   'AXONIQ-2511': {
     name: 'INVALID_QUERY',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,

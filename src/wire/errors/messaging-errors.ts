@@ -63,8 +63,9 @@ export const MESSAGING_ERRORS = {
     name: 'COMMAND_DUPLICATED',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
-    summary: 'A command with the same message identifier is still awaiting its response.',
-    remedy: 'Give every command a unique identifier.'
+    summary:
+      'A command with the same message identifier is still awaiting its response, or another attempt of an idempotent command has been applied.',
+    remedy: 'Give every command a unique identifier. Do not retry one that has been applied.'
   },
   'AXONIQ-5000': {
     name: 'NO_HANDLER_FOR_QUERY',

@@ -12,6 +12,7 @@ import * as googleProtobufEmpty from './google/protobuf/empty.js'
 import * as license from './license.js'
 import * as persistentStreams from './persistent-streams.js'
 import * as query from './query.js'
+import * as receipts from './receipts.js'
 import * as schedules from './schedules.js'
 
 export interface Codec<T> {
@@ -167,6 +168,10 @@ export const rpcs = {
     OpenStream: rpc('/io.axoniq.axonserver.grpc.query.QueryService/OpenStream', true, query.QueryProviderOutbound, query.QueryProviderInbound),
     Query: rpc('/io.axoniq.axonserver.grpc.query.QueryService/Query', false, query.QueryRequest, query.QueryResponse),
     Subscription: rpc('/io.axoniq.axonserver.grpc.query.QueryService/Subscription', true, query.SubscriptionQueryRequest, query.SubscriptionQueryResponse)
+  },
+  Receipts: {
+    Append: rpc('/myelin.Receipts/Append', false, receipts.KeyedAppendRequest, receipts.Receipt),
+    Find: rpc('/myelin.Receipts/Find', false, receipts.FindReceiptRequest, receipts.Receipt)
   },
   Schedules: {
     Schedule: rpc('/myelin.Schedules/Schedule', false, schedules.ScheduledEvent, event.ScheduleToken),

@@ -22,6 +22,8 @@ READ_EVENTS|READ event.EventStore/QueryEvents {"query":"limit(1)","numberOfPermi
 READ_EVENTS|READ event.EventStore/GetFirstToken {}
 READ_EVENTS|READ event.EventStore/GetLastToken {}
 PUBLISH_EVENTS myelin.EventImport/AppendAt {"firstToken":"$head","event":[{"payload":{}}]}
+PUBLISH_EVENTS myelin.Receipts/Append {"key":"k","event":{"payload":{}}}
+PUBLISH_EVENTS|WRITE myelin.Receipts/Find {"key":"k"}
 READ_EVENTS|READ event.EventStore/GetTokenAt {}
 PUBLISH_EVENTS|WRITE event.EventScheduler/ScheduleEvent {"instant":9e12,"event":{"payload":{}}}
 PUBLISH_EVENTS|WRITE event.EventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"payload":{}}}

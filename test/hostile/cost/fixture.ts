@@ -201,6 +201,7 @@ export class Fixture {
         dcbContext: context === DCB_CONTEXT,
         metaData: context === CLASSIC_CONTEXT ? CONSISTENCY_RULE : {}
       })
+    await this.administer('PATCH', `/v1/context/${CLASSIC_CONTEXT}`, { 'idempotency.once.commands': 'once' })
     const create = (
       name: Parameters<typeof tokenOf>[0],
       roles: string[],

@@ -41,12 +41,27 @@ const PROCESSOR = `{"processorName":"view","tokenStoreIdentifier":"store","conte
 const EXAMPLES: Readonly<Record<string, string>> = {
   'admin.AuthenticationService/AuthenticateToken': `{"token":"${tokenOf('ANY')}"}`,
   'event.EventStore/AppendEvent': '{"messageIdentifier":"1","payload":{}}',
+  // A flood replaces the # with the number of the call, so that each stores a receipt.
+  'myelin.Receipts/Append': '{"key":"########","eventsMayDiffer":true,"event":{"payload":{}}}',
   'event.EventStore/ListAggregateEvents': '{"aggregateId":"g","allowSnapshots":true}',
   'event.EventStore/ListAggregateSnapshots': '{"aggregateId":"g","maxSequence":99,"maxResults":99}',
   'event.EventStore/ListEvents': '{"numberOfPermits":1000}',
   'event.EventStore/QueryEvents': '{"query":"select(payloadData)","numberOfPermits":1000}',
   'myelin.Schedules/SetMode': '{}',
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': '{"fileByFilename":"admin.proto"}'
+}
+/** Second examples, which take another path through the node. */
+const VARIANTS: Readonly<Record<string, { name: string; context: string; json: string }>> = {
+  'myelin.Receipts/Append': {
+    name: 'on DCB',
+    context: DCB_CONTEXT,
+    json: '{"key":"########","taggedEvent":{"event":{"name":"T"}}}'
+  },
+  'command.CommandService/Dispatch': {
+    name: 'with a rule',
+    context: CLASSIC_CONTEXT,
+    json: '{"messageIdentifier":"1","name":"once"}'
+  }
 }
 /** The node would reject most calls of a flood as duplicates if they had the same value in these fields. */
 const ID_FIELD = /^(message_identifier|subscription_identifier|client_id)$/
@@ -96,6 +111,11 @@ export function grpcTargets(fixture: Fixture): Target[] {
       const target = (name: string, context: string) =>
         new GrpcTarget(name, role, context, rpc, example, fixture)
       const own = target(name, /\.dcb\.|Dcb/.test(name) ? DCB_CONTEXT : CLASSIC_CONTEXT)
+      const variant = VARIANTS[name]
+      if (variant !== undefined) {
+        const request = fixture.encode(rpc.path, variant.json)
+        return [own, new GrpcTarget(`${name} ${variant.name}`, role, variant.context, rpc, request, fixture)]
+      }
       // A DCB context serves these methods too, but through its tag index.
       return name.startsWith('event.EventStore/') ? [own, target(`${name} on DCB`, DCB_CONTEXT)] : own
     })

@@ -21,7 +21,7 @@ const response = {
 /**
  * The attacker's own application: an event processor with many segments, and handlers that respond with 1 MiB to the command `place`, the
  * query `find` and the subscription query `watch`. Once they have sent `bytesLeft`, they are stuck. A consistency rule
- * makes the query `held` wait for the processor, which never advances.
+ * makes the query `held` wait for the processor, which never advances. The command `once` is like `place`, but has an idempotency rule.
  */
 export class LargeResponder {
   readonly #streams: Stream[] = []
@@ -90,7 +90,10 @@ export class LargeResponder {
   }
 
   async #handleCommands(): Promise<void> {
-    const stream = await this.#subscribe('command.CommandService/OpenStream', [{ command: 'place' }])
+    const stream = await this.#subscribe('command.CommandService/OpenStream', [
+      { command: 'place' },
+      { command: 'once' }
+    ])
     stream.on('data', (bytes: Buffer) => {
       const { request } = decodeMessage(CommandProviderInbound, bytes)
       if (request?.$case !== 'command' || !this.#spend()) return

@@ -1,4 +1,4 @@
-import { encodeInt64Fields, wrapMessage } from '../../../src/wire/index.js'
+import { encodeInt64Fields, readRepeated, wrapMessage } from '../../../src/wire/index.js'
 import { EXTRA_FIELDS_MAX } from '../../../src/wire/scan/validation.js'
 import type { Variant } from './attack.js'
 
@@ -49,10 +49,22 @@ const TAGGED: Readonly<Record<string, () => Buffer[]>> = {
   'most hashed criteria': () => [field(1, criteria(HASHED_LENGTH)), taggedEvent(1)]
 }
 
+const keyed = (builders: typeof CLASSIC, convert: (message: Buffer) => Buffer[]) =>
+  Object.fromEntries(
+    Object.entries(builders).map(([name, build]) => [
+      name,
+      () => [field(4, newId()), ...build().flatMap(convert)]
+    ])
+  )
+const splitEvents = (message: Buffer) =>
+  message[0] === 10 ? [message] : readRepeated(message, 2).map(event => field(2, event))
+
 const BUILDERS: Readonly<Record<string, typeof CLASSIC>> = {
   'event.EventStore/AppendEvent': CLASSIC,
   'event.EventStore/AppendEvent on DCB': CLASSIC,
   'event.dcb.DcbEventStore/Append': TAGGED,
+  'myelin.Receipts/Append': keyed(CLASSIC, event => [field(3, event)]),
+  'myelin.Receipts/Append on DCB': keyed(TAGGED, splitEvents),
   'event.dcb.DcbEventStore/Source': { 'most hashed criteria': () => [criteria(HASHED_LENGTH)] }
 }
 

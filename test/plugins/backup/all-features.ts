@@ -2,6 +2,7 @@ import {
   type ContextStore,
   dcbFeature,
   keyedSnapshotFeature,
+  receiptFeature,
   scheduleFeature,
   snapshotFeature,
   streamFeature,
@@ -15,6 +16,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { collect, transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
+import { appendWith, CALLER } from '../../support/keyed-appends.js'
 import { streamProperties } from '../../support/stream-client.js'
 
 const KEY = Buffer.from('key')
@@ -43,6 +45,7 @@ export async function useEverything(tiered: TieredNodes, kind: Kind): Promise<vo
     await dcb.tags.add(tagsRequest(35, ['seat=added']))
     await keyedSnapshots.add(KEY, { sequence: 7n, snapshot: Buffer.alloc(0) }, false)
   }
+  await appendWith(store, { key: 'request' }, event('', 0))
   await schedules.schedule(IN_A_YEAR_MS, event('reminder', 0))
   await schedules.schedule(IN_A_YEAR_MS, event('', 0), 'key:deadline')
   if (kind === 'DCB') await schedules.setMode(SchedulerMode.DISARMED)
@@ -66,6 +69,7 @@ export async function contentOf(store: ContextStore) {
     snapshots: await snapshots.list('long', 0, 100, 10),
     schedules: await store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 10),
     schedulerMode: store.feature(scheduleFeature).mode,
+    receipt: await store.feature(receiptFeature).find(CALLER, 'request'),
     streams: [...(await streams.list())],
     transformations: JSON.stringify(await transformations.list()),
     dcb: store.feature(dcbFeature).isActive && [

@@ -21,6 +21,7 @@ const SAMPLE = [
   'no-repair-from-members',
   'unsynced-segments',
   'stale-interceptors',
+  'late-automatic-key',
   'stopped-group-refuses'
 ]
 const mutants = CLUSTER_MUTANTS.filter(({ name }) => process.env.CI_FULL === '1' || SAMPLE.includes(name))

@@ -55,6 +55,7 @@ const OPERATOR_ACTIONS = {
 } as const
 
 const CLIENT_ACTIONS = {
+  receipts: 'clients repeat appends and commands, with idempotency keys and marks',
   schedules: 'clients schedule events',
   streams: 'clients consume persistent streams',
   readDeleted: 'clients of DCB contexts read entities whose first events may be deleted'

@@ -77,6 +77,8 @@ export type Invariant =
   | 'erasure'
   /** Masking an event changes the result of no condition. */
   | 'stable conditions'
+  /** At most one attempt of a request is stored, and a repeat gets its tokens. */
+  | 'one transaction per key'
   /** Events are deleted soon after their retention time has passed. */
   | 'timely deletion'
   /** While the status is healthy, every replica has its events intact. */

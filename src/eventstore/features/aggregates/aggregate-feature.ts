@@ -11,7 +11,7 @@ import {
 } from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
+import { type ApiServices, defineFeature, type Propose, throwIfServerError } from '../../core/feature.js'
 import { appendSlicer, NEVER_CANCELLED, passCost } from '../../core/pacing/time-slicer.js'
 import { takeMessages } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -70,7 +70,8 @@ export class AggregateApi {
     events: readonly Buffer[],
     caller = NEVER_CANCELLED,
     memory?: Reservation,
-    interceptedBy?: string
+    interceptedBy?: string,
+    propose?: Propose
   ): Promise<number | undefined> {
     if (events.length === 0) return undefined
     const { store, state } = this
@@ -81,11 +82,11 @@ export class AggregateApi {
     const scan = scanning instanceof Promise ? await scanning : scanning
     throwIfServerError(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
-    if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
+    if (!dcb.isActive && (await this.#appendClassic(entry, scan, propose))) return undefined
     const deps = { store, state, appends: dcb.appends, memory }
     return new DcbAggregateAppend(
       deps,
-      { events, scan, interceptedBy },
+      { events, scan, interceptedBy, propose },
       store.createWriteSlicer(caller)
     ).run()
   }
@@ -251,7 +252,7 @@ export class AggregateApi {
   }
 
   /** Appends a classic transaction. Returns false, without storing anything, if the context was converted to DCB in the meantime. */
-  async #appendClassic(entry: Buffer, scan: TransactionScan): Promise<boolean> {
+  async #appendClassic(entry: Buffer, scan: TransactionScan, propose: Propose | undefined): Promise<boolean> {
     let reservations: TransactionReservations
     try {
       const reserving = this.#sequences.reserve(scan)
@@ -262,7 +263,7 @@ export class AggregateApi {
     }
     let isStored = false
     try {
-      const result = await this.store.propose(entry)
+      const result = await (propose?.(entry) ?? this.store.propose(entry))
       throwIfServerError(result)
       isStored = result !== CONTEXT_CONVERTED
       return isStored

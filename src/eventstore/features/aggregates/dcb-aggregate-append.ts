@@ -3,7 +3,7 @@ import { admit, readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeAggregateApiEvent } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import { type ApiServices, type AppendResult, throwIfServerError } from '../../core/feature.js'
+import { type ApiServices, type AppendResult, type Propose, throwIfServerError } from '../../core/feature.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
 import { appendSlicer, passCost, type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -29,7 +29,12 @@ const TYPES_PER_AGGREGATE_MAX = 16
 export interface ConditionalAppender {
   /** Stores the events, or returns the token of a conflicting event. The caller has already checked the condition up to `since`. */
   append(
-    request: { condition: AppendCondition | undefined; events: Buffer[]; interceptedBy: string | undefined },
+    request: {
+      condition: AppendCondition | undefined
+      events: Buffer[]
+      interceptedBy: string | undefined
+      propose?: Propose | undefined
+    },
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
@@ -73,6 +78,7 @@ export class DcbAggregateAppend {
       readonly events: readonly Buffer[]
       readonly scan: TransactionScan
       readonly interceptedBy: string | undefined
+      readonly propose: Propose | undefined
     },
     private readonly slicer: TimeSlicer
   ) {
@@ -83,7 +89,7 @@ export class DcbAggregateAppend {
   /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
     const { appends } = this.deps
-    const { events, scan, interceptedBy } = this.transaction
+    const { events, scan, interceptedBy, propose } = this.transaction
     this.#admit(this.#eventBytes + events.length * EVENT_OBJECTS_BYTES)
     const stored: Buffer[] = []
     for (const [i, event] of events.entries()) {
@@ -94,7 +100,11 @@ export class DcbAggregateAppend {
     }
     const { checked, condition } = await this.#check()
     this.#checkSize(condition?.bytes.length ?? 0)
-    const outcome = await appends.append({ condition, events: stored, interceptedBy }, this.slicer, checked)
+    const outcome = await appends.append(
+      { condition, events: stored, interceptedBy, propose },
+      this.slicer,
+      checked
+    )
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now. Check again to get an error that names the affected aggregate.
     await this.#check()

@@ -14,7 +14,7 @@ import {
   tooManyEventsError
 } from '../../core/append/append-limits.js'
 import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-event.js'
-import { throwIfServerError } from '../../core/feature.js'
+import { type Propose, throwIfServerError } from '../../core/feature.js'
 import { APPEND_SLICE_COST, passCost } from '../../core/pacing/time-slicer.js'
 import { type AppendCondition, readClientQuery } from '../../core/tags/criteria.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
@@ -32,6 +32,7 @@ export class AppendRequest {
   /** The key of the plugins that have intercepted the events. */
   interceptedBy: string | undefined
   condition: AppendCondition | undefined
+  propose?: Propose | undefined
   /** Set when a node retries the call after losing the response. If the first attempt was stored, its events are at or after this token. */
   retriedFrom: number | undefined
   /** Size of the messages, or parts of them, that are left for `readSlice`. */

@@ -25,7 +25,7 @@ import { type SearchScope, TagSearch } from './tag-search.js'
 const UNCHECKED_BACKLOG_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
-type Transaction = Pick<AppendRequest, 'condition' | 'events' | 'interceptedBy'>
+type Transaction = Pick<AppendRequest, 'condition' | 'events' | 'interceptedBy' | 'propose'>
 
 /**
  * Implements DcbEventStore.Append with optimistic concurrency control. The condition is checked in two phases, so that a slow check never
@@ -86,7 +86,7 @@ export class ConditionalAppends {
   }
 
   async #checkAndPropose(
-    { condition, events, interceptedBy }: Transaction,
+    { condition, events, interceptedBy, propose }: Transaction,
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | AppendConflict> {
@@ -109,7 +109,7 @@ export class ConditionalAppends {
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {
-      return (await this.store.propose(entry)) as AppendResult | AppendConflict
+      return (await (propose?.(entry) ?? this.store.propose(entry))) as AppendResult | AppendConflict
     } finally {
       proposed.delete(entry)
     }

@@ -4,6 +4,7 @@ import {
   aggregateFeature,
   dcbFeature,
   keyedSnapshotFeature,
+  type Propose,
   scheduleFeature
 } from '../../../../src/eventstore/index.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
@@ -93,7 +94,7 @@ export class EntityClient {
     await this.load(leader, entity)
     const rival = world.ledger.newEvent(history, entity, sequence)
     const result = await world.request(leader.server, async () => {
-      const firstToken = await append(leader, [rival], token, ['Happened'])
+      const firstToken = await append(leader, [rival], token, { names: ['Happened'] })
       demand(
         !masked.mustBeReadable || !world.ledger.isOwnCluster(leader.server.metadata),
         'stable conditions',
@@ -200,11 +201,11 @@ export async function readEntity({ store, history }: Replica, entity: string) {
 }
 
 /** Appends events. Resolves with the first token, which only a DCB context returns. */
-async function append(
+export async function append(
   { server, store, history }: Replica,
   events: readonly EventRecord[],
   marker: number,
-  names?: string[]
+  { names, propose }: { readonly names?: string[]; readonly propose?: Propose } = {}
 ): Promise<number | undefined> {
   const write = <Result>(envelope: Envelope, messages: readonly Buffer[], commit: Commit<Result>) =>
     server.plugins?.interception.write(
@@ -220,10 +221,11 @@ async function append(
     return write(
       WRITTEN.event,
       events.map(event => classicEvent(event)),
-      (edited, key) => store.feature(aggregateFeature).append([...edited], undefined, undefined, key)
+      (edited, key) => store.feature(aggregateFeature).append([...edited], undefined, undefined, key, propose)
     )
   const { appends } = store.feature(dcbFeature)
   const request = appends.begin()
+  request.propose = propose
   request.add(conditionalAppend(events, marker, names))
   const result = await write(STORED_TAGGED_EVENT, request.events, (edited, key) => {
     request.replaceEvents(edited, key)
@@ -233,6 +235,6 @@ async function append(
 }
 
 /** Returns whether an error promises that nothing was stored. */
-function isRejection(error: unknown): boolean {
+export function isRejection(error: unknown): boolean {
   return isConflict(error) || (error instanceof ServerError && isRefusalCode(error.code))
 }

@@ -7,6 +7,7 @@ import { MASKING_MUTANTS } from './masking.js'
 import { OUTCOME_MUTANTS } from './outcomes.js'
 import type { Patch } from './patch-hook.js'
 import { PLUGIN_MUTANTS } from './plugins.js'
+import { RECEIPT_MUTANTS } from './receipts.js'
 
 /** A patch that removes a fix or a safety check from the production code. The simulator must catch it. */
 export interface ClusterMutant extends Target {
@@ -236,5 +237,6 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   ...MASKING_MUTANTS,
   ...OUTCOME_MUTANTS,
+  ...RECEIPT_MUTANTS,
   ...PLUGIN_MUTANTS
 ]

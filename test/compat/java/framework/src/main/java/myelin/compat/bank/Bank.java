@@ -21,6 +21,7 @@ import org.axonframework.eventhandling.tokenstore.jdbc.GenericTokenTableFactory;
 import org.axonframework.eventhandling.tokenstore.jdbc.JdbcTokenStore;
 import org.axonframework.eventsourcing.EventSourcingHandler;
 import org.axonframework.messaging.GenericMessage;
+import org.axonframework.messaging.interceptors.CorrelationDataInterceptor;
 import org.axonframework.modelling.command.AggregateCreationPolicy;
 import org.axonframework.modelling.command.AggregateIdentifier;
 import org.axonframework.modelling.command.CreationPolicy;
@@ -87,7 +88,10 @@ public final class Bank {
                     .usingPooledStreamingEventProcessors((c, processor) -> processor
                             .initialSegmentCount(4).maxClaimedSegments(3).tokenClaimInterval(500).claimExtensionThreshold(1000));
         }
-        Configuration application = configurer.start();
+        Configuration application = configurer.buildConfiguration();
+        // Spring Boot registers this by itself.
+        application.commandBus().registerHandlerInterceptor(new CorrelationDataInterceptor<>(application.correlationDataProviders()));
+        application.start();
         System.out.println("ready");
         for (var input = new Scanner(System.in); input.hasNext(); ) {
             String call = input.next();

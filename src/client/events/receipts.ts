@@ -1,0 +1,70 @@
+import { randomUUID } from 'node:crypto'
+import type { Receipt } from '../../wire/generated/receipts.js'
+import { rpcs } from '../../wire/generated/rpcs.js'
+import type { Appended } from '../api.js'
+import { retrying, TimedRetry } from '../calls/retry.js'
+import type { Session } from '../calls/session.js'
+import { hasCode } from '../errors.js'
+import type { Reader } from './reader.js'
+
+/** How long the client does without automatic keys after the context has refused one. */
+const PAUSE_MS = 1000
+/** Half of what the server accepts, because the clocks may differ. */
+const LIFETIME_MS_MAX = 1_800_000
+const READ_TIMEOUT_MS = 5000
+
+/** The fields of `KeyedAppendRequest` that describe a key. */
+export interface Key {
+  readonly key: string
+  readonly expiresAt: number
+  readonly eventsMayDiffer: boolean
+}
+
+/** Generates automatic keys, and turns receipts into results (ADR 61). */
+export class Receipts {
+  #pausedUntilMs = Number.NEGATIVE_INFINITY
+
+  constructor(
+    private readonly session: Session,
+    readonly reader: Reader
+  ) {}
+
+  /** Returns a key that expires with the retry timeout, or undefined if the client has to do without. */
+  automaticKey(): Key | undefined {
+    const { clock, retryTimeoutMs } = this.session.options
+    if (retryTimeoutMs === 0 || clock.monotonicMs() < this.#pausedUntilMs) return undefined
+    const expiresAt = Math.floor(clock.now()) + Math.min(retryTimeoutMs, LIFETIME_MS_MAX)
+    // Not `randomId`, which an application may have made repeatable. Every attempt has the same bytes, so nothing needs comparing.
+    return { key: randomUUID(), expiresAt, eventsMayDiffer: true }
+  }
+
+  pause(): void {
+    this.#pausedUntilMs = this.session.options.clock.monotonicMs() + PAUSE_MS
+  }
+
+  /** Returns the result of the append that has used an explicit key, if there was one. */
+  async find(key: string, signal: AbortSignal | undefined): Promise<Appended | undefined> {
+    const receipt = await retrying(new TimedRetry(this.session, signal), async () => {
+      const call = await this.session.open(rpcs.Receipts.Find, signal)
+      call.write({ key })
+      return call.response()
+    })
+    if (!receipt.isRepeat) return undefined
+    return { ids: await this.idsOf(receipt), marker: receipt.firstToken + receipt.count, isRepeat: true }
+  }
+
+  /** Reads the ids of a receipt's events. Returns none if they cannot be read, because the append has succeeded nevertheless. */
+  async idsOf({ firstToken, count }: Receipt): Promise<string[]> {
+    const ids: string[] = []
+    const timeout = new AbortController()
+    const timer = this.session.options.clock.after(READ_TIMEOUT_MS, () => timeout.abort())
+    try {
+      for await (const { id, position } of this.reader.streamAll(firstToken, timeout.signal))
+        if (position !== firstToken + ids.length || ids.push(id) === count) break
+    } catch (error) {
+      if (!hasCode(error, 'AXONIQ-1001')) this.session.report(error)
+    }
+    timer.cancel()
+    return ids.length === count ? ids : []
+  }
+}

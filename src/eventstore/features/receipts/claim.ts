@@ -1,0 +1,41 @@
+import type { AppendResult } from '../../core/feature.js'
+
+/** The keys that clients generate for their own retries have a separate table, so that they cannot crowd out the others. */
+export const TABLES = ['explicit', 'automatic'] as const
+export const KEY_BYTES = 16
+/** The encoding of a claim: `key, u32 fingerprint, u48 attempt, u48 expiresAtMs`. Log entries, receipts and marks all start with it. */
+export const CLAIM_BYTES = 32
+const EXPIRY_OFFSET = 26
+
+/** A transaction's request to be the only one that is stored under a key. */
+export interface Claim {
+  /** A hash of `KEY_BYTES` bytes, in latin1. The key itself may be personal data, and is never stored. */
+  readonly key: string
+  /** A checksum of the request's content, which reveals a key that is reused for another request. 0 matches any content. */
+  readonly fingerprint: number
+  /** Identifies one delivery of a command. It is 0 for the key of an append. */
+  readonly attempt: number
+  /** By the wall clock for an automatic key, and otherwise by the `ReceiptClock`. */
+  readonly expiresAtMs: number
+  readonly table: (typeof TABLES)[number]
+}
+
+/** A claim that was granted, and the transaction that it has stored. */
+export type Receipt = Claim & AppendResult
+
+export function writeClaim(claim: Claim, target: Buffer, offset: number): void {
+  target.write(claim.key, offset, 'latin1')
+  target.writeUInt32BE(claim.fingerprint, offset + KEY_BYTES)
+  target.writeUIntBE(claim.attempt, offset + KEY_BYTES + 4, 6)
+  target.writeUIntBE(claim.expiresAtMs, offset + EXPIRY_OFFSET, 6)
+}
+
+export function readClaim(source: Buffer, offset: number, table: Claim['table'] = 'explicit'): Claim {
+  return {
+    key: source.toString('latin1', offset, offset + KEY_BYTES),
+    fingerprint: source.readUInt32BE(offset + KEY_BYTES),
+    attempt: source.readUIntBE(offset + KEY_BYTES + 4, 6),
+    expiresAtMs: source.readUIntBE(offset + EXPIRY_OFFSET, 6),
+    table
+  }
+}

@@ -1,0 +1,164 @@
+import type { CommittedEntry } from '../../../consensus/index.js'
+import { type MaybePromise, ServerError } from '../../../wire/index.js'
+import { decodeEntryHeader, type EntryHeader, entryBody } from '../../core/entry.js'
+import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
+import { decodeSortable } from '../../core/state/keys.js'
+import { type Claim, type Receipt, TABLES } from './claim.js'
+import { ReceiptClock } from './receipt-clock.js'
+import { type ClaimedEntry, decodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
+import { ReceiptTable, type SavedTable } from './receipt-table.js'
+
+/** Suffix: a page number. Value: the receipts of that page. */
+export const ReceiptKeyKind = { explicit: 0x6a, automatic: 0x6b } as const
+
+const AUTOMATIC_LIFETIME_MS_MAX = 3_600_000
+
+export interface SavedReceipts {
+  readonly explicit: SavedTable
+  readonly automatic: SavedTable
+  readonly secret: string
+  readonly clockMs: number
+}
+
+/** Ends an append that an earlier attempt has stored. To interceptors it is a failure, so that they compensate. */
+export class RepeatedAppend extends ServerError {
+  constructor(readonly receipt: Receipt) {
+    super(
+      'AXONIQ-4005',
+      `Nothing was stored, because another attempt was stored at token ${receipt.firstToken}`
+    )
+  }
+}
+
+/** Why a transaction must not be stored, or else those of its claims that have no receipt yet. */
+type Verdict = ServerError | readonly Claim[]
+
+/** Applies an append only if its claims can be granted, and stores their receipts in the same step. */
+export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
+  readonly explicit: ReceiptTable
+  readonly automatic: ReceiptTable
+  readonly clock: ReceiptClock
+  /** Empty until the first idempotent command. */
+  secret = ''
+  /** The entries that this node is proposing. Other features have cached their work under the original inner buffer. */
+  readonly proposed = new Map<Buffer, ClaimedEntry>()
+  onReceipt = () => {}
+  /** Until then, checkpoints stay as the previous release writes them. */
+  #isUsed = false
+  #prepared: { body: ClaimedEntry; header: EntryHeader; verdict: Verdict } | undefined
+
+  constructor(private readonly context: StateServices) {
+    this.clock = new ReceiptClock(context.options.clock)
+    this.explicit = new ReceiptTable(context, ReceiptKeyKind.explicit)
+    this.automatic = new ReceiptTable(context, ReceiptKeyKind.automatic)
+  }
+
+  async load(saved: SavedReceipts): Promise<this> {
+    await this.explicit.load(saved.explicit)
+    await this.automatic.load(saved.automatic)
+    this.secret = saved.secret
+    this.clock.advanceTo(saved.clockMs)
+    this.#isUsed = true
+    return this
+  }
+
+  save(): SavedReceipts | undefined {
+    if (!this.#isUsed) return undefined
+    return {
+      explicit: this.explicit.save(),
+      automatic: this.automatic.save(),
+      secret: this.secret,
+      clockMs: this.clock.nowMs
+    }
+  }
+
+  prepare(outer: EntryHeader, data: Buffer): Promise<void> | undefined {
+    if (outer.kind !== ReceiptEntry.claimed) return undefined
+    const body = this.proposed.get(data) ?? decodeClaimedEntry(data)
+    // A context that adopts a preserved log writes its id only into the outer header.
+    const header = { ...decodeEntryHeader(body.inner), contextId: outer.contextId }
+    const prepareInner = (verdict: Verdict) => {
+      this.#prepared = { body, header, verdict }
+      return verdict instanceof Error ? undefined : this.context.prepare(body.inner, header)
+    }
+    const verdict = this.judge(body.claims, outer.storedAtMs, body.countMax)
+    return verdict instanceof Promise ? verdict.then(prepareInner) : prepareInner(verdict)
+  }
+
+  apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
+    this.#isUsed = true
+    if (kind === ReceiptEntry.claimed) return this.#applyClaimed(entry, storedAtMs)
+    if (kind === ReceiptEntry.secret) this.secret ||= entryBody(entry.data).toString()
+    else {
+      this.clock.advanceTo(decodeSortable(entryBody(entry.data)))
+      for (const table of TABLES) this[table].dropExpired(this.#nowOf(table, storedAtMs))
+    }
+    return undefined
+  }
+
+  hasExpired(wallMs: number): boolean {
+    return TABLES.some(table => this[table].expiredPages(this.#nowOf(table, wallMs)).length > 0)
+  }
+
+  /** Decides about a transaction's claims. The leader calls this in advance, but only the call for its log entry is authoritative. */
+  judge(claims: readonly Claim[], wallMs: number, countMax: number): MaybePromise<Verdict> {
+    const decide = (receipts: readonly (Receipt | undefined)[]): Verdict => {
+      const granted: Claim[] = []
+      for (const [i, claim] of claims.entries()) {
+        const receipt = receipts[i]
+        const isNew =
+          receipt === undefined || (claim.table === 'explicit' && receipt.expiresAtMs <= this.clock.nowMs)
+        const refusal = isNew ? this.#refuseNew(claim, wallMs, countMax) : refuseRepeat(claim, receipt)
+        if (refusal !== undefined) return refusal
+        if (isNew) granted.push(claim)
+      }
+      return granted
+    }
+    const lookups = claims.map(({ table, key }) => this[table].find(key))
+    return lookups.some(Boolean) ? Promise.all(lookups).then(decide) : decide([])
+  }
+
+  #applyClaimed({ index, term }: CommittedEntry, wallMs: number): unknown {
+    const { body, header, verdict } = this.#prepared!
+    this.#prepared = undefined
+    if (verdict instanceof Error) return verdict
+    const head = this.context.segments.nextToken
+    const result = this.context.apply({ index, term, data: body.inner }, header)
+    if (this.context.segments.nextToken === head) return result
+    for (const claim of verdict)
+      this[claim.table].add(claim, result as AppendResult, this.#nowOf(claim.table, wallMs), body.countMax)
+    this.onReceipt()
+    return result
+  }
+
+  #nowOf(table: Claim['table'], wallMs: number): number {
+    return table === 'automatic' ? wallMs : this.clock.nowMs
+  }
+
+  #refuseNew(claim: Claim, wallMs: number, countMax: number): ServerError | undefined {
+    const { count, forgottenUntilMs } = this[claim.table]
+    // An attempt whose receipt may have been dropped is refused, so no delay and no wrong clock can make a resend a duplicate.
+    const isExpired = claim.expiresAtMs <= Math.max(wallMs, forgottenUntilMs)
+    if (claim.table === 'automatic' && (isExpired || claim.expiresAtMs > wallMs + AUTOMATIC_LIFETIME_MS_MAX))
+      return new ServerError(
+        'AXONIQ-2011',
+        "This attempt stored nothing, because its automatic key has expired, or lasts over an hour, by the server's clock"
+      )
+    if (count < countMax) return undefined
+    return new ServerError(
+      'AXONIQ-2011',
+      `Nothing was stored, because context ${this.context.options.name} already holds its maximum of ${countMax} receipts. Retry when some have expired, or ask an administrator to raise the context property receipts.max`
+    )
+  }
+}
+
+function refuseRepeat({ attempt, fingerprint }: Claim, receipt: Receipt): ServerError | undefined {
+  // The attempt that owns the receipt may commit again, and so may a saga that has copied its mark from a stored event.
+  if (attempt !== 0 && attempt === receipt.attempt) return undefined
+  if (fingerprint === receipt.fingerprint || fingerprint === 0 || receipt.fingerprint === 0)
+    return new RepeatedAppend(receipt)
+  return new ServerError(
+    'AXONIQ-2010',
+    `Nothing was stored, because this idempotency key or command id was used for a request with other content, whose events are at token ${receipt.firstToken}. Use a new one for each request`
+  )
+}

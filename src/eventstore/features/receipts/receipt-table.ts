@@ -1,0 +1,147 @@
+import { yieldToEventLoop } from '../../../kernel/index.js'
+import type { AppendResult, StateServices } from '../../core/feature.js'
+import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import { CLAIM_BYTES, type Claim, type Receipt, readClaim, writeClaim } from './claim.js'
+import { PageIndex } from './page-index.js'
+
+/** A claim, followed by `u48 firstToken, u32 count`. */
+const RECEIPT_BYTES = CLAIM_BYTES + 10
+const PAGE_RECEIPTS_MAX = 128
+/** A page counts toward the bound until all its receipts have expired, so it may hold only this share of the bound. */
+const PAGE_SHARE_MAX = 0.01
+/** How many pages are loaded or dropped without yielding. */
+const PAGES_PER_STEP = 32
+
+/** The number of the open page, its receipts in Base64, and `ReceiptTable.forgottenUntilMs`. */
+export interface SavedTable {
+  readonly page: number
+  readonly receipts: string
+  readonly forgottenUntilMs: number
+}
+
+/** What stays in memory of a page. */
+interface Page {
+  /** The shard of each receipt in the `PageIndex`. */
+  readonly shards: Uint16Array
+  readonly firstExpiresAtMs: number
+  lastExpiresAtMs: number
+  count: number
+}
+
+/**
+ * Stores receipts in pages, in the order of their transactions. The open page is part of the checkpoint, and each other page is one value
+ * in the state store. So a new key causes no read, and writes and deletions are shared by many receipts.
+ */
+export class ReceiptTable {
+  count = 0
+  /** No receipt that expires after this time has been dropped. */
+  forgottenUntilMs = 0
+  readonly #bucket: Buffer
+  readonly #index = new PageIndex()
+  readonly #pages = new Map<number, Page>()
+  #openNumber = 0
+  #open: Buffer | undefined
+
+  constructor(
+    private readonly context: Pick<StateServices, 'overlay' | 'keySpace' | 'options'>,
+    keyKind: number
+  ) {
+    this.#bucket = bucketForContext(keyKind, context.keySpace)
+  }
+
+  async load({ page, receipts, forgottenUntilMs }: SavedTable): Promise<void> {
+    const { overlay, options } = this.context
+    for (let next = 0; next < page; await yieldToEventLoop(options.clock)) {
+      const items = await overlay.range(this.#bucket, { gte: encodeSortable(next), limit: PAGES_PER_STEP })
+      for (const { suffix, value } of items) this.#loadPage(decodeSortable(suffix), value)
+      next = items.length === 0 ? page : decodeSortable(items.at(-1)!.suffix) + 1
+    }
+    const open = Buffer.from(receipts, 'base64')
+    this.#loadPage(page, open)
+    this.#open = Buffer.concat([open], PAGE_RECEIPTS_MAX * RECEIPT_BYTES)
+    this.#openNumber = page
+    this.forgottenUntilMs = forgottenUntilMs
+  }
+
+  save(): SavedTable {
+    const { forgottenUntilMs } = this
+    return { page: this.#openNumber, receipts: this.#openReceipts.toString('base64'), forgottenUntilMs }
+  }
+
+  /** Returns the newest receipt of a key, which may have expired. Nearly always returns at once if there is none. */
+  find(key: string): Promise<Receipt | undefined> | undefined {
+    const pages = this.#index.pagesOf(key)
+    return pages.length === 0 ? undefined : this.#read(Buffer.from(key, 'latin1'), pages)
+  }
+
+  add(claim: Claim, { firstToken, count }: AppendResult, nowMs: number, countMax: number): void {
+    const page = this.#addToIndex(this.#openNumber, claim)
+    const offset = (page.count - 1) * RECEIPT_BYTES
+    this.#open ??= Buffer.alloc(PAGE_RECEIPTS_MAX * RECEIPT_BYTES)
+    writeClaim(claim, this.#open, offset)
+    this.#open.writeUIntBE(firstToken, offset + CLAIM_BYTES, 6)
+    this.#open.writeUInt32BE(count, offset + CLAIM_BYTES + 6)
+    const isFull = page.count >= Math.min(PAGE_RECEIPTS_MAX, PAGE_SHARE_MAX * countMax)
+    // A trickle of new receipts must not keep the expired ones on their page.
+    if (!isFull && page.firstExpiresAtMs > nowMs) return
+    this.context.overlay.put(this.#bucket, encodeSortable(this.#openNumber), Buffer.from(this.#openReceipts))
+    this.#openNumber++
+  }
+
+  /** Returns the numbers of the first few pages whose receipts have all expired. */
+  expiredPages(nowMs: number): number[] {
+    const expired: number[] = []
+    for (const [number, { lastExpiresAtMs }] of this.#pages)
+      if (lastExpiresAtMs <= nowMs && expired.push(number) === PAGES_PER_STEP) break
+    return expired
+  }
+
+  dropExpired(nowMs: number): void {
+    for (const number of this.expiredPages(nowMs)) {
+      const { shards, count, lastExpiresAtMs } = this.#pages.get(number)!
+      for (const shard of shards.subarray(0, count)) this.#index.remove(shard, number)
+      this.#pages.delete(number)
+      this.count -= count
+      this.forgottenUntilMs = Math.max(this.forgottenUntilMs, lastExpiresAtMs)
+      this.context.overlay.delete(this.#bucket, encodeSortable(number))
+    }
+  }
+
+  get #openReceipts(): Buffer {
+    const count = this.#pages.get(this.#openNumber)?.count ?? 0
+    return this.#open?.subarray(0, count * RECEIPT_BYTES) ?? Buffer.alloc(0)
+  }
+
+  #loadPage(number: number, receipts: Buffer): void {
+    for (let at = 0; at < receipts.length; at += RECEIPT_BYTES)
+      this.#addToIndex(number, readClaim(receipts, at))
+  }
+
+  #addToIndex(number: number, { key, expiresAtMs }: Claim): Page {
+    let page = this.#pages.get(number)
+    if (page === undefined) {
+      const shards = new Uint16Array(PAGE_RECEIPTS_MAX)
+      page = { shards, firstExpiresAtMs: expiresAtMs, lastExpiresAtMs: 0, count: 0 }
+      this.#pages.set(number, page)
+    }
+    page.shards[page.count++] = this.#index.add(key, number)
+    page.lastExpiresAtMs = Math.max(page.lastExpiresAtMs, expiresAtMs)
+    this.count++
+    return page
+  }
+
+  async #read(key: Buffer, pages: number[]): Promise<Receipt | undefined> {
+    for (const number of pages.sort((a, b) => b - a)) {
+      const page =
+        number === this.#openNumber
+          ? this.#openReceipts
+          : await this.context.overlay.get(this.#bucket, encodeSortable(number))
+      // A key is a long hash, so it cannot occur anywhere but at the start of its receipt.
+      const at = page?.lastIndexOf(key) ?? -1
+      if (page === undefined || at < 0) continue
+      const firstToken = page.readUIntBE(at + CLAIM_BYTES, 6)
+      return { ...readClaim(page, at), firstToken, count: page.readUInt32BE(at + CLAIM_BYTES + 6) }
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,173 @@
+import assert from 'node:assert'
+import t, { type Test } from 'tap'
+import { decodeEntryHeader, encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
+import { aggregateFeature, causeOf, receiptFeature } from '../../src/eventstore/index.js'
+import { Event } from '../../src/wire/generated/event.js'
+import { encodeMessage, MARK_SEPARATOR } from '../../src/wire/index.js'
+import { range } from '../client/support/helpers.js'
+import { until } from '../support/cluster-processes.js'
+import { appendWith, CALLER } from '../support/keyed-appends.js'
+import { event } from './store-fixture.js'
+import { GroupHistory, Member, type MemberOptions, transferState } from './transfer-fixture.js'
+import { disk } from './transfer-pair.js'
+
+const WINDOW_MS = 60_000
+const PLAIN = event('', 0)
+const first = (firstToken: number) => ({ firstToken, count: 1, isRepeat: false })
+const repeat = (firstToken: number) => ({ firstToken, count: 1, isRepeat: true })
+
+async function open(t: Test, options: MemberOptions = disk(new GroupHistory()), countMax = 1_000_000) {
+  const member = await Member.open(options)
+  t.teardown(() => member.close())
+  member.machine.useFeatureVersion!(7)
+  const { store, clock } = member
+  Object.assign(store.options, { receiptLimitsOf: () => ({ windowMs: WINDOW_MS, countMax }) })
+  const receipts = store.feature(receiptFeature)
+  async function newMark(key: string): Promise<string> {
+    const [status] = await receipts.lookUp([{ scope: '', key, id: key, payload: '', ancestors: [] }])
+    assert(status?.is === 'new')
+    return status.mark
+  }
+  async function pass(durationMs: number): Promise<void> {
+    for (let passedMs = 0; passedMs < durationMs; passedMs += 1000) {
+      clock.advance(1000)
+      await member.sequencer.follow(0)
+      await new Promise(setImmediate)
+    }
+  }
+  return { pass, member, store, clock, receipts, newMark, history: options.history }
+}
+
+t.test('receipts survive a replay, a checkpoint and a transfer', async t => {
+  const { member, store, history, newMark } = await open(t)
+  const keys = range(300).map(i => `key-${i}`)
+  const [winner, loser] = [await newMark('command'), await newMark('command')]
+  for (const key of keys) await appendWith(store, { key }, PLAIN)
+  await appendWith(store, { mark: winner }, PLAIN)
+  const replayed = await open(t, disk(history, { known: history.lastIndex }))
+  const received = await open(t, disk(history))
+  await member.checkpoint()
+  await transferState(member, received.member)
+  await member.close()
+  const restarted = await open(t, member.options)
+  for (const [name, { store }] of Object.entries({ replayed, received, restarted })) {
+    t.strictSame(
+      await Promise.all(keys.map(key => appendWith(store, { key }, PLAIN))),
+      range(300).map(repeat),
+      name
+    )
+    await t.rejects(appendWith(store, { mark: loser }, PLAIN), { code: 'AXONIQ-4005' })
+  }
+  await appendWith(restarted.store, { key: 'next' }, PLAIN)
+  t.has(await restarted.receipts.find(CALLER, 'key-299'), { firstToken: 299 }, 'the open page is continued')
+})
+
+t.test('a new leader that has not applied the first attempt still stores nothing', async t => {
+  for (const dcb of [false, true])
+    for (const stored of [PLAIN, event('order', 0)]) {
+      const old = await open(t, disk(new GroupHistory(), { dcb }))
+      const { store } = await open(t, disk(old.history, { dcb }))
+      t.strictSame(await appendWith(old.store, { key: 'key' }, stored), first(0))
+      t.strictSame(await appendWith(store, { key: 'key' }, stored), repeat(0))
+      t.equal(store.lastToken(), 0)
+    }
+})
+
+t.test('a conflict with an attempt that was applied after the lookup is a repeat', async t => {
+  const old = await open(t)
+  const { member, store, receipts } = await open(t, disk(old.history))
+  await appendWith(old.store, { key: 'key' }, event('order', 0))
+  const result = await receipts.append(
+    { caller: CALLER, key: 'key', expiresAtMs: 0, fingerprint: 0 },
+    async propose => {
+      await member.sequencer.follow(1)
+      return store.feature(aggregateFeature).append([event('order', 0)], undefined, undefined, '', propose)
+    }
+  )
+  t.strictSame(result, repeat(0))
+})
+
+t.test('a failed append leaves no receipt, and each caller has its own keys', async t => {
+  const { store } = await open(t)
+  await t.rejects(appendWith(store, { key: 'key' }, event('order', 5)), { code: 'AXONIQ-2000' })
+  t.strictSame(await appendWith(store, { key: 'key' }, event('order', 0)), first(0))
+  t.strictSame(await appendWith(store, { key: 'key', caller: 'other' }, PLAIN), first(1))
+})
+
+t.test('each table has its own bound, which only expiry relieves', async t => {
+  const { store, clock, receipts, pass } = await open(t, undefined, 3)
+  for (const expiresAtMs of [clock.now() + 5000, 0]) {
+    const results = await Promise.allSettled(
+      range(5).map(i => appendWith(store, { key: `${i}`, expiresAtMs }, PLAIN))
+    )
+    t.strictSame(
+      results.map(result => result.status === 'fulfilled' || result.reason.code),
+      [true, true, true, 'AXONIQ-2011', 'AXONIQ-2011']
+    )
+  }
+  await pass(WINDOW_MS)
+  t.strictSame(receipts.counts, { explicit: 3, automatic: 0 })
+  t.strictSame(await appendWith(store, { key: '0' }, PLAIN), repeat(3))
+  await pass(2000)
+  t.equal(receipts.counts.explicit, 0)
+  t.strictSame(await appendWith(store, { key: '0' }, PLAIN), first(6))
+})
+
+t.test(
+  'an automatic key whose receipt was dropped is refused, even by a leader whose clock is behind',
+  async t => {
+    const { store, clock, receipts, history } = await open(t)
+    const identity = { key: 'key', expiresAtMs: clock.now() + 5000 }
+    await appendWith(store, identity, PLAIN)
+    await until('the receipt is dropped', () => {
+      clock.advance(5000)
+      return receipts.counts.automatic === 0
+    })
+    const behind = await open(t, disk(history, { known: history.lastIndex }))
+    await t.rejects(appendWith(behind.store, identity, PLAIN), { code: 'AXONIQ-2011' })
+    for (const expiresAtMs of [-1, 2 ** 53])
+      await t.rejects(appendWith(store, { key: 'other', expiresAtMs }, PLAIN), { code: 'AXONIQ-2011' })
+  }
+)
+
+t.test('only the attempt that owns a receipt commits again, and a forged mark claims nothing', async t => {
+  const { store, receipts, newMark } = await open(t)
+  const [winner, loser] = [await newMark('command'), await newMark('command')]
+  const forged = `${winner.slice(0, 30)}AAAA${winner.slice(34)}`
+  await appendWith(store, { mark: forged }, PLAIN)
+  t.equal(receipts.counts.explicit, 0)
+  t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(1))
+  t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(2))
+  await t.rejects(appendWith(store, { mark: loser }, PLAIN), { code: 'AXONIQ-4005', message: /token 1/ })
+})
+
+t.test('only the direct cause of an event counts', async t => {
+  const mark = 'm'.repeat(60)
+  const id = `id${MARK_SEPARATOR}${mark}`
+  const cause = (entries: Record<string, string>) => {
+    const metaData = Object.fromEntries(
+      Object.entries(entries).map(([key, value]) => [key, { data: { $case: 'textValue', value } as const }])
+    )
+    return causeOf(encodeMessage(Event, { ...Event.decode(PLAIN), metaData }))
+  }
+  t.equal(cause({ correlationId: id, traceId: 'root' }), mark)
+  t.equal(cause({ causationId: id, correlationId: 'root' }), mark)
+  t.equal(cause({ correlationId: 'follow-up', traceId: id }), undefined)
+  t.equal(cause({ causationId: 'follow-up', correlationId: id, traceId: id }), undefined)
+  t.equal(cause({ correlationId: id }), undefined)
+})
+
+t.test(
+  'an entry of an adopted log stores its events, although the nested one names the former context',
+  async t => {
+    const former = await open(t)
+    Object.assign(former.store.options, { contextId: 99 })
+    await appendWith(former.store, { key: 'key' }, PLAIN)
+    const { data } = former.history.entries[0]!
+    const { store } = await open(t)
+    await store.propose(
+      encodeEntry({ ...decodeEntryHeader(data), contextId: store.options.contextId }, entryBody(data))
+    )
+    t.strictSame(await appendWith(store, { key: 'key' }, PLAIN), repeat(0))
+  }
+)
