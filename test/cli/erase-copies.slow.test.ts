@@ -103,7 +103,7 @@ t.test('a scheduled event that is published, or stored, after the preview is nam
   const late = await schedule({ to: ANN })
   child.stdin.end('default\n')
   const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr)])
-  t.match(errors, `${published} (published or cancelled`)
+  t.match(errors, `${published} (published, replaced or cancelled`)
   t.match(errors, late)
   t.match(output, 'Some of the data may remain')
 })

@@ -94,7 +94,7 @@ PUBLISH_EVENTS|WRITE POST /v1/snapshots {"aggregateIdentifier":"h","aggregateTyp
 PUBLISH_EVENTS POST /v1/snapshot {"aggregateIdentifier":"h","aggregateType":"A","payload":{}}
 READ_EVENTS|READ GET /v1/events?aggregateId=h
 READ_EVENTS|READ GET /v1/events?trackingToken=0&maxEvents=1
-READ_EVENTS|READ GET /v1/scheduled-events
+READ_EVENTS|READ GET /v1/scheduled-events?context=orders
 READ_EVENTS|READ GET /v1/snapshots?aggregateId=h
 READ_EVENTS|READ GET /v1/search?query=&clientToken=page&context=orders
 CONTEXT_ADMIN|USE_CONTEXT GET /v1/local/events
