@@ -40,7 +40,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'definite refusals',
     with: ['scheduleKeys'],
-    seed: 1
+    seed: 4
   },
   {
     name: 'erasure-forgotten',
