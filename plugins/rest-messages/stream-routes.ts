@@ -12,6 +12,7 @@ import {
 } from '../../src/plugin-api.js'
 
 const { DeleteStream, ListStreams, ResetStream, UpdateStream } = rpcs.PersistentStreamService
+const { ChangeStream, SkipEvent } = rpcs.StreamControl
 type StreamStatus = ReturnType<typeof ListStreams.response.decode>
 
 const INT32_MAX = 2 ** 31 - 1
@@ -20,8 +21,11 @@ const EXAMPLE: StreamStatus = {
   streamName: 'Orders',
   sequencingPolicy: { policyName: 'SequentialPerAggregatePolicy', parameter: [] },
   filter: '',
-  segments: [{ segment: 0, position: 41, clientId: '17@shop', error: '' }]
+  segments: [{ segment: 0, position: 41, clientId: '17@shop', error: '', suspect: undefined }],
+  progress: { lag: 12, lagMs: 340, advancedAtMs: 1767225600000, isStalled: false, isPaused: false },
+  parked: []
 }
+const TOKEN = { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, examples: [42] }
 const COMMON = {
   group: 'Persistent streams',
   headers: ContextHeader,
@@ -57,7 +61,8 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
       summary: 'List the persistent streams of a context',
       responses: {
         200: {
-          description: "A segment's `position` is the token up to which its events have been handled",
+          description:
+            "A segment's `position` is the token up to which its events have been handled, and its `suspect` is the event at which it is stuck",
           schema: Type.Array(Type.Unsafe<StreamStatus>({ type: 'object' })),
           example: [EXAMPLE]
         }
@@ -73,12 +78,25 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
         segments: Type.Optional(
           Type.Integer({ description: 'New segment count', minimum: 1, maximum: INT32_MAX, examples: [8] })
         ),
-        name: Type.Optional(Type.String({ description: 'New name. The ID does not change.' }))
+        name: Type.Optional(Type.String({ description: 'New name. The ID does not change.' })),
+        policy: Type.Optional(
+          Type.String({
+            description:
+              'New sequencing policy for a stream that has one segment, such as `TagSequencingPolicy,order`. Requires `segments`.'
+          })
+        )
       }),
       async handle(request) {
-        const { segments = 0, name = '' } = request.query
+        const { segments = 0, name = '', policy } = request.query
         if (segments === 0 && name === '')
           throw new BadRequest("At least one of the parameters 'segments' and 'name' is required")
+        if (policy) {
+          const change = {
+            $case: 'split',
+            value: { segments, policy: policy.split(',').map(part => part.trim()) }
+          } as const
+          await call(ChangeStream, { streamId: request.params.id, change }, request)
+        }
         const update = { streamId: request.params.id, segments, streamName: name }
         await call(UpdateStream, update, request)
         return {}
@@ -102,6 +120,55 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
         return {}
       }
     }),
+    defineRoute({
+      ...CHANGE,
+      method: 'POST',
+      path: '/v1/persistent-streams/:id/skip',
+      summary: 'Park the event at which a segment of a persistent stream is stuck',
+      query: Type.Object({
+        segment: Type.Integer({ description: 'The segment', minimum: 0, maximum: INT32_MAX, examples: [0] }),
+        event: Type.Integer({ description: "The token of the segment's `suspect`", ...TOKEN })
+      }),
+      async handle(request) {
+        const { segment, event: token } = request.query
+        await call(SkipEvent, { streamId: request.params.id, segment, token }, request)
+        return {}
+      }
+    }),
+    ...(['retry', 'discard'] as const).map(action =>
+      defineRoute({
+        ...CHANGE,
+        method: 'POST',
+        path: `/v1/persistent-streams/:id/${action}`,
+        summary: `${action === 'retry' ? 'Retry' : 'Discard'} parked events of a persistent stream`,
+        query: Type.Object({
+          event: Type.Integer({
+            ...TOKEN,
+            description: 'The token of a parked event, or -1 for all',
+            minimum: -1,
+            examples: [-1]
+          })
+        }),
+        async handle(request) {
+          const change = { $case: action, value: request.query.event }
+          await call(ChangeStream, { streamId: request.params.id, change }, request)
+          return {}
+        }
+      })
+    ),
+    ...(['pause', 'resume'] as const).map(action =>
+      defineRoute({
+        ...CHANGE,
+        method: 'POST',
+        path: `/v1/persistent-streams/:id/${action}`,
+        summary: `${action === 'pause' ? 'Pause' : 'Resume'} a persistent stream`,
+        async handle(request) {
+          const change = { $case: 'paused', value: action === 'pause' } as const
+          await call(ChangeStream, { streamId: request.params.id, change }, request)
+          return {}
+        }
+      })
+    ),
     defineRoute({
       ...CHANGE,
       method: 'DELETE',

@@ -9,18 +9,34 @@ type Memory = Parameters<BatchHandler>[1]['memory']
 /** An outage can look like a limit on the size, so a lowered limit doubles after so many accepted requests. */
 const REQUESTS_UNTIL_GROWTH = 100
 
+/** The receiver has refused a request with a single event. `refusals` leaves out timeouts and broken connections. */
+export class EventRefusedError extends Error {
+  constructor(
+    message: string,
+    readonly position: number,
+    readonly refusals: number
+  ) {
+    super(message)
+  }
+}
+
 interface Progress {
   readonly signal: AbortSignal
   /** The position of the last event that the receiver has accepted. */
   accepted: number
   /** The last positions of the requests that are still to be sent or repeated, the next one on top. Each split adds one. */
   readonly ends: number[]
+  /** The events to send. They outlast a failed batch, so that a request is repeated unchanged although the client halves the batch. */
+  unsent: Batch
+  refusal?: EventRefusedError
+  /** The length of the latest batch for which `refusal` was thrown. A shorter one means that the client is narrowing it down. */
+  refusedLength: number
 }
 
 /**
  * Returns a handler that sends each batch in one or more requests, and halves a request that the receiver refuses. If a request fails
  * otherwise, or has only one event, the handler throws, which puts the error into the status of the stream. The client then repeats the
- * batch, possibly with more events, and the handler continues with the request that failed.
+ * batch in halves, and the handler continues with the request that failed.
  */
 export function deliverTo(
   receiver: Receiver,
@@ -52,9 +68,14 @@ export function deliverTo(
         // Even a single event was refused, so the earlier refusals say nothing about a limit on the size.
         bytesMax = bodyBytesMax
         const subject = error.mayBeOutage ? 'Unless every request fails, the event' : 'The event'
-        throw new Error(
-          `${error.message}. ${subject} at position ${position} blocks the rest: ${type}, id ${id}`
+        const before = progress.refusal?.position === position ? progress.refusal.refusals : 0
+        progress.refusal = new EventRefusedError(
+          `${error.message}. ${subject} at position ${position} blocks the rest: ${type}, id ${id}`,
+          position,
+          before + Number(error.reason === 'content' || !error.mayBeOutage)
         )
+        progress.refusedLength = Number.POSITIVE_INFINITY
+        return
       }
       if (error.reason === 'size') bytesMax = body.length / 2
       ends.push(events[Math.ceil(events.length / 2) - 1]!.position)
@@ -65,14 +86,24 @@ export function deliverTo(
 
   let progress: Progress | undefined
   return async (batch, { signal, memory }) => {
-    // A new signal means that the stream was reopened or reset, so it may have moved backwards.
-    if (progress?.signal !== signal) progress = { signal, accepted: -1, ends: [] }
+    const { position: last, isRetry } = batch.at(-1)!
+    // A new signal means that the stream was reopened or reset, or has skipped an event.
+    if (progress?.signal !== signal || isRetry) {
+      progress = { signal, accepted: -1, ends: [], unsent: [], refusedLength: 0 }
+      receiver.resetBackoff()
+    }
     const current = progress
-    const wanted = batch.filter(isWanted)
+    if (last > (current.unsent.at(-1)?.position ?? -1)) current.unsent = batch.filter(isWanted)
     for (;;) {
-      const remaining = wanted.filter(({ position }) => position > current.accepted)
-      if (remaining.length === 0) return
-      await sendNext(remaining, current, memory)
+      current.unsent = current.unsent.filter(({ position }) => position > current.accepted)
+      if (!current.unsent.some(({ position }) => position <= last)) return
+      if (batch.length < current.refusedLength) {
+        // The refused event is known, so the client can narrow down its batch without further requests.
+        current.refusedLength = batch.length
+        throw current.refusal
+      }
+      current.refusedLength = 0
+      await sendNext(current.unsent, current, memory)
     }
   }
 }
@@ -93,7 +124,7 @@ function nextRequest(context: string, events: Batch, bytesMax: number): { body: 
 
 /** Never reads `event.data`, which would parse the payload. */
 function toJson(event: Batch[number]): string {
-  const { position, id, type, version, timestamp, aggregate, isReplay, bytes, metadata } = event
+  const { position, id, type, version, timestamp, aggregate, isReplay, isRetry, bytes, metadata } = event
   const values = Object.entries(metadata).map(([key, value]) => {
     if (value instanceof Uint8Array) return [key, { base64: Buffer.from(value).toString('base64') }]
     return [key, typeof value === 'number' && !Number.isFinite(value) ? String(value) : value]
@@ -106,6 +137,7 @@ function toJson(event: Batch[number]): string {
     timestamp,
     aggregate,
     isReplay,
+    isRetry,
     metadata: Object.fromEntries(values)
   }
   // A JSON payload is copied as text, because parsing it would round 64-bit numbers.

@@ -1,5 +1,5 @@
 import { Client, Clock, ContextConfig, ContextInfo, definePlugin } from '../../src/plugin-api.js'
-import { deliverTo } from './delivery.js'
+import { deliverTo, EventRefusedError } from './delivery.js'
 import { PROPERTIES, readOptions } from './options.js'
 import { parseSecrets, Receiver } from './receiver.js'
 
@@ -21,9 +21,15 @@ export default definePlugin({
     preflight: config => void parseSecrets(readOptions(config)),
     lead({ client, config, context, clock }, signal) {
       const options = readOptions(config)
-      const { from, batchSize } = options
+      const { from, batchSize, parkAfter = Number.POSITIVE_INFINITY } = options
       const handle = deliverTo(new Receiver(options, clock), context.name, options)
-      return client.events.subscribe(STREAM, handle, { from, batchSize, policy: POLICY, signal })
+      return client.events.subscribe(STREAM, handle, {
+        from,
+        batchSize,
+        policy: POLICY,
+        signal,
+        parkWhen: ({ error }) => error instanceof EventRefusedError && error.refusals >= parkAfter
+      })
     }
   }
 })

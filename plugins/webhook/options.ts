@@ -43,6 +43,13 @@ export const PROPERTIES: NonNullable<PerContext['config']> = [
     default: '100KB',
     doc: 'The maximum size of a request body, up to 16MB. A larger event is sent alone.'
   },
+  {
+    name: 'park-after',
+    type: 'int',
+    default: 0,
+    needsUpgradedCluster: true,
+    doc: 'Park an event that the receiver refuses after this many attempts, up to 100, and continue with the next. With 0, it blocks the rest.'
+  },
   { name: 'timeout', type: 'duration', default: '15s', doc: 'How long to wait for a response, up to 5m.' }
 ]
 
@@ -69,6 +76,7 @@ export function readOptions(config: ContextConfig) {
     from: from === 'head' ? ('head' as const) : from === 'tail' ? 0 : Number(from),
     batchSize: bounded('batch-size', 1000, '1 to 1000'),
     bodyBytesMax: bounded('body-size', 16 * 2 ** 20, '1B to 16MB'),
+    parkAfter: config.number('park-after') === 0 ? undefined : bounded('park-after', 100, '0 to 100'),
     timeoutMs: bounded('timeout', 300_000, '1ms to 5m')
   }
 }

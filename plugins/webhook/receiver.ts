@@ -64,6 +64,7 @@ export class Receiver {
   readonly #keys: Buffer[]
   #failures = 0
   #retryAtMs = 0
+  #askedUntilMs = 0
 
   constructor(
     private readonly options: Pick<Options, 'url' | 'signingKey' | 'authorization' | 'timeoutMs'>,
@@ -84,6 +85,12 @@ export class Receiver {
     if (failure !== undefined) this.#fail(failure, canSplit)
     this.#failures = 0
     this.#retryAtMs = 0
+  }
+
+  /** Ends the backoff, but not a wait that the receiver has asked for. */
+  resetBackoff(): void {
+    this.#failures = 0
+    this.#retryAtMs = this.#askedUntilMs
   }
 
   async #send(body: Buffer, signal: AbortSignal): Promise<Failure | undefined> {
@@ -144,7 +151,8 @@ export class Receiver {
       : Date.parse(retryAfter ?? '') - clock.now()
     const backoffMs =
       refusal && canSplit ? 0 : Math.min(BACKOFF_MS_MIN * 2 ** this.#failures++, BACKOFF_MS_MAX)
-    this.#retryAtMs = clock.monotonicMs() + Math.max(backoffMs, Math.min(askedMs || 0, RETRY_AFTER_MS_MAX))
+    this.#askedUntilMs = clock.monotonicMs() + Math.min(askedMs || 0, RETRY_AFTER_MS_MAX)
+    this.#retryAtMs = Math.max(clock.monotonicMs() + backoffMs, this.#askedUntilMs)
     const message = `The webhook receiver at ${options.url.origin} ${problem}`
     throw refusal ? new RefusedError(message, refusal.reason, refusal.attempts > 1) : new Error(message)
   }

@@ -91,7 +91,8 @@ export interface Events<S = Schema> {
   stream(options?: StreamOptions<S>): AsyncIterable<StoredEvent<S>>
   /**
    * Handles the events of a persistent stream, at least once each, and creates the stream if it does not exist. A batch is acknowledged
-   * when `handle` returns, and repeated if it throws. Resolves once the signal is aborted or the client is closed.
+   * when `handle` returns, and repeated in halves if it throws, until the failing event is alone.
+   * Resolves once the signal is aborted or the client is closed.
    */
   subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions): Promise<void>
 }
@@ -147,9 +148,10 @@ export interface StreamOptions<S = Schema> extends ReadOptions {
 /**
  * Handles consecutive events of one segment. `signal` is aborted when the client has to give up the segment. Only a plugin gets `memory`,
  * through which it can count bytes toward the limits of its context until the handler returns.
+ * `isRetry` marks a parked event, which arrives alone and out of order.
  */
 export type BatchHandler<S = Schema> = (
-  events: readonly (StoredEvent<S> & { readonly isReplay: boolean })[],
+  events: readonly (StoredEvent<S> & { readonly isReplay: boolean; readonly isRetry?: boolean })[],
   context: {
     readonly segment: number
     readonly signal: AbortSignal
@@ -157,18 +159,35 @@ export type BatchHandler<S = Schema> = (
   }
 ) => unknown
 
-/** All but `batchSize` and `signal` apply only when the persistent stream is created. */
+/** All but `batchSize`, `parkWhen` and `signal` apply only when the persistent stream is created. */
 export interface SubscribeOptions extends Abortable {
   /** The first position, or `head` for new events only. Defaults to 0. */
   readonly from?: number | 'head' | undefined
   /** The number of segments, which are handled in parallel and divided among the subscribers. Defaults to 1. */
   readonly segments?: number | undefined
-  /** The sequencing policy, which keeps related events in one segment. Defaults to `SequentialPerAggregatePolicy`. */
-  readonly policy?: { readonly name: string; readonly parameters?: readonly string[] } | undefined
+  /**
+   * The sequencing policy, which keeps related events in one segment, such as `{ tag: 'order' }`. In a DCB context, several segments require
+   * one. Defaults to `SequentialPerAggregatePolicy`.
+   */
+  readonly policy?:
+    | { readonly tag: string }
+    | { readonly name: string; readonly parameters?: readonly string[] }
+    | undefined
   /** A condition in the search language, such as `payloadType = "Enrolled"`. */
   readonly filter?: string | undefined
   /** The maximum number of events per batch. Defaults to 100. */
   readonly batchSize?: number | undefined
+  /**
+   * Called each time that the handler has failed on a single event. Return true to park the event and continue with the next one. `attempts`
+   * counts those failures since this client was assigned the segment. By default, nothing is parked.
+   */
+  readonly parkWhen?:
+    | ((failure: {
+        readonly event: StoredEvent
+        readonly error: unknown
+        readonly attempts: number
+      }) => boolean)
+    | undefined
 }
 
 export interface Commands<T = CommandTypes<Schema>> {

@@ -31,7 +31,7 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
     configureFeature(aggregates, { snapshots, dcb, retention }),
     configureFeature(snapshots, { aggregates, dcb, options }),
     configureFeature(schedules, { aggregates, dcb, options }),
-    configureFeature(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
+    configureFeature(streams, { plugins, options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
     configureFeature(transformations, { dcb }),
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
     configureFeature(retention, { transformations, dcb }),

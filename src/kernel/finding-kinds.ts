@@ -246,7 +246,23 @@ export const PROBLEM_KINDS = {
   streamFailing: {
     meaning: 'An application reports an error for a segment of a persistent stream.',
     remedy:
-      'Fix the cause in the application. The error stays until the application clears it, or the stream is reset or deleted.'
+      'Fix the cause in the application, or [skip the event](../how-to/unblock-a-persistent-stream.md). The error stays until the segment advances, or the stream is reset or deleted.'
+  },
+  streamStalled: {
+    meaning:
+      'A segment of a persistent stream has work, and has not advanced for `myelin.streams.stall-timeout`. Axon Framework does not report why.',
+    remedy:
+      "Look for the event in the application's log. Fix the cause, or [skip the event](../how-to/unblock-a-persistent-stream.md)."
+  },
+  streamAbandoned: {
+    meaning: 'A persistent stream has had no client for `myelin.streams.stall-timeout`.',
+    remedy:
+      'Start its application. If that is stopped on purpose, use `myelin streams pause` or `myelin streams delete`.'
+  },
+  eventsParked: {
+    meaning: 'A persistent stream has skipped events, so its projections lack them.',
+    remedy:
+      '[Retry or discard them](../how-to/unblock-a-persistent-stream.md#retry-or-discard-parked-events).'
   },
   receiptsNearlyFull: {
     meaning:

@@ -82,8 +82,11 @@ await t.test('streams are listed, reset, resized and deleted', async t => {
   for await (const _ of client.call(creation, [{ streamId: 'mail', initializationProperties }]));
   t.match(
     (await runMyelin(['streams', '-S', server.url])).output,
-    /^ID +Segments +Clients +Lag +Failing +Filter\nmail +2 +0 +2 +0\n$/
+    /^ID +Segments +Clients +Lag +Behind +Advanced +State +Parked +Filter\nmail +2 +0 +2 .* no client +0\n$/
   )
+  t.match(await myelin('streams', 'skip', 'mail'), { exitCode: 1, errors: /not known to be stuck/ })
+  t.match(await myelin('streams', 'pause', 'mail'), { exitCode: 0 })
+  t.match(await myelin('streams'), { output: /mail .* paused/ })
   t.match(await myelin('streams', 'reset', 'mail', '--to', 'head'), { exitCode: 0 })
   t.match(await myelin('streams', 'resize', 'mail', '--segments', '3'), { output: /from 2 to 3/ })
   t.match((await myelin('streams', 'list', 'mail')).output, /^Segment.*\n(\d +1 +0 +-\n){3}$/)

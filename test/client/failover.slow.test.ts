@@ -58,7 +58,7 @@ t.test('enrolments, subscriptions, streams and handlers survive the loss of each
       for (const { data } of events) projected.add(data.student)
       await count.emit(projected.size)
     },
-    { segments: 2 }
+    { segments: 2, policy: { name: 'SequentialPerAggregatePolicy' } }
   )
   await becomes('the query is routed', async () => (await observer.queries.first({ type: 'Count' })).data, 0)
   const streamed: string[] = []

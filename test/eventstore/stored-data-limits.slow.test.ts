@@ -223,7 +223,11 @@ t.test('the error texts of a stream have a total size limit, and no error is los
   const { call } = await fixture.connect()
   const error = `failed\u0000${'€'.repeat(2000)}`
   for (let segment = 0; segment < 256; segment++)
-    call.send(encodeMessage(StreamRequest, { request: { $case: 'error', value: { segment, error } } }))
+    call.send(
+      encodeMessage(StreamRequest, {
+        request: { $case: 'error', value: { suspect: undefined, segment, error } }
+      })
+    )
   await runPendingWork()
   const errors = fixture.segments.map(segment => segment.error)
   t.equal(errors[0], `failed ${'€'.repeat(331)}`)

@@ -210,6 +210,12 @@ t.test(
     for (const segments of [undefined, 1])
       t.match(await failure(open(reader!, 'mailer', segments)), { code: 'AXONIQ-1001' })
     t.match(await failure(open(reader!, 'myelin-webhook', 1)), { code: 'AXONIQ-1001' })
+    const skip = (client: typeof manager) =>
+      failure(
+        collect(client.call(rpcs.StreamControl.SkipEvent, [{ streamId: 'mailer', segment: 0, token: 0 }]))
+      )
+    t.match(await skip(reader!), { code: 'AXONIQ-1001' })
+    t.match(await skip(owner!), { message: /not stuck/ })
     await t.resolves(Promise.all([open(owner!, 'mailer'), open(manager, 'mailer')]))
     const create = (client: typeof manager, streamId: string) =>
       collect(

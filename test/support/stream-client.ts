@@ -66,6 +66,12 @@ export class StreamClient {
     this.send({ $case: 'acknowledgeProgress', value: { segment, position } })
   }
 
+  /** Reports that the handler has failed on one event, as `myelin/client` does. */
+  fail(segment: number, token: number, error = 'boom'): void {
+    const suspect = { token, type: 'Poison', id: `e${token}`, isIsolated: true, attempts: 0 }
+    this.send({ $case: 'error', value: { segment, error, suspect } })
+  }
+
   acknowledgeAll(): void {
     for (const [segment, token] of this.#lastTokens) this.acknowledge(segment, token)
     this.#lastTokens.clear()

@@ -169,6 +169,13 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /Nothing was changed.*Finish the upgrade first/
   },
   {
+    name: 'skipping an event of a persistent stream',
+    since: '0.5.0',
+    attempt: server => rest(server, 'POST', '/v1/persistent-streams/any/skip?segment=0&event=0'),
+    accepted: /has no persistent stream/,
+    refused: /older version|different version|another version/
+  },
+  {
     name: 'recording erasures',
     since: '0.5.0',
     async attempt(server) {

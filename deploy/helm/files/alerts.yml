@@ -120,7 +120,7 @@ groups:
           summary: "Event processor {{ $labels.processor }} in context {{ $labels.context }} is {{ $value }} events behind"
           runbook: "docs/how-to/monitor-a-cluster.md#a-projection-lags"
       - alert: MyelinStreamLagging
-        expr: max by (job, context, stream) (myelin_streams_lag) > 10000
+        expr: max by (job, context, stream) (myelin_streams_lag unless myelin_streams_paused == 1) > 10000
         for: 15m
         labels:
           severity: warning

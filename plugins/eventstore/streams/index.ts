@@ -6,8 +6,9 @@ import {
 } from '../../../src/eventstore/index.js'
 import { contribute, HealthCheck, provide, type Settings } from '../../../src/kernel/index.js'
 import { contributeContextMetrics, contributeService } from '../methods.js'
+import { streamHealth } from './stream-health.js'
 import { streamService } from './stream-service.js'
-import { streamHealth, streamMetrics, streamStatistics } from './stream-statistics.js'
+import { streamMetrics, streamStatistics } from './stream-statistics.js'
 
 const PREFIX = 'axoniq.axonserver'
 /** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */
@@ -29,6 +30,8 @@ export function readStreamOptions(settings: Settings, selector: EventSelector | 
     clientsMax: settings.number('myelin.streams.clients-max'),
     closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
     lostClientMs: settings.number('myelin.streams.lost-client-wait'),
+    stallMs: settings.number('myelin.streams.stall-timeout'),
+    parkedMax: settings.number('myelin.streams.parked-max'),
     bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_DELAY_MS,
     selector
   }

@@ -19,6 +19,7 @@ import {
   StreamStatus,
   UpdateStreamRequest
 } from '../../../src/wire/generated/persistent-streams.js'
+import { ChangeStreamRequest, SkipEventRequest } from '../../../src/wire/generated/stream-control.js'
 import {
   type FinalResponseTracker,
   type GrpcMethod,
@@ -44,13 +45,16 @@ const decodeCreateStreamRequest = requestDecoder('streams.CreateStreamRequest', 
 const decodeUpdateStreamRequest = requestDecoder('streams.UpdateStreamRequest', UpdateStreamRequest)
 const decodeResetStreamRequest = requestDecoder('streams.ResetStreamRequest', ResetStreamRequest)
 const decodeDeleteStreamRequest = requestDecoder('streams.DeleteStreamRequest', DeleteStreamRequest)
+const decodeSkipEventRequest = requestDecoder('myelin.SkipEventRequest', SkipEventRequest)
+const decodeChangeStreamRequest = requestDecoder('myelin.ChangeStreamRequest', ChangeStreamRequest)
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
+const CONTROL = '/myelin.StreamControl'
 const CHANGE = 'CHANGE_PERSISTENT_STREAM'
 /** How long a node that is shutting down waits for clients to finish their batches. */
 const REVOKE_TIMEOUT_MS = 2000
 
-/** Creates the gRPC service `io.axoniq.axonserver.grpc.streams.PersistentStreamService`. */
+/** Creates the gRPC services `io.axoniq.axonserver.grpc.streams.PersistentStreamService` and `myelin.StreamControl`. */
 export function streamService(
   eventStore: EventStore,
   { clock, interception }: Pick<EventServiceOptions, 'clock' | 'interception'>
@@ -87,6 +91,19 @@ export function streamService(
         streams.reset(streamId, options?.type)
       ),
       change('DeleteStream', decodeDeleteStreamRequest, (streams, { streamId }) => streams.delete(streamId)),
+      leaderMethod(`${CONTROL}/SkipEvent`, 'SKIP_STREAM_EVENT', async (request, call) => {
+        const { streamId, segment, token } = decodeSkipEventRequest(request)
+        const streams = streamsOf(call)
+        await streams.ready()
+        streams.checkAccess(streamId, { caller: call.rights.identity.id, isReader: isReader(call) })
+        await streams.skip(streamId, segment, token)
+        return Buffer.alloc(0)
+      }),
+      leaderMethod(`${CONTROL}/ChangeStream`, CHANGE, async (request, call) => {
+        const client = { caller: call.rights.identity.id, memory: call.memory }
+        await streamsOf(call).change(decodeChangeStreamRequest(request), client)
+        return Buffer.alloc(0)
+      }),
       listStreamMethod(
         `${SERVICE}/ListStreams`,
         async (_, call) => encodeStatuses(await streamsOf(call).list()),
@@ -104,6 +121,10 @@ export function streamService(
     },
     drain: () => eventStore.endStreams()
   }
+}
+
+function isReader({ rights, context }: ServerCall): boolean {
+  return rights.isIdentified && !isPlugin(rights.identity) && !rights.may(context, CHANGE)
 }
 
 async function create(
@@ -129,13 +150,15 @@ async function create(
 }
 
 function* encodeStatuses(statuses: Iterable<Status>): Iterable<Buffer> {
-  for (const { id, name, policy, parameters, filter, segments } of statuses)
+  for (const { id, name, policy, parameters, filter, segments, progress, parked } of statuses)
     yield encodeMessage(StreamStatus, {
       streamId: id,
       streamName: name,
       sequencingPolicy: { policyName: policy, parameter: [...parameters] },
       filter,
-      segments: [...segments]
+      segments: [...segments],
+      progress,
+      parked: [...parked]
     })
 }
 
@@ -215,15 +238,15 @@ export class OpenStreamCall implements StreamListener {
       consumer?.addPermits(request.value.segment, request.value.requests)
     else if (request?.$case === 'acknowledgeProgress')
       consumer?.acknowledge(request.value.segment, request.value.position)
-    else if (request?.$case === 'error') consumer?.reportError(request.value.segment, request.value.error)
+    else if (request?.$case === 'error')
+      consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
   }
 
   async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
-    const { rights, context, memory } = this.call
+    const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
-    const isReader = rights.isIdentified && !isPlugin(rights.identity) && !rights.may(context, CHANGE)
-    const opener = { ...client, isOwner: rights.isIdentified, isReader }
+    const opener = { ...client, isOwner: rights.isIdentified, isReader: isReader(this.call) }
     streams.checkAccess(streamId, opener)
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties, opener)

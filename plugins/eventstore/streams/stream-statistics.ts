@@ -1,18 +1,9 @@
 import {
   type ContextStore,
-  type EventStore,
   type PersistentStreamSummary,
   streamFeature
 } from '../../../src/eventstore/index.js'
-import {
-  counter,
-  gauge,
-  type HealthCheck,
-  healthOf,
-  type Measurement,
-  maxGauge,
-  type Problem
-} from '../../../src/kernel/index.js'
+import { counter, gauge, type Measurement, maxGauge } from '../../../src/kernel/index.js'
 
 /** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
 export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
@@ -20,15 +11,16 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
   const streams = store.feature(streamFeature)
   const { isLeader, counts } = streams.deliveries
   if (!isLeader) return
-  let defined = 0
-  for (const { id, clients, failingSegments, lag } of streams.totals()) {
-    defined++
+  for (const record of streams.records.values()) {
+    const { id, errors, parked = [] } = record
+    const { lag, lagMs, isStalled, isPaused } = streams.monitor.progressOf(record)
+    const clients = streams.deliveries.get(id)?.clients ?? 0
     const ofStream = { ...tags, stream: id }
     yield gauge('myelin.streams.clients', 'Clients connected to a persistent stream', clients, ofStream)
     yield gauge(
       'myelin.streams.segments.failing',
       'Segments of a persistent stream whose client reports an error',
-      failingSegments,
+      Object.values(errors).filter(Boolean).length,
       ofStream
     )
     yield maxGauge(
@@ -37,7 +29,19 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
       lag,
       ofStream
     )
+    if (lagMs !== undefined)
+      yield maxGauge(
+        'myelin.streams.behind',
+        'Age of the oldest event that a persistent stream has yet to handle',
+        lagMs / 1000,
+        ofStream,
+        'seconds'
+      )
+    yield gauge('myelin.streams.stalled', '1 if a stream has work and is not advancing', +isStalled, ofStream)
+    yield gauge('myelin.streams.paused', '1 if a stream or its plugin is paused', +isPaused, ofStream)
+    yield gauge('myelin.streams.parked', 'Parked events of a persistent stream', parked.length, ofStream)
   }
+  const defined = streams.records.size
   if (defined === 0) return
   yield gauge('myelin.streams.defined', 'Persistent streams', defined, tags)
   yield counter('myelin.streams.events', 'Events sent on persistent streams', counts.events, tags)
@@ -59,6 +63,8 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
 /** Limits on the size of the statistics, which nodes exchange every second. */
 const STREAMS_MAX = 500
 const SEGMENTS_MAX = 2000
+const PARKED_PER_STREAM_MAX = 20
+const PARKED_PER_CONTEXT_MAX = 100
 const TEXT_LENGTH_MAX = 300
 
 /** Summarizes the persistent streams of the contexts that this node leads. Lists at most 500 streams and 2,000 segments. */
@@ -68,9 +74,22 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
   for (const store of stores) {
     const calls = store.feature(streamFeature)
     if (!calls.deliveries.isLeader) continue
-    for (const { id, name, policy, parameters, filter, clients, segments } of calls.statuses()) {
+    let parkedBudget = PARKED_PER_CONTEXT_MAX
+    for (const {
+      id,
+      name,
+      policy,
+      parameters,
+      filter,
+      clients,
+      segments,
+      progress,
+      parked
+    } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
       segmentBudget -= segments.length
+      const listed = parked.slice(0, Math.min(PARKED_PER_STREAM_MAX, parkedBudget))
+      parkedBudget -= listed.length
       streams.push({
         context: store.name,
         id,
@@ -79,7 +98,9 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
         filter: truncate(filter),
         clients,
         segmentCount: segments.length,
-        lag: Math.max(...segments.map(({ lag }) => lag)),
+        ...progress,
+        parkedCount: parked.length,
+        parked: listed,
         isInError: segments.some(({ error }) => error !== ''),
         segments:
           segmentBudget < 0
@@ -93,31 +114,4 @@ export function streamStatistics(stores: readonly ContextStore[]): PersistentStr
 
 function truncate(text: string): string {
   return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text
-}
-
-/** Creates the `persistentStreams` component of /actuator/health, which is WARN while a stream of a local replica is in error. */
-export function streamHealth(eventStore: EventStore): HealthCheck {
-  return {
-    name: 'persistentStreams',
-    check: () => {
-      const problems = eventStore.stores().flatMap(store =>
-        store
-          .feature(streamFeature)
-          .failing()
-          .map(
-            ({ id, segment, error }): Problem => ({
-              kind: 'streamFailing',
-              severity: 'degraded',
-              context: store.name,
-              isClusterWide: true,
-              title: `A persistent stream of ${store.name} is in error: ${id}`,
-              meaning: `Its projections may be out of date. The client of segment ${segment} reports: ${error}`,
-              remedy:
-                'Fix the cause in the application, or skip events by resetting the stream (see docs/how-to/use-persistent-streams.md)'
-            })
-          )
-      )
-      return healthOf(problems, { inError: problems.length })
-    }
-  }
 }

@@ -40,6 +40,8 @@ export class Backlog {
   #granted: number
   /** How many of the oldest events a handler is working on. They were returned by `nextBatch`, and are removed by `batchDone`. */
   #batchLength = 0
+  /** How many of the oldest events include one that has made a batch fail. */
+  #suspects = 0
 
   constructor(
     private readonly totals: BacklogTotals,
@@ -76,20 +78,26 @@ export class Backlog {
   /** Returns the oldest events. They stay in the backlog until `batchDone`. */
   nextBatch(): Batch {
     const batch: Batch[number][] = []
+    const lengthMax = Math.ceil(this.#suspects / 2) || this.batchSize
     let payloadBytes = 0
     for (const { event } of this.#held) {
       payloadBytes += event.bytes.length
-      if (batch.length === this.batchSize || (batch.length > 0 && payloadBytes > BATCH_PAYLOAD_BYTES_MAX))
-        break
+      if (batch.length === lengthMax || (batch.length > 0 && payloadBytes > BATCH_PAYLOAD_BYTES_MAX)) break
       batch.push(event)
     }
     this.#batchLength = batch.length
     return batch
   }
 
+  /** Makes the next batches bisect the latest one. They return to their full size once its events have been handled. */
+  batchFailed(): void {
+    this.#suspects = this.#batchLength
+  }
+
   /** Removes the latest batch, and requests further events. */
   batchDone(): void {
     this.#release(this.#held.splice(0, this.#batchLength))
+    this.#suspects = Math.max(0, this.#suspects - this.#batchLength)
     this.#batchLength = 0
     this.#request()
   }

@@ -1,6 +1,7 @@
 import type {
   Open,
   PersistentStreamEvent,
+  SequencingPolicy,
   StreamRequest,
   StreamSignal
 } from '../../wire/generated/persistent-streams.js'
@@ -28,6 +29,10 @@ import { fromTracked } from './stored-events.js'
 const HEAD = -99
 const PENDING_WORK_DONE = -45
 const INT32_MAX = 2 ** 31 - 1
+/** A batch that takes longer is reported. The server can then name it, and does not recall the segment to find out what is wrong. */
+const SLOW_BATCH_MS = 5000
+
+type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
 
 /** A segment that the server has assigned to this client. */
 interface Lease {
@@ -55,10 +60,9 @@ export class Subscription {
     private readonly options: SubscribeOptions
   ) {
     checkFunction('handle', handle)
-    checkOptions(options, 'from', 'segments', 'policy', 'filter', 'batchSize')
+    checkOptions(options, 'from', 'segments', 'policy', 'filter', 'batchSize', 'parkWhen')
+    if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
     const { from = 0, segments = 1, filter = '', batchSize = 100 } = options
-    const { policy = { name: 'SequentialPerAggregatePolicy' } } = options
-    const { parameters = [] } = checkObject('policy', policy, ['name', 'parameters'])
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
     this.#open = {
@@ -69,12 +73,7 @@ export class Subscription {
         segments: checkInteger('segments', segments, 1, INT32_MAX),
         initialPosition: from === 'head' ? HEAD : checkInteger('from', from),
         filter: checkString('filter', filter),
-        sequencingPolicy: {
-          policyName: checkName('policy.name', policy.name),
-          parameter: checkArray('policy.parameters', parameters).map(text =>
-            checkString('Each parameter', text)
-          )
-        }
+        sequencingPolicy: encodePolicy(options.policy)
       }
     }
   }
@@ -119,11 +118,11 @@ export class Subscription {
     memory?.onEvict(leave)
     if (memory !== undefined) memory.holder = { whileHolding: () => whileUnhandled(leases), discard: leave }
     try {
-      for await (const { segment, type } of call) {
+      for await (const { segment, type, isRetry } of call) {
         if (isLeaving) continue
         const lease = leases.get(segment)
         if (type?.$case === 'event') {
-          if (lease !== undefined) this.#receive(lease, type.value, call.responseBytes)
+          if (lease !== undefined) this.#receive(lease, type.value, call.responseBytes, isRetry)
           continue
         }
         if (lease !== undefined) this.#revoke(lease)
@@ -151,13 +150,25 @@ export class Subscription {
     return lease
   }
 
-  #receive({ backlog, reopen }: Lease, { event, replay }: PersistentStreamEvent, encodedBytes: number): void {
+  #receive(
+    { backlog, reopen }: Lease,
+    { event, replay }: PersistentStreamEvent,
+    encodedBytes: number,
+    isRetry = false
+  ): void {
     const bytes = heldBytesOf(encodedBytes, event!.event!)
     backlog.add(bytes, () => {
       try {
         const memory = this.session.hold(bytes)
         memory?.onEvict(reopen)
-        return { event: Object.assign(fromTracked(event!, memory), { isReplay: replay }), memory }
+        return {
+          event: Object.assign(
+            fromTracked(event!, memory),
+            { isReplay: replay },
+            isRetry ? { isRetry } : undefined
+          ),
+          memory
+        }
       } catch (error) {
         if (backlog.isEmpty) this.session.report(error)
         return undefined
@@ -178,31 +189,69 @@ export class Subscription {
     const backoff = new Backoff(this.session, signal)
     const acknowledge = (position: number) =>
       call.write({ request: { $case: 'acknowledgeProgress', value: { segment, position } } })
+    let attempts = 0
     for (;;) {
       await this.#monitor.until(() => !backlog.isEmpty || backlog.isIncomplete)
       if (backlog.isEmpty && !signal.aborted) lease.reopen()
       if (signal.aborted) return acknowledge(PENDING_WORK_DONE)
       const batch = backlog.nextBatch()
       const { position } = batch.at(-1)!
+      const event = batch[0]!
+      const isIsolated = batch.length === 1
+      const report = (error: string) => {
+        const suspect = { token: event.position, type: event.type, id: event.id, isIsolated, attempts }
+        if (!signal.aborted) call.write({ request: { $case: 'error', value: { segment, error, suspect } } })
+      }
+      const slow =
+        attempts > 0 ? undefined : this.session.options.clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
       try {
         await this.handle(batch, { segment, signal, ...(memory && { memory }) })
       } catch (error) {
         if (signal.aborted) continue
         this.session.report(error)
-        const text = this.session.describe(error).slice(0, 1000)
-        call.write({ request: { $case: 'error', value: { segment, error: text } } })
+        report(this.session.describe(error).slice(0, 1000) || 'The handler failed')
+        backlog.batchFailed()
+        if (isIsolated) await this.#parkIfChosen(segment, { event, error, attempts: ++attempts }, signal)
         await backoff.wait().catch(() => {})
         continue
       } finally {
+        slow?.cancel()
         memory?.close()
       }
+      attempts = 0
       acknowledge(position)
       backlog.batchDone()
       backoff.reset()
       this.#retry.progressed()
     }
   }
+
+  /** Asks the server to park an event if `parkWhen` says so. The server then revokes the lease. If it refuses, the event is repeated. */
+  async #parkIfChosen(segment: number, failure: Failure, signal: AbortSignal): Promise<void> {
+    try {
+      if (this.options.parkWhen?.(failure) !== true) return
+      const call = await this.session.open(rpcs.StreamControl.SkipEvent, signal)
+      call.write({ streamId: this.#open.streamId, segment, token: failure.event.position })
+      call.end()
+      for await (const _ of call);
+    } catch (error) {
+      if (!signal.aborted) this.session.report(error)
+    }
+  }
+}
+
+/** Without a policy, the server uses its default where that is safe. */
+function encodePolicy(policy: SubscribeOptions['policy']): SequencingPolicy | undefined {
+  if (policy === undefined) return undefined
+  checkObject('policy', policy, Object(policy).tag === undefined ? ['name', 'parameters'] : ['tag'])
+  if ('tag' in policy)
+    return { policyName: 'TagSequencingPolicy', parameter: [checkName('policy.tag', policy.tag)] }
+  const { name, parameters = [] } = policy
+  const parameter = checkArray('policy.parameters', parameters).map(text =>
+    checkString('Each parameter', text)
+  )
+  return { policyName: checkName('policy.name', name), parameter }
 }
 
 /** Yields until the events that are in the backlogs now have been handled or dropped. */

@@ -17,6 +17,7 @@ import type { AggregateIndex } from './index/aggregate-index.js'
 import type { InterceptorFence } from './interceptor-fence.js'
 import type { Cancellable, TimeSlicer } from './pacing/time-slicer.js'
 import type { RepairSources } from './ports.js'
+import type { EventTimestamps } from './read/event-timestamps.js'
 import type { EventReader } from './read/out-of-range-detector.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { SegmentManifest } from './state/segment-manifest.js'
@@ -154,6 +155,7 @@ export interface ApiServices {
   readonly options: ContextOptions
   readonly limits: AppendLimits
   readonly stats: ContextStats
+  readonly timestamps: EventTimestamps
   /** The feature version that the group has adopted, as of the last entry that this node has applied. */
   readonly featureVersion: number
   /** Aborted when all streams must end, because the node is stopping or the context is being removed. */

@@ -32,6 +32,8 @@ export const OPERATIONS = {
   /** Axon Server does not document names for the next two operations. Opening a persistent stream requires LIST_EVENTS. */
   CHANGE_PERSISTENT_STREAM: PROCESSORS,
   LIST_PERSISTENT_STREAMS: ['ADMIN', 'CONTEXT_ADMIN', ...READING],
+  /** Myelin's own operation. A reader may skip only in the streams that it may open, where it could just as well acknowledge the event. */
+  SKIP_STREAM_EVENT: ['CONTEXT_ADMIN', ...READING],
   SEARCH_EVENTS: READING,
   /** Axon Server publishes no names for the transformation operations. APPLY_TRANSFORMATION also covers `Compact`. */
   PREPARE_TRANSFORMATION: ['TRANSFORM', 'TRANSFORM_ADMIN'],

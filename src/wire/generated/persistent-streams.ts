@@ -8,12 +8,13 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { EventWithToken } from "./event.js";
 import { Empty } from "./google/protobuf/empty.js";
+import { ParkedEvent, StreamProgress, Suspect } from "./stream-control.js";
 
 export const protobufPackage = "io.axoniq.axonserver.grpc.streams";
 
 export const protobufFileName = "persistent-streams.proto";
 
-/** Event streams whose progress the server keeps. */
+/** Event streams whose progress the server keeps. Fields from number 1001 on are Myelin's own, and other clients ignore them. */
 
 export enum CreateResult {
   created = 0,
@@ -84,6 +85,8 @@ export interface ResetStreamRequest {
 export interface SegmentError {
   segment: number;
   error: string;
+  /** The start of the batch that has failed or, if `error` is empty, is taking long. The segment's earlier events have been handled. */
+  suspect: Suspect | undefined;
 }
 
 export interface SegmentPosition {
@@ -91,6 +94,7 @@ export interface SegmentPosition {
   position: number;
   clientId: string;
   error: string;
+  suspect: Suspect | undefined;
 }
 
 export interface SequencingPolicy {
@@ -110,10 +114,13 @@ export interface StreamRequest {
 /** What happens to one segment. */
 export interface StreamSignal {
   segment: number;
-  type: { $case: "event"; value: PersistentStreamEvent } | { $case: "closed"; value: boolean } | {
-    $case: "open";
-    value: OpenSegment;
-  } | undefined;
+  type:
+    | { $case: "event"; value: PersistentStreamEvent }
+    | { $case: "closed"; value: boolean }
+    | { $case: "open"; value: OpenSegment }
+    | undefined;
+  /** Whether the event was parked, and thus arrives out of order. */
+  isRetry?: boolean | undefined;
 }
 
 export interface StreamStatus {
@@ -122,6 +129,8 @@ export interface StreamStatus {
   sequencingPolicy: SequencingPolicy | undefined;
   filter: string;
   segments: SegmentPosition[];
+  progress: StreamProgress | undefined;
+  parked: ParkedEvent[];
 }
 
 export interface UpdateStreamRequest {
@@ -853,7 +862,7 @@ export const ResetStreamRequest: MessageFns<ResetStreamRequest> = {
 };
 
 function createBaseSegmentError(): SegmentError {
-  return { segment: 0, error: "" };
+  return { segment: 0, error: "", suspect: undefined };
 }
 
 export const SegmentError: MessageFns<SegmentError> = {
@@ -863,6 +872,9 @@ export const SegmentError: MessageFns<SegmentError> = {
     }
     if (message.error !== "") {
       writer.uint32(18).string(message.error);
+    }
+    if (message.suspect !== undefined) {
+      Suspect.encode(message.suspect, writer.uint32(8010).fork()).join();
     }
     return writer;
   },
@@ -896,6 +908,14 @@ export const SegmentError: MessageFns<SegmentError> = {
             message.error = reader.string();
             continue;
           }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.suspect = Suspect.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -913,7 +933,7 @@ export const SegmentError: MessageFns<SegmentError> = {
 };
 
 function createBaseSegmentPosition(): SegmentPosition {
-  return { segment: 0, position: 0, clientId: "", error: "" };
+  return { segment: 0, position: 0, clientId: "", error: "", suspect: undefined };
 }
 
 export const SegmentPosition: MessageFns<SegmentPosition> = {
@@ -929,6 +949,9 @@ export const SegmentPosition: MessageFns<SegmentPosition> = {
     }
     if (message.error !== "") {
       writer.uint32(34).string(message.error);
+    }
+    if (message.suspect !== undefined) {
+      Suspect.encode(message.suspect, writer.uint32(8010).fork()).join();
     }
     return writer;
   },
@@ -976,6 +999,14 @@ export const SegmentPosition: MessageFns<SegmentPosition> = {
             }
 
             message.error = reader.string();
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.suspect = Suspect.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1142,7 +1173,7 @@ export const StreamRequest: MessageFns<StreamRequest> = {
 };
 
 function createBaseStreamSignal(): StreamSignal {
-  return { segment: 0, type: undefined };
+  return { segment: 0, type: undefined, isRetry: undefined };
 }
 
 export const StreamSignal: MessageFns<StreamSignal> = {
@@ -1160,6 +1191,9 @@ export const StreamSignal: MessageFns<StreamSignal> = {
       case "open":
         OpenSegment.encode(message.type.value, writer.uint32(34).fork()).join();
         break;
+    }
+    if (message.isRetry !== undefined) {
+      writer.uint32(8008).bool(message.isRetry);
     }
     return writer;
   },
@@ -1209,6 +1243,14 @@ export const StreamSignal: MessageFns<StreamSignal> = {
             message.type = { $case: "open", value: OpenSegment.decode(reader, reader.uint32()) };
             continue;
           }
+          case 1001: {
+            if (tag !== 8008) {
+              break;
+            }
+
+            message.isRetry = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -1226,7 +1268,15 @@ export const StreamSignal: MessageFns<StreamSignal> = {
 };
 
 function createBaseStreamStatus(): StreamStatus {
-  return { streamId: "", streamName: "", sequencingPolicy: undefined, filter: "", segments: [] };
+  return {
+    streamId: "",
+    streamName: "",
+    sequencingPolicy: undefined,
+    filter: "",
+    segments: [],
+    progress: undefined,
+    parked: [],
+  };
 }
 
 export const StreamStatus: MessageFns<StreamStatus> = {
@@ -1245,6 +1295,12 @@ export const StreamStatus: MessageFns<StreamStatus> = {
     }
     for (const v of message.segments) {
       SegmentPosition.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.progress !== undefined) {
+      StreamProgress.encode(message.progress, writer.uint32(8010).fork()).join();
+    }
+    for (const v of message.parked) {
+      ParkedEvent.encode(v!, writer.uint32(8018).fork()).join();
     }
     return writer;
   },
@@ -1300,6 +1356,22 @@ export const StreamStatus: MessageFns<StreamStatus> = {
             }
 
             message.segments.push(SegmentPosition.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.progress = StreamProgress.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1002: {
+            if (tag !== 8018) {
+              break;
+            }
+
+            message.parked.push(ParkedEvent.decode(reader, reader.uint32()));
             continue;
           }
         }

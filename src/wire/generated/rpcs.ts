@@ -14,6 +14,7 @@ import * as persistentStreams from './persistent-streams.js'
 import * as query from './query.js'
 import * as receipts from './receipts.js'
 import * as schedules from './schedules.js'
+import * as streamControl from './stream-control.js'
 
 export interface Codec<T> {
   encode(message: T): { finish(): Uint8Array }
@@ -179,5 +180,9 @@ export const rpcs = {
     GetStatus: rpc('/myelin.Schedules/GetStatus', false, schedules.SchedulerStatusRequest, schedules.SchedulerStatus),
     SetMode: rpc('/myelin.Schedules/SetMode', false, schedules.SetSchedulerModeRequest, schedules.SchedulesResponse),
     Import: rpc('/myelin.Schedules/Import', false, schedules.ScheduledEvent, schedules.SchedulesResponse)
+  },
+  StreamControl: {
+    SkipEvent: rpc('/myelin.StreamControl/SkipEvent', false, streamControl.SkipEventRequest, streamControl.StreamControlResponse),
+    ChangeStream: rpc('/myelin.StreamControl/ChangeStream', false, streamControl.ChangeStreamRequest, streamControl.StreamControlResponse)
   }
 }

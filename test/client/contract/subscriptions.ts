@@ -57,6 +57,29 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
     t.match(errors, [{ message: 'not yet' }, { message: 'not yet' }])
   })
 
+  await t.test('parkWhen parks only the event that fails its batch', async t => {
+    const failing = await open(t, 'classic', { onError: () => {} })
+    const from = await client.events.head()
+    await append(...range(20))
+    const seen: unknown[] = []
+    const asked: unknown[] = []
+    const handle: BatchHandler = events => {
+      if (events.some(({ data }) => data === 13)) throw new Error('unlucky')
+      seen.push(...events.map(({ data }) => data))
+    }
+    const stop = start(failing, unique('stream'), handle, {
+      from,
+      parkWhen: ({ event, attempts }) => asked.push([event.data, attempts]) >= 2
+    })
+    await until('the last event', () => seen.includes(19))
+    await stop()
+    t.strictSame(seen, range(20).toSpliced(13, 1))
+    t.strictSame(asked.slice(0, 2), [
+      [13, 1],
+      [13, 2]
+    ])
+  })
+
   await t.test('two subscribers share the segments, and get only what passes the filter', async t => {
     const name = unique('stream')
     const options = {

@@ -4,7 +4,7 @@ import { diskSpaceHealth } from '../../../plugins/cluster/disk-space.js'
 import { upgradeHealth } from '../../../plugins/cluster/health.js'
 import { retentionHealth } from '../../../plugins/cluster/retention-status.js'
 import { eventStoreHealth } from '../../../plugins/eventstore/health.js'
-import { streamHealth } from '../../../plugins/eventstore/streams/stream-statistics.js'
+import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
 import { processorHealth, routerHealth } from '../../../plugins/messaging/health.js'
 import { peersHealth } from '../../../plugins/peers/health.js'
 import { stateStoreHealth } from '../../../plugins/rocksdb/health.js'
@@ -51,7 +51,15 @@ export async function failingComponents(
   }))
   const router = routerHealth('command', { handlers: () => handlers } as never, hurried)
   await router.check()
-  const streams = { failing: () => [{ id: 'mail', segment: 0, error: 'boom' }] }
+  const streams = {
+    monitor: { isPaused: () => false, isOverdue: Boolean },
+    records: [
+      { errors: { 0: 'boom' } },
+      { stalls: { 0: { sinceMs: 1 } } },
+      { abandonedSinceMs: 1 },
+      { parked: [{ token: 0 }] }
+    ].map(problem => ({ id: 'mail', positions: [0], errors: {}, ...problem }))
+  }
   const admission = smallAdmission()
   admission.memory.reserve(testOwner('1@shop', 'x')).refuse(1)
   const interceptors = new InterceptorStats(systemClock, silentLogger)

@@ -187,7 +187,7 @@ t.test('every node of a real cluster reports the true status', async t => {
     const stream = StreamClient.over(events).open('mail', streamProperties())
     try {
       await until('the segment is open', () => stream.segments.size > 0)
-      stream.send({ $case: 'error', value: { segment: 0, error: 'no mail server' } })
+      stream.send({ $case: 'error', value: { suspect: undefined, segment: 0, error: 'no mail server' } })
       await untilKinds(c.url, 'processorFailing,streamFailing')
       for (const path of ['', '/readiness', '/liveness'])
         t.equal((await fetch(`${urls[1]}/actuator/health${path}`)).status, 200)

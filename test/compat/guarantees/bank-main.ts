@@ -38,7 +38,7 @@ if (directory !== undefined) {
         writeFileSync(fileOf(data), '')
       }
     },
-    { segments: 4, policy: { name: 'SequentialPerAggregatePolicy' } }
+    { segments: 4, policy: { tag: 'account' } }
   )
 }
 

@@ -11,6 +11,7 @@ import { listRpcs } from '../../hostile/support/reflection.js'
 import { until } from '../../support/cluster-processes.js'
 import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { StreamClient } from '../../support/stream-client.js'
 import { GRPC_CASES, pathOf } from './grpc-cases.js'
 import { CLUSTER_HTTP_CASES, HTTP_CASES, OWN_ROUTES } from './http-cases.js'
 
@@ -218,8 +219,18 @@ async function handleSubscriptionQuery(): Promise<void> {
   )
 }
 
+/** Makes the stream `stuck` fail at the first event. An administrator creates it, so that any reader may open it. */
+async function failOnFirstEvent(): Promise<void> {
+  const definition = '{"streamId":"stuck","initializationProperties":{"segments":1}}'
+  await callMethod('CONTEXT_ADMIN', 'streams.PersistentStreamService/CreateStream', definition, false)
+  const client = StreamClient.over({ duplex: path => open('SETUP', path) }).open('stuck')
+  await until('the first event arrives', () => client.events.length > 0)
+  client.fail(0, 0)
+}
+
 await t.test('each gRPC method has a case, and succeeds with its least role', async t => {
   await handleSubscriptionQuery()
+  await failOnFirstEvent()
   const unused = new Set(served.map(({ path }) => path).filter(path => !path.startsWith('/grpc.')))
   for (const line of lines(GRPC_CASES)) {
     const [roles = '', name = '', json = '', staysOpen] = line.split(' ')

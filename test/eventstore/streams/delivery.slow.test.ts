@@ -29,11 +29,14 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   for (const position of [2, 1, 4, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER])
     first.acknowledge(0, position)
   first.acknowledge(7, 3)
-  first.send({ $case: 'error', value: { segment: 0, error: 'x'.repeat(5000) } })
+  first.send({ $case: 'error', value: { suspect: undefined, segment: 0, error: 'x'.repeat(5000) } })
   first.call.halfClose()
   await runPendingWork()
   t.equal(first.call.outcome, 'OK')
-  t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
+  const suspect = { token: 3, type: '', id: '', isIsolated: false, attempts: 0 }
+  t.same(fixture.segments, [
+    { segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000), suspect }
+  ])
   t.equal(
     fixture.streams.deliveries.get([...fixture.streams.statuses()][0]!.id),
     undefined,
@@ -42,10 +45,16 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
 
   const second = await fixture.connect()
   await fixture.append(2)
+  t.same(second.tokens, [3], 'after a failure, events are sent one at a time for a while')
+  await fixture.pass(10_000)
+  second.acknowledgeAll()
+  await runPendingWork()
   t.same(second.tokens, range(3, 12))
   second.acknowledgeAll()
   await runPendingWork()
-  t.same(fixture.segments, [{ segment: 0, position: 11, lag: 0, clientId: 'reader', error: '' }])
+  t.same(fixture.segments, [
+    { segment: 0, position: 11, lag: 0, clientId: 'reader', error: '', suspect: undefined }
+  ])
   await fixture.streams.delete('s')
   t.equal(second.call.outcome, 'OK')
   t.same([...(await fixture.streams.list())], [])
@@ -255,13 +264,15 @@ t.test('a segment without events advances automatically, but never past an unack
   t.match(fixture.segments, [{ lag: 5 }, { lag: 0 }])
   await fixture.pass(10_000)
   t.same(await fixture.positions(), [-1, 4])
+  // The next sample records the stall.
+  await fixture.pass(10_000)
   const timers = t.capture(fixture.member.clock, 'after', fixture.member.clock.after)
   const { lastIndex } = fixture.member.options.history
   await fixture.pass(10_000)
   t.same(
-    [timers().filter(({ args }) => args[0] === 10_000), fixture.member.options.history.lastIndex],
-    [[], lastIndex],
-    'the stream is then idle'
+    [timers().filter(({ args }) => args[0] === 10_000).length, fixture.member.options.history.lastIndex],
+    [1, lastIndex],
+    'the stream is then idle, and only its context samples it'
   )
 })
 

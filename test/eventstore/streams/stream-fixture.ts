@@ -38,6 +38,8 @@ export class StreamFixture {
       tailBytesMax: 1 << 22
     }
     const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
+    const { machine } = fixture.member
+    machine.useFeatureVersion!(machine.featureVersionMax!)
     await fixture.streams.create('s', streamProperties(properties))
     return fixture
   }

@@ -12,6 +12,7 @@ import {
 import { Fixture, type FixtureOptions } from './fixture.js'
 import { grpcTargets, heldQueryTargets } from './grpc-targets.js'
 import { httpTargets } from './http-targets.js'
+import { parkingTarget } from './parking-target.js'
 import { pluginTargets } from './plugin-targets.js'
 import type { Reading } from './probe.js'
 
@@ -106,7 +107,12 @@ class Fuzzer {
   async run(): Promise<Report> {
     const { fixture } = this
     const { random, shares, only, isCluster } = this.options
-    const all = [...(await httpTargets(fixture)), ...grpcTargets(fixture), ...heldQueryTargets(fixture)]
+    const all = [
+      ...(await httpTargets(fixture)),
+      ...grpcTargets(fixture),
+      ...heldQueryTargets(fixture),
+      parkingTarget(fixture)
+    ]
     // An administrator would take the cluster apart.
     const targets = isCluster
       ? [...pluginTargets(fixture), ...all.filter(({ attacker }) => attacker !== 'ADMIN')]

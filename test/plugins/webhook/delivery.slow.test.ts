@@ -54,6 +54,30 @@ t.test('a refused event is named in the status, and blocks until the stream is r
   await receiver.hasAccepted(0, 1, 3, 4)
 })
 
+t.test('park-after parks a refused event, and a retry sends it', async t => {
+  const { receiver, server, activate, append, status } = await setUp(t)
+  await append('A', 'B', 'Poison', 'D', 'E')
+  receiver.respond = (response, { body }) => response.writeHead(body.includes('Poison') ? 422 : 200).end()
+  await activate({ 'park-after': 2 })
+  await receiver.hasAccepted(0, 1, 3, 4)
+  t.equal(
+    receiver.requests.filter(({ events }) => events.length === 1 && events[0]!.position === 2).length,
+    2
+  )
+  t.match(await server.run('streams', 'list', 'myelin-webhook'), /\n2 +Poison .* status 422/)
+  await server.run('pause-plugin', '-p', 'webhook')
+  t.match(await server.run('streams'), /myelin-webhook .* paused/)
+  await activate()
+  await append('F')
+  await receiver.hasAccepted(0, 1, 3, 4, 5)
+  await until('the status reports it', async () => /parked events/.test(await status()))
+  receiver.respond = response => response.writeHead(200).end()
+  await server.run('streams', 'retry', 'myelin-webhook')
+  await receiver.hasAccepted(0, 1, 3, 4, 5, 2)
+  t.match(receiver.events.at(-1), { isRetry: true })
+  await until('nothing is parked', async () => !/parked events/.test(await status()))
+})
+
 t.test('a pause ends a long backoff, and so does stopping the node', async t => {
   const { receiver, server, activate, append, status } = await setUp(t)
   receiver.respond = response => response.writeHead(429, { 'Retry-After': '3600' }).end()

@@ -10,7 +10,7 @@ const range = (from: number, to: number) => Array.from({ length: to - from }, (_
 function deliveryTo(url: string, { payloadBytes = 100, types = [] as string[] } = {}) {
   const { receiver, clock, waits } = receiverWithoutDelays({ url: new URL(url) })
   const handle = deliverTo(receiver, 'default', { types, bodyBytesMax: 2 ** 24 })
-  const { signal } = new AbortController()
+  const lease = new AbortController()
   const data = 'x'.repeat(payloadBytes)
   const bytes = Buffer.from(JSON.stringify(data))
   const eventAt = (position: number) =>
@@ -22,7 +22,7 @@ function deliveryTo(url: string, { payloadBytes = 100, types = [] as string[] } 
       data,
       bytes
     }) as Parameters<BatchHandler>[0][number]
-  const deliver = async (positions: number[]) =>
+  const deliver = async (positions: number[], { signal } = lease) =>
     handle(positions.map(eventAt) as never, { segment: 0, signal })
   return { deliver, waits, timeOut: () => clock.advance(TIMEOUT_MS) }
 }
@@ -72,6 +72,15 @@ t.test('the events before a refused one arrive, and those after it wait', async 
     await deliver(range(10, 20))
     t.same(sent(), [range(10, 20)], 'requests have their full size again')
   }
+})
+
+t.test('a halved batch repeats the same request, and a reset or a skip ends the backoff', async t => {
+  const { deliver, waits, sent } = await setUp(t, positions => (positions.includes(0) ? 503 : 200))
+  await t.rejects(deliver([0, 1]))
+  await t.rejects(deliver([0]))
+  await deliver([1], new AbortController())
+  t.same(sent(), [[0, 1], [0, 1], [1]])
+  t.same(waits, [500])
 })
 
 t.test('an outage between two halves loses and repeats no event', async t => {

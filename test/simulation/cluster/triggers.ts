@@ -57,7 +57,7 @@ const OPERATOR_ACTIONS = {
 const CLIENT_ACTIONS = {
   receipts: 'clients repeat appends and commands, with idempotency keys and marks',
   schedules: 'clients schedule events',
-  streams: 'clients consume persistent streams',
+  streams: 'clients consume persistent streams, and park, retry and discard some of their events',
   readDeleted: 'clients of DCB contexts read entities whose first events may be deleted'
 } as const
 

@@ -40,6 +40,8 @@ export type Invariant =
   | 'one uncommitted change on disk'
   /** A client that can reach a quorum gets its appends acknowledged, and its streams continue. */
   | 'client progress'
+  /** A persistent stream passes an event only if it is handled, parked or discarded, and parks only those that have failed. */
+  | 'parked events'
   /** Nodes send and install only snapshots that they have. */
   | 'valid snapshots'
   /** After a restart, a log has everything that it had acknowledged. */

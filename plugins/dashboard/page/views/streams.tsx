@@ -10,9 +10,10 @@ import {
   UnresponsiveNodesWarning
 } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatNumber, NO_VALUE } from '../format.js'
+import { formatDuration, formatNumber, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
+import { ParkedEvents, StuckEvents } from './stream-events.js'
 
 /** Shows all persistent streams, or the one named in the URL. */
 export function Streams({ state }: { state: State }) {
@@ -35,20 +36,30 @@ export function Streams({ state }: { state: State }) {
         back="streams"
       />
     )
+  const maySteer = state.contexts.some(row => row.name === context && row.maySteer)
+  const { advancedAtMs } = stream
   return (
     <>
       <Heading title={stream.name} note={`Persistent stream ${stream.id} in ${stream.context}`}>
-        {state.contexts.some(row => row.name === context && row.maySteer) && (
-          <StreamActions stream={stream} />
-        )}
+        {maySteer && <StreamActions stream={stream} />}
       </Heading>
+      {stream.clients === 0 && !stream.isPaused && (
+        <p class="callout degraded">
+          No application has this stream open. Start it, or pause the stream if it is stopped on purpose.
+        </p>
+      )}
       <DescriptionList
         items={[
           ['State', statusOf(stream)],
-          ['Sequencing policy', stream.policy || NO_VALUE],
+          ['Events behind', formatNumber(stream.lag)],
+          ['Time behind', formatDuration(stream.lagMs)],
+          ['Last advanced', advancedAtMs ? `${formatDuration(state.nowMs - advancedAtMs)} ago` : NO_VALUE],
+          ['Sequencing policy', stream.policy || 'Default'],
           ['Filter', stream.filter || 'All events']
         ]}
       />
+      <StuckEvents stream={stream} maySteer={maySteer} />
+      <ParkedEvents stream={stream} maySteer={maySteer} />
       <Table
         title="Segments"
         rows={stream.segments}
@@ -59,7 +70,7 @@ export function Streams({ state }: { state: State }) {
           { title: 'Client', cell: row => row.clientId || NO_VALUE },
           { title: 'Position', kind: 'numeric', cell: row => formatNumber(row.position) },
           { title: 'Events behind', value: row => row.lag },
-          stream.isInError && { title: 'Error', cell: row => row.error }
+          stream.segments.some(row => row.error && !row.suspect) && { title: 'Error', cell: row => row.error }
         ]}
       />
     </>
@@ -82,21 +93,41 @@ function StreamTable({ streams }: { streams: readonly PersistentStreamSummary[] 
         { title: 'State', cell: statusOf },
         { title: 'Clients', kind: 'numeric', cell: row => formatNumber(row.clients) },
         { title: 'Segments', kind: 'numeric', cell: row => formatNumber(row.segmentCount) },
-        { title: 'Events behind', value: row => row.lag }
+        { title: 'Events behind', value: row => row.lag },
+        { title: 'Time behind', kind: 'numeric', cell: row => formatDuration(row.lagMs) },
+        { title: 'Parked', kind: 'numeric', cell: row => formatNumber(row.parkedCount) }
       ]}
     />
   )
 }
 
-function StreamActions({ stream: { id, context, segmentCount } }: { stream: PersistentStreamSummary }) {
+function StreamActions({
+  stream: { id, context, segmentCount, isPaused }
+}: {
+  stream: PersistentStreamSummary
+}) {
   const path = url`v1/persistent-streams/${id}`
+  const toggle = isPaused ? 'Resume' : 'Pause'
   return (
     <>
+      <DialogButton
+        label={toggle}
+        title={`${toggle} ${id}`}
+        submit={`${toggle} stream`}
+        run={() => sendMutation('POST', `${path}/${toggle.toLowerCase()}?${encodeQueryString({ context })}`)}
+      >
+        <p>
+          A paused stream delivers no events and raises no findings. A plugin's stream is also paused while
+          the plugin is.
+        </p>
+      </DialogButton>
       <DialogButton
         label="Change segments"
         title={`Segments of ${id}`}
         submit="Save"
-        run={({ segments }) => sendMutation('PATCH', `${path}?${encodeQueryString({ context, segments })}`)}
+        run={({ segments, policy }) =>
+          sendMutation('PATCH', `${path}?${encodeQueryString({ context, segments, policy })}`)
+        }
       >
         <Field
           label="Number of segments"
@@ -106,6 +137,9 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
           required
           defaultValue={String(segmentCount)}
         />
+        {segmentCount === 1 && (
+          <Field label="New sequencing policy, such as TagSequencingPolicy,order" name="policy" />
+        )}
       </DialogButton>
       <DialogButton
         label="Reset"
@@ -138,7 +172,9 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
   )
 }
 
-function statusOf({ isInError, clients }: PersistentStreamSummary) {
+function statusOf({ isInError, isPaused, isStalled, clients }: PersistentStreamSummary) {
+  if (isPaused) return <span class="muted">Paused</span>
   if (isInError) return <Status is="broken">Error</Status>
+  if (isStalled && clients > 0) return <Status is="broken">Stalled</Status>
   return clients === 0 ? <Status is="degraded">No client</Status> : <Status is="works">Running</Status>
 }

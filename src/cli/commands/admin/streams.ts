@@ -1,27 +1,38 @@
 import type { Client } from '../../../client/index.js'
 import { parseTime } from '../../../kernel/index.js'
 import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
+import type { ChangeStreamRequest } from '../../../wire/generated/stream-control.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
 import { confirmName, YES_OPTION } from './prompts.js'
-import { autoWidthTable, byName } from './table.js'
+import { lagOf, streamDetails, streamTable } from './stream-tables.js'
+import { byName } from './table.js'
 
 const USAGE =
-  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT" or "streams delete ID"'
+  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
 const INT32_MAX = 2 ** 31 - 1
+
+/** The actions that each option applies to. */
+const OPTION_ACTIONS = {
+  to: ['reset'],
+  segments: ['resize'],
+  policy: ['resize'],
+  event: ['skip', 'retry', 'discard']
+}
 
 /** Changes a stream, and returns what it did. */
 type Change = (client: Client, stream: StreamStatus) => Promise<string>
 
 export const streams: AdminCommand = {
   name: 'streams',
-  summary: 'list persistent streams and their lag, or reset, resize or delete one',
+  summary: 'list persistent streams and their progress, or unblock, pause, reset, resize or delete one',
   description:
-    '"streams list ID" shows the segments of one stream. "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
+    '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
   operands: {
     usage: '[action-and-id...]',
-    description: 'one of list, reset, resize, delete, followed by the ID of a stream (default: list)'
+    description:
+      'one of list, skip, retry, discard, pause, resume, reset, resize, delete, followed by the ID of a stream (default: list)'
   },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
@@ -31,6 +42,16 @@ export const streams: AdminCommand = {
         'tail (the first event), head (the next new event), a token, or a time such as 2026-01-31T12:00:00Z'
     },
     { flags: '--segments <count>', description: 'the new number of segments' },
+    {
+      flags: '--policy <name,parameters>',
+      description:
+        'the new sequencing policy when resizing a stream of one segment, such as TagSequencingPolicy,order'
+    },
+    {
+      flags: '--event <token>',
+      description:
+        'the event to skip (default: the only stuck one), or to retry or discard (default: all parked ones)'
+    },
     YES_OPTION,
     GRPC_OPTION
   ],
@@ -57,9 +78,9 @@ export const streams: AdminCommand = {
       // A role that may list the streams may not be allowed to read the head.
       const head = await client.events.head().catch(() => undefined)
       if (server.isJson)
-        return `${JSON.stringify(found.map(stream => ({ ...stream, lag: lagOf(stream.segments, head) })))}\n`
+        return `${JSON.stringify(found.map(stream => ({ ...stream, lag: lagOf(stream, head) })))}\n`
       if (found.length === 0) return `Context ${context} has no persistent streams.\n`
-      return id === undefined ? streamTable(found, head) : segmentTable(found[0]!, head)
+      return id === undefined ? streamTable(found, head) : streamDetails(found[0]!, head)
     } finally {
       await client.close()
     }
@@ -70,8 +91,19 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
   const { DeleteStream, ResetStream, UpdateStream } = (await loadRpcs()).PersistentStreamService
   const to = args.text('to')
   const segments = args.integer('segments')
-  if ((to !== undefined) !== (action === 'reset') || (segments !== undefined) !== (action === 'resize'))
+  if (
+    Object.entries(OPTION_ACTIONS).some(
+      ([name, actions]) => args.text(name) !== undefined && !actions.includes(action)
+    )
+  )
     throw new Error(USAGE)
+  if (action === 'skip') return skip(args, parseToken(args))
+  if (action === 'retry' || action === 'discard') return changeParked(action, args, parseToken(args))
+  if (action === 'pause' || action === 'resume')
+    return async (client, { streamId }) => {
+      await control(client, streamId, { $case: 'paused', value: action === 'pause' })
+      return `${action === 'pause' ? 'Paused' : 'Resumed'} ${streamId}.`
+    }
   if (to !== undefined) {
     const type = parsePosition(to)
     return async (client, { streamId }) => {
@@ -87,7 +119,13 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
   if (segments !== undefined) {
     if (segments < 1 || segments > INT32_MAX) throw new Error(`a stream cannot have ${segments} segments`)
     return async (client, { streamId, segments: { length } }) => {
-      await responsesOf(client.call(UpdateStream, [{ streamId, segments }]))
+      const policy = args
+        .text('policy')
+        ?.split(',')
+        .map(part => part.trim())
+      if (policy !== undefined)
+        await control(client, streamId, { $case: 'split', value: { segments, policy } })
+      else await responsesOf(client.call(UpdateStream, [{ streamId, segments }]))
       return `Changed the number of segments of ${streamId} from ${length} to ${segments}.`
     }
   }
@@ -111,34 +149,48 @@ function parsePosition(to: string) {
   throw new Error(`--to must be tail, head, a token, or a time with a time zone, not "${to}"`)
 }
 
-/** Returns the number of events that the slowest segment has not passed. */
-function lagOf(segments: StreamStatus['segments'], head: number | undefined): number | undefined {
-  return head === undefined ? undefined : Math.max(0, ...segments.map(({ position }) => head - 1 - position))
+function parseToken(args: ParsedArguments): number | undefined {
+  const token = args.integer('event')
+  if (token !== undefined && token < 0) throw new Error(`--event must be a token, not ${token}`)
+  return token
 }
 
-function streamTable(found: readonly StreamStatus[], head: number | undefined): string {
-  return autoWidthTable([
-    ['ID', 'Segments', 'Clients', 'Lag', 'Failing', 'Filter'],
-    ...found.map(({ streamId, segments, filter }) => [
-      streamId,
-      segments.length,
-      new Set(segments.map(({ clientId }) => clientId).filter(Boolean)).size,
-      lagOf(segments, head) ?? '?',
-      segments.filter(({ error }) => error !== '').length,
-      filter
-    ])
-  ])
+function skip(args: ParsedArguments, wanted: number | undefined): Change {
+  return async (client, { streamId, segments }) => {
+    const stuck = segments.filter(({ suspect }) => suspect && suspect.token === (wanted ?? suspect.token))
+    if (stuck.length === 0)
+      throw new Error(
+        `${streamId} is not known to be stuck at ${wanted === undefined ? 'any event' : `event ${wanted}`}; see "myelin streams list ${streamId}"`
+      )
+    if (stuck.length > 1 && wanted === undefined)
+      throw new Error(
+        `${streamId} is stuck at the events ${stuck.map(({ suspect }) => suspect!.token).join(', ')}. Rule out an outage, and then choose one with --event`
+      )
+    const { segment, suspect } = stuck[0]!
+    const { token, type, isIsolated } = suspect!
+    const effect = isIsolated ? `continue without event ${token} (${type})` : 'have its batch interrupted'
+    await confirmName(args, streamId, `Segment ${segment} of ${streamId} will ${effect}.`)
+    await responsesOf(client.call((await loadRpcs()).StreamControl.SkipEvent, [{ streamId, segment, token }]))
+    return `Parked event ${token} of ${streamId}. Once the handler is fixed, use "myelin streams retry".`
+  }
 }
 
-function segmentTable({ segments }: StreamStatus, head: number | undefined): string {
-  return autoWidthTable([
-    ['Segment', 'Position', 'Lag', 'Client', 'Error'],
-    ...segments.map(each => [
-      each.segment,
-      each.position,
-      lagOf([each], head) ?? '?',
-      each.clientId || '-',
-      each.error
-    ])
-  ])
+function changeParked(action: 'retry' | 'discard', args: ParsedArguments, token: number | undefined): Change {
+  return async (client, { streamId, parked }) => {
+    if (parked.length === 0) throw new Error(`${streamId} has no parked events`)
+    const events = `${token === undefined ? 'all parked events' : `event ${token}`} of ${streamId}`
+    if (action === 'discard') await confirmName(args, streamId, `This gives up on handling ${events}.`)
+    await control(client, streamId, { $case: action, value: token ?? -1 })
+    return action === 'discard'
+      ? `Discarded ${events}.`
+      : `Retrying ${events}. What fails again stays parked.`
+  }
+}
+
+async function control(
+  client: Client,
+  streamId: string,
+  change: ChangeStreamRequest['change']
+): Promise<void> {
+  await responsesOf(client.call((await loadRpcs()).StreamControl.ChangeStream, [{ streamId, change }]))
 }

@@ -57,7 +57,10 @@ export function formatAge(seconds: number): string {
 }
 
 /** Returns the cells of a consumer's columns Behind and Advanced. */
-export function timeColumns({ lagMs, advancedAtMs }: Pick<Progress, 'lagMs' | 'advancedAtMs'>): string[] {
+export function timeColumns({
+  lagMs,
+  advancedAtMs
+}: { [Time in 'lagMs' | 'advancedAtMs']?: Progress[Time] | undefined }): string[] {
   const age = (ms: number) => formatAge(Math.max(0, Math.round(ms / 1000)))
   return [
     lagMs === undefined ? '-' : age(lagMs),

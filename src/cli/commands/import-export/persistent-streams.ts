@@ -5,6 +5,7 @@ import { CallError, type Connection, isRefusal } from './connection.js'
 import { printable } from './cut.js'
 
 const STREAMS = rpcs.PersistentStreamService
+const DEFAULT_POLICY = { policyName: 'SequentialPerAggregatePolicy', parameter: [] }
 
 export interface CopiedStreams {
   /** A sentence about each stream that was copied. */
@@ -73,7 +74,9 @@ function propertiesOf(
   return {
     segments: Math.max(1, segments.length),
     initialPosition: Math.max(0, Math.min(head, next)),
-    sequencingPolicy,
+    // A DCB context refuses several segments unless the policy is named.
+    sequencingPolicy:
+      sequencingPolicy?.policyName || segments.length <= 1 ? sequencingPolicy : DEFAULT_POLICY,
     filter,
     streamName
   }

@@ -1,6 +1,9 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
-import { type ProgressWriter, retainedText } from './progress-writer.js'
+import type { ProgressWriter } from './progress-writer.js'
+import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import type { RetryOutcome } from './stream-record.js'
+import type { Suspect } from './stream-summary.js'
 
 /** The transport to one client of a persistent stream. */
 export interface ConsumerSink {
@@ -21,10 +24,12 @@ export interface ConsumerSink {
 interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
-  readonly progress: Pick<ProgressWriter, 'report' | 'flush'>
+  readonly progress: Pick<ProgressWriter, 'report' | 'reportStall' | 'flush'>
   wake(): void
   advanced(): void
   release(lease: Lease): void
+  revoke(lease: Lease): void
+  endRetry(lease: Lease, outcome: RetryOutcome): void
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
 
@@ -77,13 +82,27 @@ export class Consumer implements LeaseHolder {
       // The client sends this signal once per lease, so it applies either to a lease that is being revoked or to an expired lease.
       if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
       else this.delivery.release(lease)
-    } else if (lease !== undefined && position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
-      this.#accept(lease, position)
+    } else if (lease !== undefined) {
+      if (lease.isRetrying && position === lease.retry!.token)
+        this.delivery.endRetry(lease, { kind: 'handled' })
+      else if (position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
+        this.#accept(lease, position)
+      // The batch that the recall was waiting for has ended.
+      if (lease.isRecalled) this.delivery.revoke(lease)
+    }
   }
 
-  reportError(segment: number, error: string): void {
+  /** An empty `error` clears the previous one or, with a `suspect`, means that the batch is taking long. */
+  reportError(segment: number, error: string, suspect?: Suspect): void {
     const lease = this.#leaseOf(segment)
-    if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, error)
+    if (lease === undefined) return
+    const { progress } = this.delivery
+    if (suspect !== undefined) lease.nameSuspect(suspect, error !== '')
+    if (lease.isRetrying && error !== '') {
+      lease.retry!.error = retainedText(error, PARKED_ERROR_BYTES_MAX)
+      this.delivery.revoke(lease)
+    } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
+    else progress.reportStall(lease, error || undefined)
   }
 
   /** Resumes delivery after backpressure has cleared. */
@@ -138,6 +157,13 @@ export class Consumer implements LeaseHolder {
     lease.acknowledgedToken = position
     this.delivery.progress.report(lease, position, '')
     this.delivery.advanced()
+    const { isolation, retry } = lease
+    if (
+      isolation &&
+      (position >= isolation.untilToken || this.delivery.clock.monotonicMs() >= isolation.untilMs)
+    )
+      lease.isolation = undefined
+    if (isolation ?? retry) this.delivery.wake()
   }
 
   /**

@@ -7,11 +7,6 @@ import type { StreamOptions } from './stream-options.js'
 import type { StreamRecord } from './stream-record.js'
 import type { StreamChange, StreamState } from './stream-state.js'
 
-interface Waiter {
-  readonly token: number
-  settle(error?: unknown): void
-}
-
 /**
  * Tracks which of a context's streams have clients. This state is not replicated. When the node loses leadership, the state is discarded
  * and the clients reconnect.
@@ -20,14 +15,13 @@ export class DeliveryManager implements StreamDeliveryDeps {
   /** Counters since the context was opened on this node. */
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, StreamDelivery>()
-  readonly #waiters = new Map<string, Set<Waiter>>()
   /** The monotonic time at which this node became the leader, and the newest stream generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
   constructor(
     readonly store: Pick<
       ApiServices,
-      'name' | 'options' | 'streamsEnded' | 'lastToken' | 'contentGeneration'
+      'name' | 'options' | 'streamsEnded' | 'lastToken' | 'contentGeneration' | 'featureVersion'
     >,
     readonly state: LiveState<StreamState>,
     readonly options: StreamOptions,
@@ -42,14 +36,15 @@ export class DeliveryManager implements StreamDeliveryDeps {
     return this.#byId.get(id)
   }
 
-  lead(): LeaderTask {
+  /** `onChanged` is called after any change of a stream other than progress. */
+  lead(onChanged: () => void): LeaderTask {
     const state = this.state.current
     this.#leadership = { sinceMs: this.store.options.clock.monotonicMs(), generation: state.save() ?? 0 }
     state.onChanged = id => {
       const delivery = this.get(id)
       if (state.records.has(id)) delivery?.reconcile()
       else delivery?.end()
-      this.advanced(id)
+      onChanged()
     }
     return {
       stop: () => {
@@ -67,49 +62,6 @@ export class DeliveryManager implements StreamDeliveryDeps {
   /** Returns for each segment the token up to which it has handled or passed over all events, whether or not that is stored yet. */
   positionsOf(record: StreamRecord): readonly number[] {
     return this.get(record.id)?.livePositions(record) ?? record.positions
-  }
-
-  /** Returns the lowest of a stream's `positionsOf`. Throws AXONIQ-1400 unless this node is the leader, and AXONIQ-2311 for an unknown id. */
-  processedToken(id: string): number {
-    return Math.min(...this.positionsOf(this.#servedRecord(id)))
-  }
-
-  /**
-   * Resolves once `processedToken` has reached `token`. Rejects as soon as that method would throw, or with the signal's reason. The caller
-   * must bound the number and the duration of its waits.
-   */
-  async waitUntilProcessed(id: string, token: number, signal: AbortSignal): Promise<void> {
-    if (this.processedToken(id) >= token) return
-    signal.throwIfAborted()
-    const waiters = this.#waiters.get(id) ?? new Set()
-    this.#waiters.set(id, waiters)
-    this.store.streamsEnded.addEventListener('abort', this.#endAll)
-    await new Promise<void>((resolve, reject) => {
-      const abort = () => waiter.settle(signal.reason)
-      const waiter: Waiter = {
-        token,
-        settle: error => {
-          signal.removeEventListener('abort', abort)
-          waiters.delete(waiter)
-          if (waiters.size === 0) this.#waiters.delete(id)
-          if (error === undefined) resolve()
-          else reject(error)
-        }
-      }
-      waiters.add(waiter)
-      signal.addEventListener('abort', abort)
-    })
-  }
-
-  advanced(id: string): void {
-    const waiters = this.#waiters.get(id)
-    if (waiters === undefined) return
-    try {
-      const processed = this.processedToken(id)
-      for (const waiter of waiters) if (waiter.token <= processed) waiter.settle()
-    } catch (error) {
-      for (const waiter of waiters) waiter.settle(error)
-    }
   }
 
   /** Returns for each selected stream the position after the events that all its segments have handled, and the ids of its clients. */
@@ -138,20 +90,14 @@ export class DeliveryManager implements StreamDeliveryDeps {
     await Promise.all([...this.#byId.values()].map(delivery => delivery.revokeAll()))
   }
 
-  #servedRecord(id: string): StreamRecord {
+  #start(id: string): StreamDelivery {
     const { store } = this
     if (this.#leadership === undefined || store.streamsEnded.aborted)
       throw streamsNoLongerServedError(store.name)
     const record = this.state.current.records.get(id)
     if (record === undefined) throw unknownStreamError(store.name, id)
-    return record
-  }
-
-  #start(id: string): StreamDelivery {
-    const { store } = this
-    const record = this.#servedRecord(id)
     // Treat the previous leader's clients as having disconnected when this node became the leader.
-    const { sinceMs, generation } = this.#leadership!
+    const { sinceMs, generation } = this.#leadership
     const waitMs = sinceMs + this.options.lostClientMs - store.options.clock.monotonicMs()
     const delivery = new StreamDelivery(this, record, record.generation > generation ? 0 : waitMs)
     this.#byId.set(id, delivery)
@@ -161,6 +107,5 @@ export class DeliveryManager implements StreamDeliveryDeps {
 
   readonly #endAll = (): void => {
     for (const delivery of this.#byId.values()) delivery.end(streamsNoLongerServedError(this.store.name))
-    for (const id of this.#waiters.keys()) this.advanced(id)
   }
 }

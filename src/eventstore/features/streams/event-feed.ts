@@ -1,5 +1,6 @@
 import type { EventCursor, EventRun, EventSegments } from '../../../storage/index.js'
-import { encodeEventSignal } from '../../../wire/index.js'
+import { StreamSignal } from '../../../wire/generated/persistent-streams.js'
+import { encodeEventSignal, encodeMessage } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import { readRun } from '../../core/read/event-batch.js'
@@ -7,7 +8,7 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from './event-partitioner.js'
 import type { Lease } from './lease.js'
 import type { StreamOptions } from './stream-options.js'
-import { classifyRedelivery, type StreamRecord } from './stream-record.js'
+import { classifyRedelivery, type RetryOutcome, type StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 
 export interface EventFeedDeps {
@@ -20,6 +21,8 @@ export interface EventFeedDeps {
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 256 * 1024
 const ROUNDS_PER_ROTATION = 4
+/** Appending this to an encoded signal sets its field. */
+const IS_RETRY = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRetry: true })
 
 /**
  * Sends the events of one generation of a stream. Each round reads one batch, and serves all segments whose position is within that batch.
@@ -37,6 +40,7 @@ export class EventFeed {
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
       advanced(): void
+      endRetry(lease: Lease, outcome: RetryOutcome): void
     },
     readonly record: StreamRecord
   ) {
@@ -81,7 +85,7 @@ export class EventFeed {
   #choose(): Lease | undefined {
     const lastToken = this.deps.store.lastToken()
     const due = [...this.delivery.leases.values()].filter(
-      lease => lease.canReceive && lease.nextToken <= lastToken
+      lease => lease.canReceive && (lease.retry !== undefined || lease.nextToken <= lastToken)
     )
     if (due.length <= 1) return due[0]
     if (++this.#rounds % ROUNDS_PER_ROTATION === 0)
@@ -105,17 +109,37 @@ export class EventFeed {
   async #sendBatch(lease: Lease): Promise<void> {
     const { caller, memory } = lease.consumer
     const { contentGeneration } = this.deps.store
+    const { retry } = lease
+    const fromToken = retry?.token ?? lease.nextToken
     const { run, hashes } = await this.#partitioner.hashEvents(
-      lease.nextToken,
-      () => this.deps.state.read(({ context }) => this.#read(context.segments, lease.nextToken)),
+      fromToken,
+      () => this.deps.state.read(({ context }) => this.#read(context.segments, fromToken)),
       { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
     )
     if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     const isReplay = this.deps.store.lastToken() - run.firstToken >= EVENTS_PER_ROUND
     await this.#queueSend(() => {
       // After an erasure, the next round reads the same events again.
-      if (contentGeneration === this.deps.store.contentGeneration) this.#distribute(run, hashes)
+      if (contentGeneration !== this.deps.store.contentGeneration) return
+      if (retry === undefined) this.#distribute(run, hashes)
+      else if (lease.retry === retry && lease.canReceive) this.#sendParked(lease, run, hashes[0]!)
     }, isReplay)
+  }
+
+  /** Sends the event that a lease has to retry, which should be the first of the run. */
+  #sendParked(lease: Lease, { firstToken: token, events: [event] }: EventRun, hash: number): void {
+    const { clock, tail } = this.deps.store.options
+    const segment = hash < 0 ? lease.segment : hash % this.record.positions.length
+    if (event === undefined || token !== lease.retry!.token)
+      this.delivery.endRetry(lease, { kind: 'failed', error: 'Retention has deleted the event' })
+    else if (segment !== lease.segment) this.delivery.endRetry(lease, { kind: 'moved', segment })
+    else if (lease.consumer.hasCapacityFor(event.length)) {
+      lease.retry!.sentAtMs = clock.monotonicMs()
+      lease.permits--
+      const signal = encodeEventSignal(asClassicEvent(event, token), { segment, token, isReplay: false })
+      lease.consumer.send(Buffer.concat([signal, IS_RETRY]))
+      tail.scheduler.sent(event.length)
+    }
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
@@ -155,7 +179,7 @@ export class EventFeed {
     const { positions, earlier } = this.record
     const receivers = positions.map((_, segment) => {
       const lease = this.delivery.leases.get(segment)
-      return lease?.canReceive && lease.nextToken >= firstToken ? lease : undefined
+      return lease?.canReceive && !lease.retry && lease.nextToken >= firstToken ? lease : undefined
     })
     const { counts } = this.deps
     let sentBytes = 0
@@ -166,7 +190,7 @@ export class EventFeed {
       const treatment = classifyRedelivery(earlier, token, hashes[i]!)
       if (treatment === 'skip') return
       if (
-        lease.permits === 0 ||
+        !lease.isWindowOpen ||
         sentBytes > BYTES_PER_ROUND ||
         !lease.consumer.hasCapacityFor(events[i]!.length)
       ) {
@@ -174,14 +198,11 @@ export class EventFeed {
         receivers[segment] = undefined
         return
       }
-      const signal = encodeEventSignal(asClassicEvent(events[i]!, token), {
-        segment,
-        token,
-        isReplay: treatment === 'replay'
-      })
+      const event = asClassicEvent(events[i]!, token)
+      const signal = encodeEventSignal(event, { segment, token, isReplay: treatment === 'replay' })
       sentBytes += events[i]!.length
       counts.events++
-      lease.send(signal, token)
+      lease.send(signal, token, event)
     }
     for (let i = 0; i < hashes.length; i++) {
       const hash = hashes[i]!

@@ -2,8 +2,8 @@ import { crc32 } from 'node:zlib'
 import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
 import type { PayloadPath, Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
-import { FieldReader, typedMapLookup } from '../../../wire/index.js'
-import { asClassicEvent } from '../../core/append/stored-event.js'
+import { FieldReader, readAggregateKey, taggedAggregateKeys, typedMapLookup } from '../../../wire/index.js'
+import { asClassicEvent, isTagged, withoutFormatByte } from '../../core/append/stored-event.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { EventSelector, SelectedRun, SelectionRequest } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
@@ -110,7 +110,7 @@ export class EventPartitioner {
       this.onUndecided?.(token)
       if (this.#policy.paths.length > 0) return ALL_SEGMENTS
     }
-    return this.#policy.hashOf(asClassicEvent(stored, token), token)
+    return this.#policy.hashOf(asClassicEvent(stored, token), token, stored)
   }
 }
 
@@ -119,7 +119,7 @@ function cachedBytesOf(hashes: readonly number[]): number {
 }
 
 /** Returns the CRC-32 of an `Event`'s sequence key. Stored positions depend on the result, so it must never change. */
-type HashFunction = (event: Buffer, token: number) => number
+type HashFunction = (event: Buffer, token: number, stored: Buffer) => number
 
 /** Determines which events must be handled in order: those with the same sequence key. */
 export interface SequencingPolicy {
@@ -129,14 +129,16 @@ export interface SequencingPolicy {
 }
 
 const BY_PROPERTY = 'PropertySequencingPolicy'
-const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
+export const BY_TAG = 'TagSequencingPolicy'
+export const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
 /** Fields of `Event` in event.proto. The first two constants are protobuf tags, and the third is a field number. */
-const IDENTIFIER_TAG = 10
+export const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
 const META_DATA_FIELD = 7
 
 const POLICIES = new Map<string, (parameters: readonly string[]) => HashFunction>([
   [BY_AGGREGATE, () => (event, token) => hashOfField(event, AGGREGATE_TAG) ?? byEvent(event, token)],
+  [BY_TAG, byTag],
   ['MetaDataSequencingPolicy', byMetaData],
   ['MetadataSequencingPolicy', byMetaData],
   ['SequentialPolicy', () => () => 0],
@@ -196,6 +198,23 @@ function byMetaData(parameters: readonly string[]): HashFunction {
       lastLine = line
     }
     return crc32(text + '\n'.repeat(lines.size - 1 - lastLine))
+  }
+}
+
+/** The sequence key is the value of the first listed tag that the event has. An aggregate counts as a tag. Other events share one key. */
+function byTag(keys: readonly string[]): HashFunction {
+  if (keys.length === 0 || keys.includes(''))
+    throw invalidRequestError(`${BY_TAG} requires at least one tag key as a parameter, and none may be empty`)
+  const ranks = new Map([...new Set(keys)].map((key, rank) => [key, rank]))
+  return (event, _, stored) => {
+    const tags = isTagged(stored) ? taggedAggregateKeys(withoutFormatByte(stored)) : [readAggregateKey(event)]
+    let best: { rank: number; value: Buffer } | undefined
+    for (const tag of tags) {
+      const rank = tag && ranks.get(tag.type.toString())
+      if (rank !== undefined && (best === undefined || (rank - best.rank || tag!.id.compare(best.value)) < 0))
+        best = { rank, value: tag!.id }
+    }
+    return best === undefined ? 0 : crc32(best.value)
   }
 }
 

@@ -1,4 +1,6 @@
 import type { Reservation, Timer } from '../../../kernel/index.js'
+import { labelOf, retainedLabel } from './retained-text.js'
+import type { EventLabel, Suspect } from './stream-summary.js'
 
 /** The client that holds a lease. */
 export interface LeaseHolder {
@@ -28,10 +30,24 @@ export class Lease {
   reportedToken: number
   /** Set while the lease is being revoked, during which no events are sent. Ends the lease if the client does not release it in time. */
   revocationTimer: Timer | undefined
+  /** Whether the revocation waits for the running batch, even if that is slow. */
+  isRecalled = false
+  /** Whether the client has named a suspect. Such a client narrows down its batches itself. */
+  namesSuspects = false
+  /** While set, events are sent one at a time. That ends with an acknowledgement at or after this token, or this monotonic time. */
+  isolation: { readonly untilToken: number; readonly untilMs: number } | undefined
+  /** The parked event that is being retried. It is sent alone, because acknowledgements are cumulative. `sentAtMs` is monotonic. */
+  retry: { readonly token: number; sentAtMs?: number; error?: string } | undefined
+  /** The latest suspect that the client has named, or that the stream has recorded. */
+  knownSuspect: Suspect | undefined
+  /** The latest event that was sent while no other was unacknowledged. Keeping all of them would take unbounded memory. */
+  #firstSent: EventLabel | undefined
 
   constructor(
     readonly consumer: LeaseHolder,
-    { segment, generation, position }: { segment: number; generation: number; position: number }
+    { segment, generation, position }: { segment: number; generation: number; position: number },
+    /** Monotonic. */
+    readonly grantedAtMs: number
   ) {
     this.segment = segment
     this.generation = generation
@@ -42,7 +58,39 @@ export class Lease {
   }
 
   get canReceive(): boolean {
-    return this.permits > 0 && this.revocationTimer === undefined && !this.consumer.isBlocked
+    return this.isWindowOpen && this.revocationTimer === undefined && !this.consumer.isBlocked
+  }
+
+  /** Whether flow control allows another event. */
+  get isWindowOpen(): boolean {
+    if (this.permits === 0 || this.isRetrying) return false
+    return this.acknowledgedToken === this.sentToken || !(this.isolation ?? this.retry)
+  }
+
+  /** Whether the client has received a parked event, and has not acknowledged it. */
+  get isRetrying(): boolean {
+    return this.retry?.sentAtMs !== undefined
+  }
+
+  /** The first unacknowledged event, if there is one. */
+  get suspect(): Suspect | undefined {
+    const token = this.acknowledgedToken + 1
+    if (token > this.sentToken) return undefined
+    const known = this.knownSuspect?.token === token ? this.knownSuspect : undefined
+    const label = this.#firstSent?.token === token ? this.#firstSent : (known ?? { token, type: '', id: '' })
+    const isIsolated = known?.isIsolated || this.#firstSent?.token === this.sentToken
+    return { ...retainedLabel(label), isIsolated, attempts: known?.attempts ?? 0 }
+  }
+
+  /** Records the batch that the client reports as failed or slow. The events before it count as handled. */
+  nameSuspect(named: Suspect, hasFailed: boolean): void {
+    this.namesSuspects = true
+    if (named.token <= this.acknowledgedToken || named.token > this.sentToken) return
+    this.acknowledgedToken = named.token - 1
+    const before = this.suspect!
+    const isIsolated = named.isIsolated || before.isIsolated
+    const attempts = before.attempts + Number(hasFailed && isIsolated)
+    this.knownSuspect = { ...retainedLabel(named), isIsolated, attempts }
   }
 
   /** All of the segment's events up to and including this token have been processed. */
@@ -50,9 +98,13 @@ export class Lease {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }
 
-  send(signal: Buffer, token: number): void {
-    // The events since the last acknowledged one belong to other segments, so they do not count as lag.
-    if (this.acknowledgedToken === this.sentToken) this.acknowledgedToken = token - 1
+  /** Sends a signal that carries `event`, an `Event` of event.proto. */
+  send(signal: Buffer, token: number, event: Buffer): void {
+    if (this.acknowledgedToken === this.sentToken) {
+      // The events since the last acknowledged one belong to other segments, so they do not count as lag.
+      this.acknowledgedToken = token - 1
+      this.#firstSent = labelOf(event, token)
+    }
     this.permits--
     this.sentToken = token
     this.nextToken = token + 1

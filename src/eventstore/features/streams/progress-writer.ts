@@ -1,12 +1,18 @@
 import { DelayedTask } from '../../../kernel/index.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { Lease } from './lease.js'
+import { ErrorAllowance } from './retained-text.js'
 import type { StreamOptions } from './stream-options.js'
-import type { SegmentProgress, StreamRecord } from './stream-record.js'
+import {
+  type RetryOutcome,
+  type SegmentProgress,
+  STALL_FEATURE_VERSION,
+  type StreamRecord
+} from './stream-record.js'
 import type { StreamChange } from './stream-state.js'
 
 export interface ProgressWriterDeps {
-  readonly store: Pick<ApiServices, 'name' | 'options'>
+  readonly store: Pick<ApiServices, 'name' | 'options' | 'featureVersion'>
   readonly options: StreamOptions
   readonly counts: { failedWrites: number }
   propose(change: StreamChange): Promise<unknown>
@@ -26,7 +32,7 @@ const SKIPPED_INTERVAL_MS = 10_000
 
 /** Stores one stream's progress with group commit. One log entry is in flight at a time, and later reports share the next entry. */
 export class ProgressWriter {
-  /** Progress that is not stored yet, keyed by generation and segment. */
+  /** Progress that is not stored yet, keyed by generation and segment, or by the token of a retried event. */
   readonly #pending = new Map<string, SegmentProgress>()
   #writing: Promise<void> | undefined
   readonly #nextWrite: DelayedTask
@@ -50,16 +56,31 @@ export class ProgressWriter {
     return [...this.#pending.values()]
   }
 
-  report(lease: Lease, position: number, error?: string): void {
+  report(lease: Lease, position: number, error?: string, stall?: SegmentProgress['stall']): void {
     const { generation, segment } = lease
     const key = `${generation}/${segment}`
+    const earlier = this.#pending.get(key)
     lease.reportedToken = Math.max(lease.reportedToken, position)
     this.#pending.set(key, {
       generation,
       segment,
       position: lease.reportedToken,
-      error: error === undefined ? this.#pending.get(key)?.error : this.#errorToStore(lease, error)
+      error: error === undefined ? earlier?.error : this.#errorToStore(lease, error),
+      stall
     })
+    this.#scheduleWrite()
+  }
+
+  /** Reports that a lease is not getting past its suspect. */
+  reportStall(lease: Lease, error?: string, sinceMs = this.deps.store.options.clock.now()): void {
+    const { featureVersion } = this.deps.store
+    const { suspect, processedToken } = lease
+    const stall = suspect && { sinceMs, suspect }
+    this.report(lease, processedToken, error, featureVersion < STALL_FEATURE_VERSION ? undefined : stall)
+  }
+
+  reportRetry({ generation, segment }: Lease, token: number, outcome: RetryOutcome): void {
+    this.#pending.set(`${token}`, { generation, segment, position: -1, retry: { token, ...outcome } })
     this.#scheduleWrite()
   }
 
@@ -124,51 +145,5 @@ export class ProgressWriter {
         )
       this.#hasFailed = true
     }
-  }
-}
-
-/** The most bytes of one error text, and of all full-length texts of a stream. */
-const TEXT_BYTES_MAX = 1000
-const STREAM_BYTES_MAX = 8000
-/** The size to which texts are cut once the stream's allowance is used up. A segment in error must always have a text. */
-const SHORT_TEXT_BYTES = 32
-
-/** Returns a client's text in the form that is retained: truncated, and without control characters, which take six bytes in JSON. */
-export function retainedText(text: string, bytesMax = TEXT_BYTES_MAX): string {
-  const bytes = Buffer.from(text.slice(0, bytesMax).replace(/[^\P{Cc}\n\t]/gu, ' '))
-  let end = Math.min(bytesMax, bytes.length)
-  while (end < bytes.length && (bytes[end]! & 0xc0) === 0x80) end--
-  // Decoding makes a copy. A slice would keep the whole string in memory.
-  return bytes.toString('utf8', 0, end)
-}
-
-/**
- * Limits the error texts of one generation of a stream. Every replica keeps them in memory and loads them at startup, so only the first few
- * are stored in full.
- */
-export class ErrorAllowance {
-  readonly #bytesBySegment = new Map<number, number>()
-  #usedBytes = 0
-
-  constructor(
-    readonly generation: number,
-    stored: Readonly<Record<number, string>>
-  ) {
-    for (const [segment, text] of Object.entries(stored)) this.#account(Number(segment), text)
-  }
-
-  /** Replaces a segment's error, and returns the text to store. An empty text clears the error. */
-  replace(segment: number, error: string): string {
-    this.#usedBytes -= this.#bytesBySegment.get(segment) ?? 0
-    const bytesLeft = Math.max(SHORT_TEXT_BYTES, STREAM_BYTES_MAX - this.#usedBytes)
-    const text = error === '' ? '' : retainedText(error, Math.min(TEXT_BYTES_MAX, bytesLeft))
-    this.#account(segment, text)
-    return text
-  }
-
-  #account(segment: number, text: string): void {
-    const bytes = Buffer.byteLength(text)
-    this.#bytesBySegment.set(segment, bytes)
-    this.#usedBytes += bytes
   }
 }

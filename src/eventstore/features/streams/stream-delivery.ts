@@ -6,16 +6,18 @@ import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
 import { quoteTruncated } from './stream-errors.js'
-import { advancePositions, type StreamRecord, withProgress } from './stream-record.js'
+import { sampleIntervalMs } from './stream-options.js'
+import { advancePositions, type RetryOutcome, type StreamRecord, withProgress } from './stream-record.js'
 
 export type StreamDeliveryDeps = EventFeedDeps &
   ProgressWriterDeps & {
     readonly counts: { opened: number; overdue: number }
     /** Called when a delivery has closed. */
     forget(id: string): void
-    /** Called when a stream may have advanced. */
-    advanced(id: string): void
   }
+
+/** How long a recall waits for a batch. Without a limit, a client that never releases its segments would keep one for ever. */
+const RECALL_TIMEOUT_MS = 10 * 60_000
 
 /** Delivers one persistent stream to its clients, on the leader. Each segment is leased to at most one client at a time. */
 export class StreamDelivery {
@@ -82,6 +84,7 @@ export class StreamDelivery {
     const { lostClientMs } = this.deps.options
     for (const lease of this.leases.values()) {
       if (lease.consumer !== consumer) continue
+      lease.isRecalled = false
       lease.revocationTimer?.cancel()
       if (how === 'finished') this.release(lease)
       else lease.revocationTimer = this.clock.after(lostClientMs, () => this.release(lease))
@@ -92,6 +95,46 @@ export class StreamDelivery {
   release(lease: Lease): void {
     lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)
+    if (lease.isRetrying) this.endRetry(lease, { kind: 'failed', error: lease.retry!.error })
+    lease.retry = undefined
+    // An event that crashes its client may never be in flight when the stream is sampled.
+    const record = this.deps.state.current.records.get(this.id)
+    const isStalled =
+      record?.stalls?.[lease.segment] && lease.reportedToken <= record.positions[lease.segment]!
+    if (isStalled && lease.suspect !== undefined) this.progress.reportStall(lease)
+    this.reconcile()
+  }
+
+  /** Asks the client to release a lease, and ends the lease if it does not do so in time. */
+  revoke(lease: Lease, timeoutMs = this.deps.options.closeMs): void {
+    const { segment, consumer, isRecalled, revocationTimer } = lease
+    if (revocationTimer !== undefined && !isRecalled) return
+    revocationTimer?.cancel()
+    lease.isRecalled = false
+    lease.revocationTimer = this.clock.after(timeoutMs, () => {
+      this.deps.counts.overdue++
+      consumer.leaseExpired(lease)
+      this.release(lease)
+    })
+    if (!isRecalled)
+      consumer.send(encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } }))
+  }
+
+  /**
+   * Revokes a lease, but waits for its running batch. That tells a slow batch from a failing one, which Axon Framework does not report: it
+   * finishes and acknowledges the former, and drops the latter. A lease or a retry first gets one sample interval.
+   */
+  recall(lease: Lease): void {
+    if (lease.revocationTimer !== undefined || lease.namesSuspects) return
+    const ageMs = this.clock.monotonicMs() - (lease.retry?.sentAtMs ?? lease.grantedAtMs)
+    if (ageMs < sampleIntervalMs(this.deps.options)) return
+    this.revoke(lease, RECALL_TIMEOUT_MS)
+    lease.isRecalled = true
+  }
+
+  endRetry(lease: Lease, outcome: RetryOutcome): void {
+    this.progress.reportRetry(lease, lease.retry!.token, outcome)
+    lease.retry = undefined
     this.reconcile()
   }
 
@@ -102,7 +145,12 @@ export class StreamDelivery {
   /** Called when a segment has handled or passed over events. */
   advanced(): void {
     this.progress.watchSkipped()
-    this.deps.advanced(this.id)
+    // A stall ends only in the log, so its finding must not wait for the next periodic update.
+    for (const segment in this.deps.state.current.records.get(this.id)?.stalls) {
+      const lease = this.leases.get(+segment)
+      if (lease && lease.processedToken > lease.reportedToken)
+        this.progress.report(lease, lease.processedToken)
+    }
   }
 
   /** Returns the record's positions, plus the progress of its generation that is not stored yet. */
@@ -111,6 +159,12 @@ export class StreamDelivery {
     for (const { generation, segment, processedToken } of this.leases.values())
       if (generation === record.generation) positions[segment] = Math.max(positions[segment]!, processedToken)
     return positions
+  }
+
+  /** Returns a segment's lease, unless it predates the record's generation. */
+  leaseOf({ generation }: StreamRecord, segment: number): Lease | undefined {
+    const lease = this.leases.get(segment)
+    return lease?.generation === generation ? lease : undefined
   }
 
   progressStored(): void {
@@ -145,7 +199,7 @@ export class StreamDelivery {
     this.progress.stop()
     for (const lease of this.leases.values()) {
       // Without this signal, Axon Framework would keep processing its buffered events.
-      this.#revoke(lease)
+      this.revoke(lease)
       this.release(lease)
     }
     for (const consumer of this.#consumers) consumer.end(error)
@@ -154,10 +208,13 @@ export class StreamDelivery {
 
   #assign(record: StreamRecord): void {
     const owners = record.positions.map((_, segment) => this.#owners[segment])
-    this.#owners = assignSegments(owners, this.#onAllReleased === undefined ? [...this.#consumers] : [])
+    const isDelivering = this.#onAllReleased === undefined && !record.isPaused
+    this.#owners = assignSegments(owners, isDelivering ? [...this.#consumers] : [])
     const isOutdated = this.#feed.record.generation !== record.generation
-    for (const lease of this.leases.values())
-      if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#revoke(lease)
+    for (const lease of this.leases.values()) {
+      const hasSkipped = record.positions[lease.segment]! > lease.processedToken
+      if (isOutdated || hasSkipped || lease.consumer !== this.#owners[lease.segment]) this.revoke(lease)
+    }
     // A sequence key may now map to a different segment, so all old leases must end before a new one is granted.
     if (isOutdated && this.leases.size > 0) return
     const { pending } = this.progress
@@ -168,29 +225,46 @@ export class StreamDelivery {
   }
 
   #grantLeases(record: StreamRecord): void {
-    const { generation, positions } = record
-    if (this.#feed.record.generation !== generation) {
+    if (this.#feed.record.generation !== record.generation) {
       this.#feed.stop()
       this.#feed = new EventFeed(this.deps, this, record)
     }
     for (const [segment, owner] of this.#owners.entries()) {
       if (owner === undefined || owner.isDisconnected || this.leases.has(segment)) continue
-      this.leases.set(segment, new Lease(owner, { segment, generation, position: positions[segment]! }))
+      this.leases.set(segment, this.#newLease(owner, segment, record))
       this.deps.counts.opened++
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
+    this.#assignRetries(record)
   }
 
-  #revoke(lease: Lease): void {
-    if (lease.revocationTimer !== undefined) return
-    const { segment, consumer } = lease
-    const { options, counts } = this.deps
-    lease.revocationTimer = this.clock.after(options.closeMs, () => {
-      counts.overdue++
-      consumer.leaseExpired(lease)
-      this.release(lease)
-    })
-    consumer.send(encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } }))
+  /** After a stall, events are sent one at a time to find the cause. That is limited in time, because the cause may have been an outage. */
+  #newLease(owner: Consumer, segment: number, { generation, positions, stalls }: StreamRecord): Lease {
+    const lease = new Lease(
+      owner,
+      { segment, generation, position: positions[segment]! },
+      this.clock.monotonicMs()
+    )
+    const suspect = stalls?.[segment]?.suspect
+    lease.knownSuspect = suspect
+    lease.isolation = suspect && {
+      untilToken: suspect.isIsolated ? suspect.token : this.deps.store.lastToken(),
+      untilMs: lease.grantedAtMs + sampleIntervalMs(this.deps.options)
+    }
+    return lease
+  }
+
+  /** Gives each lease its next parked event to retry, and interrupts the retry of one that has been discarded. */
+  #assignRetries({ parked, positions }: StreamRecord): void {
+    if (parked === undefined) return
+    const due = parked.filter(({ isRetrying }) => isRetrying)
+    const firstDue = new Map(
+      due.toReversed().map(({ segment, token }) => [segment % positions.length, { token }])
+    )
+    for (const lease of this.leases.values())
+      if (!lease.isRetrying) lease.retry = firstDue.get(lease.segment)
+      else if (!due.some(({ token }) => token === lease.retry!.token)) this.revoke(lease)
+    this.wake()
   }
 }
 

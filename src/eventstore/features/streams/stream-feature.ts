@@ -4,18 +4,20 @@ import type {
   InitializationProperties,
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
-import { ServerError } from '../../../wire/index.js'
+import type { ChangeStreamRequest, SplitStream } from '../../../wire/generated/stream-control.js'
+import { pluginId, ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
+import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { DeliveryManager } from './delivery-manager.js'
-import { EventPartitioner } from './event-partitioner.js'
-import type { StreamDelivery } from './stream-delivery.js'
+import { BY_AGGREGATE, BY_TAG, EventPartitioner } from './event-partitioner.js'
+import { ProgressMonitor } from './progress-monitor.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
-import type { StreamDefinition, StreamRecord } from './stream-record.js'
+import { STALL_FEATURE_VERSION, type StreamDefinition, type StreamRecord } from './stream-record.js'
 import { type StreamChange, StreamEntry, StreamKeyKind, StreamState } from './stream-state.js'
-import type { PersistentStreamSummary, SegmentStatus } from './stream-summary.js'
+import type { ParkedEvent, PersistentStreamSummary, SegmentStatus, StreamProgress } from './stream-summary.js'
 
 /** The initial position that the Java connector sends to request only new events. */
 const HEAD = -99
@@ -33,17 +35,33 @@ export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'
   readonly isReader?: boolean
 }
 
+interface StreamDeps {
+  readonly options: StreamOptions
+  readonly plugins: { readonly plugins: ContextPlugins }
+}
+
 /** Implements PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511. */
 export class StreamApi {
   /** Delivers the streams to their clients while this node is the leader. */
   readonly deliveries: DeliveryManager
+  readonly monitor: ProgressMonitor
+  readonly options: StreamOptions
 
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<StreamState>,
-    readonly options: StreamOptions
+    deps: StreamDeps
   ) {
-    this.deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
+    this.options = deps.options
+    this.deliveries = new DeliveryManager(store, state, deps.options, change => this.propose(change))
+    this.monitor = new ProgressMonitor(store, this.deliveries, record =>
+      isPaused(record, deps.plugins.plugins)
+    )
+  }
+
+  /** The replicated state of all streams, without a read barrier. */
+  get records(): ReadonlyMap<string, StreamRecord> {
+    return this.state.current.records
   }
 
   /** Resolves once this node has caught up with all stream changes. */
@@ -74,12 +92,7 @@ export class StreamApi {
     // Read the head first, so that events appended while the filter is being validated are included in the stream.
     const position = initialPosition === HEAD ? this.store.lastToken() : positionBefore(initialPosition)
     checkName('id', id)
-    this.#checkSegments(segments)
-    checkDefinition(definition)
-    await new EventPartitioner(definition, this.options.selector).check({
-      context: this.store.name,
-      ...client
-    })
+    await this.#checkPartitioning(definition, segments, client)
     const streamsMax = isReader ? this.#streamsMaxFor(client.caller) : this.options.streamsMax
     return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
   }
@@ -114,6 +127,8 @@ export class StreamApi {
     if (name !== '') checkName('name', name)
     if (segments !== 0) this.#checkSegments(segments)
     await this.ready()
+    const record = this.records.get(id)
+    if (record?.positions.length === 1) this.#requirePolicy(record.definition, segments)
     await this.deliveries.get(id)?.progress.flush()
     await this.#administer({ kind: 'update', id, name, segments })
   }
@@ -130,6 +145,48 @@ export class StreamApi {
     await this.#administer({ kind: 'reset', id, position })
   }
 
+  /** Parks the event at which a segment is stuck; see `parkEvent`. If its batch has not been narrowed down, interrupts the batch and rejects. */
+  async skip(id: string, segment: number, token: number): Promise<void> {
+    await this.#prepareControl(id)
+    const suspect = this.records.get(id)?.stalls?.[segment]?.suspect
+    const delivery = this.deliveries.get(id)
+    const lease = delivery?.leases.get(segment)
+    if (suspect?.token === token && !suspect.isIsolated && lease && !lease.isolation) delivery!.revoke(lease)
+    await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax })
+  }
+
+  /** Retries or discards parked events, or pauses, resumes or splits a stream (StreamControl.ChangeStream). */
+  async change(
+    { streamId: id, change }: ChangeStreamRequest,
+    client: StreamClient = { caller: '' }
+  ): Promise<void> {
+    if (change === undefined)
+      throw invalidRequestError('A change is required: retry, discard, paused or split')
+    await this.#prepareControl(id)
+    if (change.$case === 'split') await this.#split(id, change.value, client)
+    else if (change.$case === 'paused') await this.#administer({ kind: 'pause', id, isPaused: change.value })
+    else await this.#administer({ kind: change.$case, id, token: change.value })
+  }
+
+  async #split(
+    id: string,
+    { segments, policy: [policy = '', ...parameters] }: SplitStream,
+    client: StreamClient
+  ) {
+    const filter = this.records.get(id)?.definition.filter ?? ''
+    await this.#checkPartitioning({ name: id, filter, policy, parameters }, segments, client)
+    await this.#administer({ kind: 'split', id, segments, policy, parameters })
+  }
+
+  async #prepareControl(id: string): Promise<void> {
+    await this.store.requireFeatureVersion(
+      STALL_FEATURE_VERSION,
+      'Parking, pausing and changing the policy of a stream'
+    )
+    await this.ready()
+    await this.deliveries.get(id)?.progress.flush()
+  }
+
   /** Deletes a stream. An unknown id is ignored. */
   async delete(id: string): Promise<void> {
     await this.ready()
@@ -143,22 +200,33 @@ export class StreamApi {
     return this.statuses()
   }
 
-  /** Returns the status of all streams, sorted by id, without a read barrier. Only the leader has client information. */
-  statuses(): Iterable<StreamStatus> {
-    return streamStatuses(this.store, this.state.current, this.deliveries)
+  /**
+   * Yields the status of all streams, sorted by id, without a read barrier. Only the leader has client information. Each status is read when
+   * it is requested, because all of them together can take tens of megabytes. A stream that has been deleted by then is skipped.
+   */
+  *statuses(): Iterable<StreamStatus> {
+    for (const id of [...this.records.keys()].sort()) {
+      const record = this.records.get(id)
+      if (record !== undefined) yield this.#statusOf(record)
+    }
   }
 
-  /** Like `statuses`, but cheaper: the streams are not sorted, and their segments are not listed. */
-  totals(): Iterable<StreamTotals> {
-    return streamTotals(this.store, this.state.current, this.deliveries)
-  }
-
-  /** Returns the streams for which a client has reported an error, each with its first such segment. */
-  failing(): { id: string; segment: number; error: string }[] {
-    return [...this.state.current.records.values()].flatMap(({ id, errors }) => {
-      const [segment, error] = Object.entries(errors).find(([, text]) => text !== '') ?? []
-      return error === undefined ? [] : [{ id, segment: Number(segment), error }]
+  #statusOf(record: StreamRecord): StreamStatus {
+    const { id, definition, positions, errors, stalls, parked = [] } = record
+    const delivery = this.deliveries.get(id)
+    const segments = this.deliveries.positionsOf(record).map((processed, segment) => {
+      const consumer = delivery?.leaseOf(record, segment)?.consumer
+      return {
+        segment,
+        position: positions[segment]!,
+        lag: this.monitor.lagAfter(processed),
+        clientId: consumer === undefined || consumer.isDisconnected ? '' : consumer.clientId,
+        error: errors[segment] ?? '',
+        suspect: stalls?.[segment]?.suspect
+      }
     })
+    const progress = this.monitor.progressOf(record)
+    return { id, ...definition, clients: delivery?.clients ?? 0, segments, progress, parked }
   }
 
   async propose(change: StreamChange): Promise<boolean> {
@@ -182,12 +250,38 @@ export class StreamApi {
         context: store.name,
         stream: change.id,
         change: change.kind,
+        ...('token' in change && { event: change.token }),
         segments: positions?.length,
         position: positions && Math.min(...positions)
       },
       'persistent stream changed'
     )
     return true
+  }
+
+  async #checkPartitioning(
+    definition: StreamDefinition,
+    segments: number,
+    client: StreamClient
+  ): Promise<void> {
+    this.#checkSegments(segments)
+    checkDefinition(definition)
+    this.#requirePolicy(definition, segments)
+    // A parameter can name a fallback policy.
+    if ([definition.policy, ...definition.parameters].includes(BY_TAG))
+      await this.store.requireFeatureVersion(STALL_FEATURE_VERSION, BY_TAG)
+    await new EventPartitioner(definition, this.options.selector).check({
+      context: this.store.name,
+      ...client
+    })
+  }
+
+  /** The default policy uses whichever tag sorts first, which separates related events that have different sets of tags. */
+  #requirePolicy({ policy }: StreamDefinition, segments: number): void {
+    if (policy === '' && segments > 1 && this.store.options.dcb)
+      throw invalidRequestError(
+        `In a DCB context, a persistent stream with several segments requires a sequencing policy. To keep the events of each order in sequence, for example, subscribe with policy: { tag: 'order' }, or resize with --policy ${BY_TAG},order`
+      )
   }
 
   #checkSegments(segments: number): void {
@@ -212,8 +306,15 @@ function positionBefore(token: number): number {
   return Math.max(token, 0) - 1
 }
 
+/** Returns whether a stream is paused, or belongs to a plugin that is. */
+function isPaused({ id, definition, isPaused }: StreamRecord, plugins: ContextPlugins): boolean {
+  const owns = (name: string) => id === RESERVED_PREFIX + name || definition.owner === pluginId(name)
+  return isPaused || plugins.records.some(({ name, isActive }) => !isActive && owns(name))
+}
+
 function isSameSelection(a: StreamDefinition, b: StreamDefinition): boolean {
-  return a.policy === b.policy && a.filter === b.filter && isDeepStrictEqual(a.parameters, b.parameters)
+  const isSamePolicy = (a.policy || BY_AGGREGATE) === (b.policy || BY_AGGREGATE)
+  return isSamePolicy && a.filter === b.filter && isDeepStrictEqual(a.parameters, b.parameters)
 }
 
 function serializeSelection({ policy, parameters, filter }: StreamDefinition): string {
@@ -248,10 +349,19 @@ export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,
   keyKinds: StreamKeyKind,
+  featureVersion: STALL_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
-  serve: (store, state, deps: { readonly options: StreamOptions }) =>
-    new StreamApi(store, state, deps.options),
-  lead: ({ api }) => api.deliveries.lead()
+  serve: (store, state, deps: StreamDeps) => new StreamApi(store, state, deps),
+  lead({ api }) {
+    const sampling = api.monitor.lead()
+    const delivering = api.deliveries.lead(sampling.wake)
+    return {
+      stop() {
+        sampling.stop()
+        delivering.stop()
+      }
+    }
+  }
 })
 
 /** Summarizes the streams of the contexts that this node leads, for the dashboard. */
@@ -262,73 +372,6 @@ export interface StreamStatus extends StreamDefinition {
   readonly id: string
   readonly clients: number
   readonly segments: readonly SegmentStatus[]
-}
-
-/**
- * Yields the status of every stream, sorted by id. Each status is read when it is requested, because all of them together can take tens of
- * megabytes. A stream that has been deleted by then is skipped.
- */
-function* streamStatuses(
-  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
-  state: StreamState,
-  deliveries: Pick<DeliveryManager, 'get'>
-): Iterable<StreamStatus> {
-  for (const id of [...state.records.keys()].sort()) {
-    const record = state.records.get(id)
-    if (record !== undefined) yield statusOf(record, store, deliveries.get(id))
-  }
-}
-
-function statusOf(
-  { id, definition, generation, positions, errors }: StreamRecord,
-  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
-  delivery: StreamDelivery | undefined
-): StreamStatus {
-  const segments = positions.map((position, segment) => {
-    const lease = currentLease(delivery, segment, generation)
-    const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
-    const lag = lagAfter(store, lease?.processedToken ?? position)
-    return { segment, position, lag, clientId, error: errors[segment] ?? '' }
-  })
-  return { id, ...definition, clients: delivery?.clients ?? 0, segments }
-}
-
-/** The totals of one persistent stream over its segments. */
-export interface StreamTotals {
-  readonly id: string
-  readonly clients: number
-  readonly failingSegments: number
-  /** The lag of the slowest segment, in events. */
-  readonly lag: number
-}
-
-/** Yields the totals of every stream. Unlike `streamStatuses`, this allocates nothing per segment. */
-function* streamTotals(
-  store: Pick<ApiServices, 'firstToken' | 'lastToken'>,
-  state: StreamState,
-  deliveries: Pick<DeliveryManager, 'get'>
-): Iterable<StreamTotals> {
-  for (const { id, generation, positions, errors } of state.records.values()) {
-    const delivery = deliveries.get(id)
-    let slowest = Number.POSITIVE_INFINITY
-    let failingSegments = 0
-    for (let segment = 0; segment < positions.length; segment++) {
-      slowest = Math.min(
-        slowest,
-        currentLease(delivery, segment, generation)?.processedToken ?? positions[segment]!
-      )
-      if (errors[segment]) failingSegments++
-    }
-    yield { id, clients: delivery?.clients ?? 0, failingSegments, lag: lagAfter(store, slowest) }
-  }
-}
-
-function currentLease(delivery: StreamDelivery | undefined, segment: number, generation: number) {
-  const lease = delivery?.leases.get(segment)
-  return lease?.generation === generation ? lease : undefined
-}
-
-/** Returns the number of stored events after a token. */
-function lagAfter(store: Pick<ApiServices, 'firstToken' | 'lastToken'>, token: number): number {
-  return Math.max(0, store.lastToken() - Math.max(token, store.firstToken() - 1))
+  readonly progress: StreamProgress
+  readonly parked: readonly ParkedEvent[]
 }

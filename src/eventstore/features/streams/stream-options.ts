@@ -13,6 +13,10 @@ export interface StreamOptions {
   readonly closeMs: number
   /** myelin.streams.lost-client-wait */
   readonly lostClientMs: number
+  /** myelin.streams.stall-timeout */
+  readonly stallMs: number
+  /** myelin.streams.parked-max */
+  readonly parkedMax: number
   /** How long acknowledgements are batched before they are written as one log entry. */
   readonly bufferMs: number
   /** Evaluates filters and payload paths. Without it, streams that use them are rejected. */
@@ -25,7 +29,14 @@ export const DEFAULT_STREAM_OPTIONS: StreamOptions = {
   clientsMax: defaultNumber('myelin.streams.clients-max'),
   closeMs: defaultNumber('axoniq.axonserver.streams.segment-close-seconds'),
   lostClientMs: defaultNumber('myelin.streams.lost-client-wait'),
+  stallMs: defaultNumber('myelin.streams.stall-timeout'),
+  parkedMax: defaultNumber('myelin.streams.parked-max'),
   bufferMs: 0
+}
+
+/** Returns how often the leader samples the progress of its streams. */
+export function sampleIntervalMs({ stallMs }: StreamOptions): number {
+  return Math.ceil(stallMs / 6)
 }
 
 /** A selection, and the context and caller whose share of the evaluators it uses. A stream always passes the same `selection` object. */

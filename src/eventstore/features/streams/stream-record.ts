@@ -1,4 +1,11 @@
-/** The properties of a stream that an application defines. Only the name can be changed later. */
+import type { ParkedEvent, Suspect } from './stream-summary.js'
+
+/** The feature version that introduced stalls, parked events, pauses and the sequencing policy by tag. */
+export const STALL_FEATURE_VERSION = 7
+/** The most segments of one stream whose stalls are recorded. Every replica keeps them in memory. */
+export const STALLS_MAX = 32
+
+/** The properties of a stream that an application defines. The filter never changes, and the policy only when a single segment is split. */
 export interface StreamDefinition {
   readonly name: string
   readonly policy: string
@@ -31,7 +38,28 @@ export interface StreamRecord extends StreamGeneration {
   readonly earlier: readonly SupersededGeneration[]
   /** The errors that clients have reported, by segment. */
   readonly errors: Readonly<Record<number, string>>
+  /** The segments that have work and are not advancing. */
+  readonly stalls?: Readonly<Record<number, Stall>> | undefined
+  /** Sorted by token. */
+  readonly parked?: readonly ParkedEvent[] | undefined
+  /** Since when the stream has had no client, in milliseconds since the epoch. 0 if it has one. */
+  readonly abandonedSinceMs?: number
+  readonly isPaused?: boolean
 }
+
+/** Records that a segment has work and is not advancing. It is removed when the segment's position moves. */
+export interface Stall {
+  /** In milliseconds since the epoch. */
+  readonly sinceMs: number
+  /** Absent until a client has received an event. */
+  readonly suspect?: Suspect | undefined
+}
+
+/** How the retry of a parked event has ended. It has `moved` if a resize has assigned the event to another segment. */
+export type RetryOutcome =
+  | { readonly kind: 'handled' }
+  | { readonly kind: 'failed'; readonly error?: string | undefined }
+  | { readonly kind: 'moved'; readonly segment: number }
 
 /** A position update for one segment. Stored as JSON in log entries. */
 export interface SegmentProgress {
@@ -40,6 +68,9 @@ export interface SegmentProgress {
   readonly position: number
   /** The error reported by the client. An empty string clears the previous error; undefined leaves it unchanged. */
   readonly error?: string | undefined
+  /** Set if the segment is not getting past `position`. */
+  readonly stall?: Stall | undefined
+  readonly retry?: RetryOutcome & { readonly token: number }
 }
 
 const EARLIER_MAX = 8
@@ -47,7 +78,7 @@ const EARLIER_MAX = 8
 /** Returns the record with a new segment count. The new segments start at the lowest old position, so that no event is lost. */
 export function resizeStream(record: StreamRecord, segments: number, generation: number): StreamRecord {
   const positions = Array<number>(segments).fill(Math.min(...record.positions))
-  return { ...record, generation, positions, errors: {}, earlier: allGenerations(record) }
+  return { ...record, generation, positions, errors: {}, stalls: undefined, earlier: allGenerations(record) }
 }
 
 /** Returns the record with all segments moved to `position`. Events that were already handled are delivered again as replays. */
@@ -61,10 +92,13 @@ export function resetStream(
     positions: old.positions.map(reached => Math.min(reached, lastToken)),
     handled: 'replay' as const
   }))
-  return { ...record, generation, positions: record.positions.map(() => position), errors: {}, earlier }
+  const positions = record.positions.map(() => position)
+  // The stream delivers the later ones again by itself.
+  const parked = record.parked?.filter(({ token }) => token <= position)
+  return { ...record, generation, positions, errors: {}, stalls: undefined, parked, earlier }
 }
 
-/** Returns the record with the progress applied. Positions never decrease. Reuses `earlier` and `errors` if they are unchanged. */
+/** Returns the record with the progress applied. Positions never decrease. Reuses the other members if they are unchanged. */
 export function withProgress(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
   const positions = advancePositions(record, current)
@@ -73,12 +107,49 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
     earlier = earlier.map(old => ({ ...old, positions: advancePositions(old, progress) }))
   const isAhead = (old: StreamGeneration) => highest(old) > Math.min(...positions)
   if (current.length > 0 && !earlier.every(isAhead)) earlier = earlier.filter(isAhead)
-  const changed = current.filter(
+  // The report of a failure may have been under way while its event was skipped.
+  const timely = current.filter(({ segment, position, stall }) => !stall || position === positions[segment])
+  const changed = timely.filter(
     ({ segment, error }) => error !== undefined && error !== (errors[segment] ?? '')
   )
   if (changed.length > 0)
     errors = { ...errors, ...Object.fromEntries(changed.map(({ segment, error }) => [segment, error!])) }
-  return { ...record, positions, earlier, errors }
+  const parked = progress.reduce(withRetryOutcome, record.parked)
+  return { ...record, positions, earlier, errors, stalls: stallsAfter(record, timely), parked }
+}
+
+function stallsAfter(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord['stalls'] {
+  if (!progress.some(({ segment, stall }) => stall ?? record.stalls?.[segment])) return record.stalls
+  const stalls = { ...record.stalls }
+  for (const { segment, position, stall } of progress) {
+    if (position > record.positions[segment]!) delete stalls[segment]
+    const known = stalls[segment]
+    if (stall !== undefined && (known !== undefined || Object.keys(stalls).length < STALLS_MAX))
+      stalls[segment] = { sinceMs: (known ?? stall).sinceMs, suspect: stall.suspect ?? known?.suspect }
+  }
+  return stalls
+}
+
+function withRetryOutcome(
+  parked: StreamRecord['parked'],
+  { retry }: SegmentProgress
+): StreamRecord['parked'] {
+  if (retry === undefined) return parked
+  return parked?.flatMap(event => {
+    if (event.token !== retry.token || !event.isRetrying) return event
+    if (retry.kind === 'handled') return []
+    if (retry.kind === 'moved') return { ...event, segment: retry.segment }
+    return { ...event, isRetrying: false, attempts: event.attempts + 1, error: retry.error ?? event.error }
+  })
+}
+
+/** Returns the record paused or resumed. A pause does not count towards any timeout. */
+export function withPause(record: StreamRecord, isPaused: boolean, nowMs: number): StreamRecord {
+  const stalls = Object.entries(record.stalls ?? {}).map(([key, stall]) => [
+    key,
+    { ...stall, sinceMs: nowMs }
+  ])
+  return { ...record, isPaused, abandonedSinceMs: 0, stalls: Object.fromEntries(stalls) }
 }
 
 /**

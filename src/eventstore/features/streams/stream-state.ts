@@ -4,13 +4,15 @@ import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
 import { bucketForContext } from '../../core/state/keys.js'
-import { unknownStreamError } from './stream-errors.js'
+import { changeParked, parkEvent, type Skip } from './parked-events.js'
+import { invalidRequestError, unknownStreamError } from './stream-errors.js'
 import {
   resetStream,
   resizeStream,
   type SegmentProgress,
   type StreamDefinition,
   type StreamRecord,
+  withPause,
   withProgress
 } from './stream-record.js'
 
@@ -35,14 +37,22 @@ export type StreamChange = { readonly id: string } & (
     }
   | { readonly kind: 'update'; readonly name: string; readonly segments: number }
   | { readonly kind: 'reset'; readonly position: number }
-  | { readonly kind: 'progress'; readonly progress: readonly SegmentProgress[] }
+  | {
+      readonly kind: 'progress'
+      readonly progress: readonly SegmentProgress[]
+      readonly abandonedSinceMs?: number
+    }
+  | ({ readonly kind: 'skip' } & Skip)
+  | { readonly kind: 'retry' | 'discard'; readonly token: number }
+  | { readonly kind: 'pause'; readonly isPaused: boolean }
+  | ({ readonly kind: 'split'; readonly segments: number } & Pick<StreamDefinition, 'policy' | 'parameters'>)
   | { readonly kind: 'delete' }
 )
 
 /** Holds a context's persistent streams in memory. The checkpoint value is the newest generation number, if there has been one. */
 export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
-  /** Called from `apply` when a stream has been deleted or has a new generation. */
+  /** Called from `apply` after any change of a stream other than progress. */
   onChanged: ((id: string) => void) | undefined
 
   private constructor(
@@ -78,7 +88,7 @@ export class StreamState implements FeatureState<number | undefined> {
   prepare(): undefined {}
 
   /** Applies a change. Returns false for a `create` of an existing stream, and for a `delete` or `progress` of an unknown stream. */
-  apply(_: EntryHeader, entry: CommittedEntry): boolean | ServerError {
+  apply({ storedAtMs }: EntryHeader, entry: CommittedEntry): boolean | ServerError {
     const change: StreamChange = JSON.parse(entryBody(entry.data).toString())
     const before = this.records.get(change.id)
     if (change.kind === 'create') return before === undefined && this.#create(change)
@@ -87,8 +97,12 @@ export class StreamState implements FeatureState<number | undefined> {
         ? false
         : unknownStreamError(this.context.options.name, change.id)
     if (change.kind === 'delete') this.#delete(change.id)
-    else this.#put(this.#changed(before, change), before)
-    if (this.records.get(change.id)?.generation !== before.generation) this.onChanged?.(change.id)
+    else {
+      const changed = this.#changed(before, change, storedAtMs)
+      if (changed instanceof ServerError) return changed
+      this.#put(changed, before)
+    }
+    if (change.kind !== 'progress') this.onChanged?.(change.id)
     return true
   }
 
@@ -105,15 +119,27 @@ export class StreamState implements FeatureState<number | undefined> {
       )
     const positions = Array<number>(segments).fill(position)
     this.#put({ id, definition, generation: ++this.generation, positions, earlier: [], errors: {} })
+    this.onChanged?.(id)
     return true
   }
 
-  #changed(record: StreamRecord, change: Exclude<StreamChange, { kind: 'create' | 'delete' }>): StreamRecord {
-    if (change.kind === 'progress') return withProgress(record, change.progress)
+  #changed(
+    record: StreamRecord,
+    change: Exclude<StreamChange, { kind: 'create' | 'delete' }>,
+    nowMs: number
+  ): StreamRecord | ServerError {
+    if (change.kind === 'progress') {
+      const { progress, abandonedSinceMs } = change
+      return withProgress(abandonedSinceMs === undefined ? record : { ...record, abandonedSinceMs }, progress)
+    }
+    if (change.kind === 'skip') return parkEvent(record, change, { nowMs, records: this.records.values() })
+    if (change.kind === 'pause') return withPause(record, change.isPaused, nowMs)
+    if (change.kind === 'split') return this.#split(record, change)
     if (change.kind === 'reset') {
       const lastToken = this.context.segments.nextToken - 1
       return resetStream(record, { position: change.position, generation: ++this.generation, lastToken })
     }
+    if (change.kind !== 'update') return changeParked(record, change)
     const { name, segments } = change
     const named = name === '' ? record : { ...record, definition: { ...record.definition, name } }
     return segments === 0 || segments === record.positions.length
@@ -121,8 +147,21 @@ export class StreamState implements FeatureState<number | undefined> {
       : resizeStream(named, segments, ++this.generation)
   }
 
+  #split(record: StreamRecord, { segments, policy, parameters }: Extract<StreamChange, { kind: 'split' }>) {
+    if (record.positions.length > 1)
+      return invalidRequestError(
+        'Only a stream with one segment can change its sequencing policy. Resize it to 1 first'
+      )
+    // The positions of several segments mean nothing under another policy, and would make the stream skip unhandled events.
+    const earlier = record.earlier.filter(({ positions }) => positions.length === 1)
+    const definition = { ...record.definition, policy, parameters }
+    return resizeStream({ ...record, definition, earlier }, segments, ++this.generation)
+  }
+
   #put(record: StreamRecord, before?: StreamRecord): void {
-    const { positions, ...rest } = record
+    // Replicas must store the same bytes, but the order in which the optional members were added depends on when each was restarted.
+    const { positions, stalls, parked, abandonedSinceMs, isPaused, ...required } = record
+    const rest = { ...required, stalls, parked, abandonedSinceMs, isPaused }
     const write = (key: keyof typeof StreamKeyKind, value: object) =>
       this.context.overlay.put(this.#bucket(key), Buffer.from(record.id), Buffer.from(JSON.stringify(value)))
     this.records.set(record.id, record)

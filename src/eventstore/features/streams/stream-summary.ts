@@ -1,4 +1,35 @@
-// The dashboard also compiles this file, so it must not import anything.
+// The dashboard also compiles this file, so it may import only the types of `src/api`.
+import type { Progress } from '../../../api/index.js'
+
+/** Identifies an event to an operator. The texts may be truncated. */
+export interface EventLabel {
+  readonly token: number
+  readonly type: string
+  readonly id: string
+}
+
+/** The first event that a segment's client has received and not handled. Without a type and an id, the token is only a lower bound. */
+export interface Suspect extends EventLabel {
+  /** Whether the handler has received this event alone. Otherwise, the cause may be a later event of its batch. */
+  readonly isIsolated: boolean
+  /** How many failures of the isolated event clients have reported. Axon Framework reports none. */
+  readonly attempts: number
+}
+
+/** An event that a segment has skipped, and that can be retried or discarded. */
+export interface ParkedEvent extends EventLabel {
+  readonly segment: number
+  readonly attempts: number
+  readonly error: string
+  readonly parkedAtMs: number
+  readonly isRetrying: boolean
+}
+
+/** The progress of a stream's slowest segment. */
+export interface StreamProgress extends Progress {
+  readonly lag: number
+  readonly isPaused: boolean
+}
 
 export interface SegmentStatus {
   readonly segment: number
@@ -9,10 +40,12 @@ export interface SegmentStatus {
   /** The client that holds the segment, or an empty string if it is unassigned. */
   readonly clientId: string
   readonly error: string
+  /** Set while the segment is failing or making no progress. */
+  readonly suspect: Suspect | undefined
 }
 
-/** A summary of a persistent stream for operators. Nodes exchange it as JSON. */
-export interface PersistentStreamSummary {
+/** A summary of a persistent stream for operators. Nodes exchange it as JSON, and release 0.4 omits the optional members. */
+export interface PersistentStreamSummary extends Partial<StreamProgress> {
   readonly context: string
   readonly id: string
   readonly name: string
@@ -26,4 +59,7 @@ export interface PersistentStreamSummary {
   readonly isInError: boolean
   /** Per-segment details. Empty if the leader has too many segments to send. */
   readonly segments: readonly SegmentStatus[]
+  readonly parkedCount?: number
+  /** The first few parked events. */
+  readonly parked?: readonly ParkedEvent[]
 }

@@ -5,6 +5,7 @@ import { DELETION_RECORD_MUTANTS } from './deletion-records.js'
 import { INTEGRITY_MUTANTS } from './integrity.js'
 import { MASKING_MUTANTS } from './masking.js'
 import { OUTCOME_MUTANTS } from './outcomes.js'
+import { PARKING_MUTANTS } from './parking.js'
 import type { Patch } from './patch-hook.js'
 import { PLUGIN_MUTANTS } from './plugins.js'
 import { RECEIPT_MUTANTS } from './receipts.js'
@@ -21,6 +22,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...DELETION_MUTANTS,
   ...DELETION_RECORD_MUTANTS,
   ...INTEGRITY_MUTANTS,
+  ...PARKING_MUTANTS,
   {
     name: 'founder-removed-early',
     description: 'an initial member is removed before the first election, which needs its vote',

@@ -1,0 +1,67 @@
+import {
+  type ContextStore,
+  type EventStore,
+  type StreamRecord,
+  streamFeature
+} from '../../../src/eventstore/index.js'
+import { type HealthCheck, healthOf, type Problem } from '../../../src/kernel/index.js'
+
+/** Creates the `persistentStreams` component of /actuator/health, which is WARN while a stream of a local replica needs attention. */
+export function streamHealth(eventStore: Pick<EventStore, 'stores'>): HealthCheck {
+  return {
+    name: 'persistentStreams',
+    check: () => {
+      const problems = eventStore
+        .stores()
+        .flatMap(store =>
+          [...store.feature(streamFeature).records.values()].flatMap(record => problemOf(store, record) ?? [])
+        )
+      return healthOf(problems, { inError: problems.filter(({ kind }) => kind === 'streamFailing').length })
+    }
+  }
+}
+
+/** Returns the most pressing problem of a stream. It follows from the replicated state, so all replicas report the same. */
+function problemOf(store: ContextStore, record: StreamRecord): Problem | undefined {
+  const { monitor } = store.feature(streamFeature)
+  if (monitor.isPaused(record)) return undefined
+  const { id, errors, stalls = {}, parked = [], abandonedSinceMs } = record
+  const problem = (kind: Problem['kind'], state: string, meaning: string, remedy: string): Problem => ({
+    kind,
+    severity: 'degraded',
+    context: store.name,
+    isClusterWide: true,
+    title: `A persistent stream of ${store.name} ${state}: ${id}`,
+    meaning: `Its projections may be out of date. ${meaning}`,
+    remedy: `${remedy}. For details`,
+    command: ['streams', 'list', id, '-c', store.name]
+  })
+  const failing = Object.keys(errors).find(segment => errors[+segment] !== '')
+  const stuck = failing ?? Object.keys(stalls).find(segment => monitor.isOverdue(stalls[+segment]!.sinceMs))
+  const cause = stuck === undefined ? 'No application has it open' : describeSegment(record, +stuck)
+  if (monitor.isOverdue(abandonedSinceMs))
+    return problem(
+      'streamAbandoned',
+      'has no client',
+      cause,
+      'Start its application, or use "myelin streams pause" or "myelin streams delete"'
+    )
+  const remedy = 'Fix the cause in the application, or park the event with "myelin streams skip"'
+  if (failing !== undefined) return problem('streamFailing', 'is in error', cause, remedy)
+  if (stuck !== undefined) return problem('streamStalled', 'is stalled', cause, remedy)
+  if (parked.length === 0) return undefined
+  return problem(
+    'eventsParked',
+    'has parked events',
+    `It has skipped ${parked.length}, starting with event ${parked[0]!.token}`,
+    'Fix the handler and use "myelin streams retry", or use "myelin streams discard"'
+  )
+}
+
+function describeSegment({ stalls, errors, positions }: StreamRecord, segment: number): string {
+  const { token = positions[segment]! + 1, type, id, isIsolated, attempts } = stalls?.[segment]?.suspect ?? {}
+  const place = isIsolated ? `at event ${token} (${type}, id ${id})` : `at or after event ${token}`
+  const count = attempts ? ` after ${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}` : ''
+  const error = errors[segment] ? `. Its client reports: ${errors[segment]}` : ''
+  return `Segment ${segment} is stuck ${place}${count}${error}`
+}

@@ -1,0 +1,80 @@
+import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
+import type { Suspect } from '../../../wire/generated/stream-control.js'
+import { autoWidthTable, timeColumns } from './table.js'
+
+/** Returns the number of events that the slowest segment has not passed. Release 0.4 reports no `progress`. */
+export function lagOf(
+  { segments, progress }: Pick<StreamStatus, 'segments'> & Partial<StreamStatus>,
+  head: number | undefined
+): number | undefined {
+  if (progress !== undefined || head === undefined) return progress?.lag
+  return Math.max(0, ...segments.map(({ position }) => head - 1 - position))
+}
+
+/** Formats one row per stream, followed by a line for each segment that is stuck. */
+export function streamTable(found: readonly StreamStatus[], head: number | undefined): string {
+  const rows = found.map(stream => {
+    const { streamId, segments, filter, parked, progress = {} } = stream
+    return [
+      streamId,
+      segments.length,
+      new Set(segments.map(({ clientId }) => clientId).filter(Boolean)).size,
+      lagOf(stream, head) ?? '?',
+      ...timeColumns(progress),
+      stateOf(stream),
+      parked.length,
+      filter
+    ]
+  })
+  const headings = ['ID', 'Segments', 'Clients', 'Lag', 'Behind', 'Advanced', 'State', 'Parked', 'Filter']
+  return autoWidthTable([headings, ...rows]) + stuckTable(found)
+}
+
+/** Formats the segments of a stream, the events at which they are stuck, and the parked events. */
+export function streamDetails(stream: StreamStatus, head: number | undefined): string {
+  const segments = autoWidthTable([
+    ['Segment', 'Position', 'Lag', 'Client', 'Error'],
+    ...stream.segments.map(each => [
+      each.segment,
+      each.position,
+      lagOf({ segments: [each] }, head) ?? '?',
+      each.clientId || '-',
+      each.error
+    ])
+  ])
+  const parked = stream.parked.map(({ token, type, id, attempts, parkedAtMs, isRetrying, error }) => [
+    token,
+    type,
+    id,
+    new Date(parkedAtMs).toISOString(),
+    attempts || '?',
+    isRetrying ? '(retrying)' : error
+  ])
+  return (
+    segments +
+    stuckTable([stream]) +
+    section(['Parked', 'Type', 'Event ID', 'Since', 'Attempts', 'Error'], parked)
+  )
+}
+
+function stuckTable(found: readonly StreamStatus[]): string {
+  const cells = ({ token, type, id, isIsolated, attempts }: Suspect) =>
+    isIsolated ? [token, type, id, attempts || '?'] : [`${token} or later`, '?', '?', '?']
+  const rows = found.flatMap(({ streamId, segments }) =>
+    segments.flatMap(({ segment, suspect, error }) =>
+      suspect ? [[streamId, segment, ...cells(suspect), error]] : []
+    )
+  )
+  return section(['Stream', 'Segment', 'Stuck at', 'Type', 'Event ID', 'Attempts', 'Error'], rows)
+}
+
+function section(headings: readonly string[], rows: readonly unknown[][]): string {
+  return rows.length === 0 ? '' : `\n${autoWidthTable([headings, ...rows])}`
+}
+
+function stateOf({ segments, progress }: StreamStatus): string {
+  if (progress?.isPaused) return 'paused'
+  if (segments.some(({ error }) => error !== '')) return 'failing'
+  if (segments.every(({ clientId }) => clientId === '')) return 'no client'
+  return progress?.isStalled ? 'stalled' : 'running'
+}

@@ -1,0 +1,68 @@
+import type { ServerError } from '../../../wire/index.js'
+import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import { invalidRequestError, quoteTruncated } from './stream-errors.js'
+import { type StreamRecord, withProgress } from './stream-record.js'
+
+/** The most parked events of all streams of a context. Every replica keeps them in memory. */
+const CONTEXT_PARKED_MAX = 10_000
+/** Stands for all parked events of a stream. */
+const ALL = -1
+
+/** An order to park an event. `parkedMax` is the proposer's limit, so that replicas with different settings reach the same result. */
+export interface Skip {
+  readonly segment: number
+  readonly token: number
+  readonly parkedMax: number
+}
+
+/**
+ * Returns the record with one segment moved past an event, and the event parked. Returns AXONIQ-2311 unless the event is the segment's
+ * isolated suspect, or if a limit is reached. Repeating a skip changes nothing.
+ */
+export function parkEvent(
+  record: StreamRecord,
+  { segment, token, parkedMax }: Skip,
+  context: { readonly nowMs: number; readonly records: Iterable<StreamRecord> }
+): StreamRecord | ServerError {
+  const { generation, stalls, errors, parked = [] } = record
+  const refuse = (reason: string) =>
+    invalidRequestError(
+      `Segment ${segment} of ${quoteTruncated(record.id)} did not skip event ${token}. ${reason}`
+    )
+  const others = parked.filter(event => event.token !== token)
+  const suspect = stalls?.[segment]?.suspect
+  if (suspect?.token !== token)
+    return others.length < parked.length
+      ? record
+      : refuse('It is not stuck at that event; see "myelin streams"')
+  if (!suspect.isIsolated)
+    return refuse(
+      'The cause may be a later event of its batch, which is now being delivered one event at a time. Try again shortly, and restart the application if its handler hangs'
+    )
+  const total = [...context.records].reduce((sum, each) => sum + (each.parked?.length ?? 0), 0)
+  if (others.length >= parkedMax || total >= CONTEXT_PARKED_MAX)
+    return refuse(
+      `A stream may have ${parkedMax} parked events (myelin.streams.parked-max), and a context ${CONTEXT_PARKED_MAX}. Retry or discard some first`
+    )
+  const { type, id, attempts } = suspect
+  const error = retainedText(errors[segment] ?? '', PARKED_ERROR_BYTES_MAX)
+  others.push({ token, type, id, segment, attempts, error, parkedAtMs: context.nowMs, isRetrying: false })
+  const skipped = withProgress(record, [{ generation, segment, position: token, error: '' }])
+  return { ...skipped, parked: others.sort((a, b) => a.token - b.token) }
+}
+
+/** Returns the record with one parked event, or all for token -1, removed or marked for a retry. Returns AXONIQ-2311 for an unknown token. */
+export function changeParked(
+  record: StreamRecord,
+  { kind, token }: { readonly kind: 'retry' | 'discard'; readonly token: number }
+): StreamRecord | ServerError {
+  if (token !== ALL && !record.parked?.some(event => event.token === token))
+    return invalidRequestError(
+      `The persistent stream ${quoteTruncated(record.id)} has no parked event ${token}; see "myelin streams list ID"`
+    )
+  const parked = record.parked?.flatMap(event => {
+    if (token !== ALL && event.token !== token) return event
+    return kind === 'discard' ? [] : { ...event, isRetrying: true }
+  })
+  return { ...record, parked }
+}
