@@ -43,6 +43,14 @@ t.test('a repeat gets the first result, although it would now conflict', async t
   t.strictSame(filesWith(server.directory, EMAIL), [], 'neither keys nor plaintext are stored')
 })
 
+t.test("the command line takes a key, and does not see another caller's", async t => {
+  await events.append([{ type: 'Other' }], { idempotencyKey: 'script' })
+  const append = () => server.run('append', 'Ran', '{}', '--tag', 'job=1', '--idempotency-key', 'script')
+  const first = await append()
+  t.match(first, /^Appended/)
+  t.equal(await append(), first.replace('Appended', 'Already appended'))
+})
+
 t.test('a key is refused for other tags', async t => {
   const append = (seat: string) =>
     events.append([{ type: 'Sold', tags: { seat } }], { idempotencyKey: 'tags' })

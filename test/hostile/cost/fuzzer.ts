@@ -72,6 +72,7 @@ const DUPLICATE_ERRORS: Readonly<Record<string, string>> = {
   'event.EventStore/AppendEvent': 'AXONIQ-2000',
   'event.EventStore/AppendEvent on DCB': 'AXONIQ-2000',
   'event.EventTransformationService/StartTransformation': 'AXONIQ-0001',
+  'myelin.Receipts/Append on DCB': 'AXONIQ-2010',
   'query.QueryService/Subscription': 'AXONIQ-5007',
   'streams.PersistentStreamService/OpenStream': 'AXONIQ-2311'
 }

@@ -301,9 +301,16 @@ class GrpcTarget implements Target {
     }
   }
 
+  /** Leaves out the other kind of event in a keyed append, because a call with both kinds is refused before it costs anything. */
+  #textPaths() {
+    const other =
+      this.name.startsWith('myelin.Receipts/') && (this.context === DCB_CONTEXT ? 'event' : 'tagged_event')
+    return textPaths(this.#method.input).filter(([field]) => field!.name !== other)
+  }
+
   /** Returns a function that creates the request of the call with a given number. */
   #withDistinctIds(request: Buffer): (index: number) => Buffer {
-    const ids = textPaths(this.#method.input).filter(
+    const ids = this.#textPaths().filter(
       path => ID_FIELD.test(path.at(-1)!.name) && this.#openingFor(path[0]).length === 0
     )
     return numbered(ids.reduce((message, path) => withText(message, path, '########'), request))
@@ -315,7 +322,7 @@ class GrpcTarget implements Target {
     if (methodKind === 'unary' || methodKind === 'server_streaming') return
     for (const kind of input.oneofs[0]?.fields ?? [undefined]) {
       // An append may have only one condition.
-      const paths = textPaths(input).filter(
+      const paths = this.#textPaths().filter(
         ([field]) => field!.name !== 'condition' && (field!.oneof === undefined || field === kind)
       )
       const name = kind === undefined ? 'messages' : `${nameOf([kind])} messages`

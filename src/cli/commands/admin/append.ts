@@ -37,6 +37,7 @@ export const append: AdminCommand = {
     },
     { flags: '--revision <version>', description: "version of the payload's format" },
     { flags: '--id <id>', description: 'identifier of the event (default: a random UUID)' },
+    { flags: '--idempotency-key <key>', description: 'store nothing if an earlier append had this key' },
     GRPC_OPTION
   ],
   example: `append OrderPlaced '{"amount":12.50}' -a order-17 --aggregate-type Order`,
@@ -46,11 +47,16 @@ export const append: AdminCommand = {
     const client = await server.connect(context)
     try {
       const aggregate = await nextPosition(args, client)
-      const { ids, marker } = await client.events.append([{ ...event, aggregate }])
+      const idempotencyKey = args.text('idempotency-key')
+      const { ids, marker, isRepeat } = await client.events.append([{ ...event, aggregate }], {
+        idempotencyKey
+      })
       const token = marker === undefined ? undefined : marker - 1
-      if (server.isJson) return `${JSON.stringify({ id: ids[0], token, aggregate })}\n`
+      // The sequence number is this attempt's, and so says nothing about a repeat.
+      if (server.isJson)
+        return `${JSON.stringify({ id: ids[0], token, ...(isRepeat ? { isRepeat } : { aggregate }) })}\n`
       const where = aggregate === undefined ? '' : `${aggregate.type} ${aggregate.id} in `
-      return `Appended ${event.type} ${ids[0]} to ${where}context ${context}${token === undefined ? '' : ` at token ${token}`}.\n`
+      return `${isRepeat ? 'Already appended' : 'Appended'} ${event.type} ${ids[0]} to ${where}context ${context}${token === undefined ? '' : ` at token ${token}`}.\n`
     } finally {
       await client.close()
     }

@@ -40,7 +40,7 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
       { file: `${DIRECTORY}/receipt-state`, find: '<= this.clock.nowMs', replace: '<= wallMs' }
     ],
     invariant: 'one transaction per key',
-    with: ['receipts', 'clockSteps'],
+    with: ['receipts', 'clockSteps', 'deletion', 'earlyDeletion'],
     isExclusive: true,
     seed: 1
   },
@@ -57,7 +57,7 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'one transaction per key',
     with: ['receipts'],
     isExclusive: true,
-    seed: 1
+    seed: 2
   },
   {
     name: 'any-attempt-commits',
@@ -81,6 +81,6 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'one transaction per key',
     with: ['receipts', 'slowDisk'],
     isExclusive: true,
-    seed: 1
+    seed: 4
   }
 ]
