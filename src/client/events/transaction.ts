@@ -1,5 +1,4 @@
 /** Checks and encodes an append once, so that every attempt sends the same bytes. */
-import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { AppendEventsRequest, type TaggedEvent } from '../../wire/generated/dcb.js'
 import { Event } from '../../wire/generated/event.js'
 import { KeyedAppendRequest } from '../../wire/generated/receipts.js'
@@ -53,7 +52,9 @@ export function keyedRequests(
 ): Buffer[] {
   const head = encode(KeyedAppendRequest, { ...NO_KEY, ...key, commandId })
   const keyed = requests.map(request =>
-    isTagged ? request : asBuffer(new BinaryWriter().uint32(KEYED_EVENT_TAG).bytes(request).finish())
+    isTagged
+      ? request
+      : asBuffer(KeyedAppendRequest.encode(NO_KEY).uint32(KEYED_EVENT_TAG).bytes(request).finish())
   )
   if (keyed[0]!.length > SHARED_BYTES_MAX) keyed.unshift(head)
   else keyed[0] = Buffer.concat([keyed[0]!, head])
