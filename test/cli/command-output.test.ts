@@ -69,12 +69,13 @@ t.test('a processor is changed only if its name and the options select exactly o
 t.test('the list of processors shows their state, lag and warnings', async t => {
   const listed = [
     { name: 'a', mode: 'Subscribing', warnings: [{ message: 'slow' }, { message: 'twice' }] },
-    { name: 'b', canPause: true, trackers: [{ errorState: 'failed', tokenPosition: 3 }] },
-    { name: 'c', canPause: false }
+    { name: 'b', canPause: true, lag: 7, lagMs: 3000, trackers: [{ errorState: 'failed', tokenPosition: 3 }] },
+    { name: 'c', canPause: false },
+{ name: 'd', canPause: true, isStalled: true, advancedAtMs: Date.now() - 5.5 * 3_600_000 }
   ].map(fields => ({ ...PROCESSOR, context: 'orders', ...fields }))
   t.match(
-    await start('processors', [], {}, listed, { eventRate: {}, nrOfEvents: 10 }).result,
-    /\na .* subscribing +0 +- +slow; twice\nb .* error +1 +7\nc .* paused +0 +-\n$/
+    await start('processors', [], {}, listed).result,
+    /\na .* subscribing +0 +- +- +- +slow; twice\nb .* error +1 +7 +3 s +-\nc .* paused +0 +- +- +-\nd .* stalled .* 5 hours ago\n$/
   )
 })
 

@@ -140,6 +140,21 @@ t.test('blacklisted events use no permit, and one is sent after a number of them
   t.same(fixture.sent, [10, 21, 25])
 })
 
+t.test('the last blacklisted event is sent on request, and no event twice', async t => {
+  const fixture = new Fixture()
+  const tracker = fixture.track(0, 10)
+  tracker.blacklist('ignored', '1')
+  tracker.start(100)
+  for (const [type, count] of [['ignored', 3], ['ignored', 0], ['wanted', 1], ['ignored', 2]] as const) {
+    fixture.append(type, count)
+    await settle()
+    tracker.sendLastSkipped()
+    tracker.sendLastSkipped()
+    await settle()
+  }
+  t.same(fixture.sent, [2, 3, 5])
+})
+
 t.test('a stream without permits is closed after the timeout, and not before', async t => {
   const fixture = new Fixture()
   fixture.append('wanted', 5)

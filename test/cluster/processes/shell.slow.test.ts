@@ -84,7 +84,7 @@ t.test(
         20
       )
     await shows('clients', /web\/shop +busy +default +b\nweb\/shop +idle +default +a\n/)
-    await shows('processors', /\np +default +web\/shop +running +2 +12\n/)
+    await shows('processors', /\np +default +web\/shop +running +2 +12 +\d+ s +-\n/)
     await shows('processors segments p', /\np +default +1 +1\/2 +busy +7 +12 +running\n/)
     t.match(await myelin('processors pause p -o json'), { code: 0, output: '"success":true' })
     t.match(await myelin('processors move p --segment 1 --to idle'), { code: 0, output: /moved/ })

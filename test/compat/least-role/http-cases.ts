@@ -74,7 +74,7 @@ CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/spl
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/merge?PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/0/move?PROCESSOR&target=one
 CONTEXT_ADMIN|USE_CONTEXT GET /v1/processors/view/clients?PROCESSOR
-CONTEXT_ADMIN|USE_CONTEXT GET /v1/processors/view/wait?PROCESSOR&timeoutMs=1
+CONTEXT_ADMIN|USE_CONTEXT GET /v1/processors/view/wait?context=orders&position=99&timeoutMs=1 => 504
 CONTEXT_ADMIN|USE_CONTEXT|ADMIN GET /v1/processors/loadbalance/strategies
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/processors/view/loadbalance?PROCESSOR&strategy=threadNumber
 CONTEXT_ADMIN|USE_CONTEXT PUT /v1/processors/view/autoloadbalance?PROCESSOR&strategy=default
