@@ -69,9 +69,15 @@ t.test('a processor is changed only if its name and the options select exactly o
 t.test('the list of processors shows their state, lag and warnings', async t => {
   const listed = [
     { name: 'a', mode: 'Subscribing', warnings: [{ message: 'slow' }, { message: 'twice' }] },
-    { name: 'b', canPause: true, lag: 7, lagMs: 3000, trackers: [{ errorState: 'failed', tokenPosition: 3 }] },
+    {
+      name: 'b',
+      canPause: true,
+      lag: 7,
+      lagMs: 3000,
+      trackers: [{ errorState: 'failed', tokenPosition: 3 }]
+    },
     { name: 'c', canPause: false },
-{ name: 'd', canPause: true, isStalled: true, advancedAtMs: Date.now() - 5.5 * 3_600_000 }
+    { name: 'd', canPause: true, isStalled: true, advancedAtMs: Date.now() - 5.5 * 3_600_000 }
   ].map(fields => ({ ...PROCESSOR, context: 'orders', ...fields }))
   t.match(
     await start('processors', [], {}, listed).result,

@@ -145,7 +145,12 @@ t.test('the last blacklisted event is sent on request, and no event twice', asyn
   const tracker = fixture.track(0, 10)
   tracker.blacklist('ignored', '1')
   tracker.start(100)
-  for (const [type, count] of [['ignored', 3], ['ignored', 0], ['wanted', 1], ['ignored', 2]] as const) {
+  for (const [type, count] of [
+    ['ignored', 3],
+    ['ignored', 0],
+    ['wanted', 1],
+    ['ignored', 2]
+  ] as const) {
     fixture.append(type, count)
     await settle()
     tracker.sendLastSkipped()

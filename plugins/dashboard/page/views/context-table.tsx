@@ -102,13 +102,13 @@ function replicaLag({ roles }: ContextState, state: State) {
 
 function slowestProcessor({ name }: ContextState, { processors }: State) {
   const [slowest] = processors
-    .filter(row => row.context === name && row.behindEvents !== undefined)
-    .sort((one, other) => other.behindEvents! - one.behindEvents!)
+    .filter(row => row.context === name && row.lag !== undefined)
+    .sort((one, other) => other.lag! - one.lag!)
   if (slowest === undefined) return NO_VALUE
   return (
     <>
       {processorLink(slowest)}
-      <small>{formatCount(slowest.behindEvents!, 'event')} behind</small>
+      <small>{formatCount(slowest.lag!, 'event')} behind</small>
     </>
   )
 }
