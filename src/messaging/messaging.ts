@@ -162,14 +162,7 @@ export class Messaging {
     this.processors = new EventProcessors(processors, platform, scheduler, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, deps)
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
-    const { activity, peers } = this
-    const sources = new ProgressSources({
-      ...components,
-      node: node.name,
-      processors,
-      activity,
-      rpc: peers?.rpc
-    })
+    const sources = new ProgressSources({ ...components, node: node.name, processors, rpc: this.peers?.rpc })
     this.progressSources = sources
     this.waits = new ProgressWaits(sources, components)
     this.progress = new ProgressMonitor({

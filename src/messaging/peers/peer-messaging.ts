@@ -1,12 +1,12 @@
 import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
-import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import { countClients, type LeaderlessContext, NODE_LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { RemoteProcessors } from '../processor/event-processors.js'
 import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
+import { fromReportJson, type ReportJson, toReportJson } from '../processor/report-json.js'
 import { HandlerLinks } from './handler-links.js'
 import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'
@@ -25,12 +25,6 @@ const ClientsRpc = {
   processors: defineRpc<object, readonly ReportJson[]>('/myelin.Clients/Processors', BROADCAST),
   instruct: defineRpc<InstructRequest, InstructionOutcome>('/myelin.Clients/Instruct'),
   reconnect: defineRpc<ReconnectRequest, boolean>('/myelin.Clients/Reconnect', BROADCAST)
-}
-
-export interface ReportJson extends Omit<ProcessorReport, 'client'> {
-  readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
-    readonly tags: Readonly<Record<string, string>>
-  }
 }
 
 interface InstructRequest {
@@ -136,17 +130,4 @@ class RemoteClients implements RemoteProcessors {
       rpcHandler(ClientsRpc.instruct, ({ streams, request }) => platform.instruct(streams, request))
     ]
   }
-}
-
-/** Omits the client's tags. No node needs them, and they would be repeated for each event processor. */
-export function toReportJson({ client, ...report }: ProcessorReport): ReportJson {
-  const { clientId, componentName, version, context, streamId, caller } = client
-  return {
-    client: { clientId, componentName, version, context, streamId, caller, tags: {} },
-    ...report
-  }
-}
-
-export function fromReportJson({ client, ...report }: ReportJson, node: string): ProcessorReport {
-  return { client: { ...client, tags: new Map(Object.entries(client.tags)), node }, ...report }
 }

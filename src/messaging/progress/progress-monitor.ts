@@ -105,7 +105,7 @@ export class ProgressMonitor {
     if (byContext.size === 0) return
     const open = await sources.streams()
     const streams = groupBy(open.rows, ({ reader, context, position }) => reader ?? `${context}@${position}`)
-    const isPartial = [...silent, ...open.silent].some(node => this.deps.served.otherNodes.includes(node))
+    const isPartial = silent.length + open.silent.length > 0
     // A context that cannot be read has findings of its own.
     await Promise.allSettled(
       [...byContext].map(([context, some]) =>

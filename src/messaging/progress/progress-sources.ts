@@ -1,20 +1,23 @@
-import { TIMED_OUT, withTimeout } from '../../kernel/index.js'
+import { type Clock, type Scheduler, TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ClusterActivity, ClusterWideRows } from '../activity/cluster-activity.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { MessagingComponents } from '../components.js'
-import { fromReportJson, type ReportJson, toReportJson } from '../peers/peer-messaging.js'
+import type { ServedContexts } from '../peers/served-contexts.js'
+import type { Platform } from '../platform/platform.js'
 import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
 import { processorStatuses } from '../processor/processor-status.js'
+import { fromReportJson, type ReportJson, toReportJson } from '../processor/report-json.js'
 import { matchesName } from '../rules.js'
 import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-logs.js'
 
-export interface ProgressSourcesDeps extends MessagingComponents {
+export interface ProgressSourcesDeps {
   readonly node: string
   readonly processors: ProcessorReports
-  readonly activity: ClusterActivity
+  readonly platform: Platform
+  readonly served: ServedContexts
+  readonly clock: Clock
+  readonly scheduler: Scheduler
   readonly rpc: RpcClient | undefined
 }
 
@@ -78,9 +81,11 @@ export class ProgressSources {
     }
   }
 
-  /** Lists the open event streams of all contexts. */
-  async streams(): Promise<ClusterWideRows<OpenStream>> {
-    return this.deps.activity.gather({ method: STREAMS, request: {}, own: await this.#localStreams() })
+  /** Lists the open event streams of all contexts, and the connected nodes that did not respond. */
+  async streams(): Promise<{ rows: OpenStream[]; silent: readonly string[] }> {
+    const remote = await this.deps.rpc?.broadcast(this.deps.served.otherNodes, STREAMS, {})
+    const rows = [await this.#localStreams(), ...(remote?.responses.values() ?? [])].flat()
+    return { rows, silent: remote?.failed ?? [] }
   }
 
   async read(request: LogRequest): Promise<LogResponse> {

@@ -11,6 +11,7 @@ const SHORT_FORM = [
   'GET /internal/dashboard/(state|events): unread requests',
   'event.EventStore/AppendEvent: unread padded calls',
   'event.EventStore/ListAggregateEvents: partly read calls',
+  'query.QueryService/Query with a rule: unread calls',
   'command.CommandService/Dispatch: unread padded calls'
 ]
 
@@ -27,7 +28,7 @@ await t.test(
       random: Random.seeded()
     })
     t.same(findings, [], 'no bound is exceeded')
-    t.ok(attacks >= 14, 'all attacks were found')
+    t.ok(attacks >= 16, 'all attacks were found')
     t.ok(bystanderRounds > 0, 'the other tenant was served')
   }
 )
