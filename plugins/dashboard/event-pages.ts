@@ -71,7 +71,10 @@ export async function readPage(
   return { firstPosition, lastPosition, events }
 }
 
-/** Finds a page in the tag index, and reads only its events. Its first and last positions show no more than whether it has neighbours. */
+/**
+ * Finds a page in the tag index, and reads only its events. `firstPosition` and `lastPosition` are not those of the whole tag: they lie
+ * outside the page if there is an earlier or a later match.
+ */
 async function readTagPage(
   store: ContextStore,
   tag: string,

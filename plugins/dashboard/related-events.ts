@@ -1,5 +1,4 @@
-import { type ContextStore, STORED_EVENT } from '../../src/eventstore/index.js'
-import { yieldToEventLoop } from '../../src/kernel/index.js'
+import { type ContextStore, NEVER_CANCELLED, passCost, STORED_EVENT } from '../../src/eventstore/index.js'
 import { ENTRIES_MAX, type InterceptedCall, readEventContent } from '../../src/wire/index.js'
 import { byToken, describe, type PageRequest, readPage } from './event-pages.js'
 import { originOf } from './origin.js'
@@ -28,8 +27,13 @@ export async function readRelated(
   )
   // The aggregate index has no tokens.
   const start = request.aggregate === undefined ? event.position : await store.tokenAt(event.timestampMs)
+  // However many requests there are, they share one time slice per turn of the event loop with the context's other searches.
+  const slicer = store.createTimeSlicer(NEVER_CANCELLED)
+  // The permit is returned at once, because appends need one too, and must not wait for a slow read hook.
+  const nextSlice = () => slicer.pause().finally(() => slicer.release())
 
   async function inspect(token: number, bytes: Buffer, found: StoredEvent[]): Promise<void> {
+    if (slicer.spend(passCost(1, bytes.length))) await nextSlice()
     const stored = (await reader.edit('read', STORED_EVENT, [bytes]))[0]!
     const { event, metaData } = readEventContent(stored)
     const relation = relationOf(originOf(event.messageIdentifier, metaData(ENTRIES_MAX)), own)
@@ -51,7 +55,7 @@ export async function readRelated(
           token++
         }
         if (bytes > LIMITS.bytes) return { found, count }
-        await yieldToEventLoop(store.options.clock)
+        await nextSlice()
       }
       count += step
     }

@@ -254,9 +254,9 @@ export interface Replica {
   readonly bytes?: number | undefined
 }
 
-/** A page of consecutive events. A position is a token when browsing a context, and a sequence number when browsing an aggregate. */
 export type Relation = 'Cause' | 'Effect' | 'Same cause' | 'Same request'
 
+/** A page of consecutive events. A position is a token when browsing a context, and a sequence number when browsing an aggregate. */
 export interface EventPage {
   readonly firstPosition: number
   readonly lastPosition: number

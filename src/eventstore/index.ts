@@ -29,6 +29,7 @@ export {
   type PluginRecord
 } from './core/interceptor-fence.js'
 export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
+export { NEVER_CANCELLED, passCost } from './core/pacing/time-slicer.js'
 export { findPlaceholderTokens } from './core/placeholders.js'
 export { type RecoverableEvents, type RepairSources, Sequencer } from './core/ports.js'
 export type { BatchFormat } from './core/read/event-batch.js'

@@ -109,5 +109,9 @@ export class ServedMethods implements ClientMethods {
 }
 
 function indexByPath(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined {
-  return methods && new Map(methods.map(method => [method.path, method]))
+  if (methods === undefined) return undefined
+  const table = new Map(methods.map(method => [method.path, method]))
+  for (const method of methods)
+    if (method.kind === 'unary' && method.extension) table.set(method.extension.path, method)
+  return table
 }

@@ -88,3 +88,12 @@ export async function waitUntilFormed(nodes: ClusterProcesses): Promise<void> {
     await nodes.settled(name)
   }
 }
+
+/** Makes this node the leader of all contexts in the replication group `default`. */
+export async function makeLeader(nodes: ClusterProcesses, name: string): Promise<void> {
+  await until(`${name} is leader`, async () => {
+    const { exitCode } = await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
+    const contexts = await nodes.contexts(name)
+    return exitCode === 0 && contexts.some(({ context, leader }) => context === 'default' && leader === name)
+  })
+}

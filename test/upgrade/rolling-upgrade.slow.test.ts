@@ -14,7 +14,14 @@ import {
   writeToCluster
 } from './content/index.js'
 import { GATED_FEATURES, type GatedFeature, IDLE_PLUGIN } from './gated-features.js'
-import { autocluster, LAST_RELEASE, NODES, releaseServer, waitUntilFormed } from './last-release.js'
+import {
+  autocluster,
+  LAST_RELEASE,
+  makeLeader,
+  NODES,
+  releaseServer,
+  waitUntilFormed
+} from './last-release.js'
 import { startClient, workloads } from './load.js'
 
 /** Number of operations that each client must complete in each stage, under each leader. */
@@ -77,15 +84,6 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   for (const name of NODES)
     await becomes(`${name} has all contexts`, () => contextsOn(name), await contextsOn(NODES[0]))
 })
-
-/** Makes this node the leader of all contexts in the replication group `default`. */
-async function makeLeader(nodes: ClusterProcesses, name: string): Promise<void> {
-  await until(`${name} is leader`, async () => {
-    const { exitCode } = await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
-    const contexts = await nodes.contexts(name)
-    return exitCode === 0 && contexts.some(({ context, leader }) => context === 'default' && leader === name)
-  })
-}
 
 /**
  * Checks that features of the last release work in a mixed-version cluster, and that newer ones are rejected until all nodes are upgraded.

@@ -1,4 +1,4 @@
-import { type EventStore, scheduleFeature } from '../../../src/eventstore/index.js'
+import { type EventStore, KEY_PREFIX, scheduleFeature } from '../../../src/eventstore/index.js'
 import { InstructionAck } from '../../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../../src/wire/generated/event.js'
 import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
@@ -7,11 +7,12 @@ import {
   LastFields,
   type MessageSchema,
   messageSchema,
+  readStringField,
   requestDecoder,
   validateMessage
 } from '../../../src/wire/index.js'
 import { type EventServiceOptions, leaderMethod } from '../methods.js'
-import { admitEvent, withMetadataTags } from './new-events.js'
+import { admitEvent, TAG_PREFIX, withMetadataTags } from './new-events.js'
 
 const decodeCancelScheduledEventRequest = requestDecoder(
   'event.CancelScheduledEventRequest',
@@ -83,8 +84,16 @@ export function schedulerService(
           ? schedules(call).move(request.dueMs, request.replaces)
           : put('dcbEvent', request, call)
       )
-    ]
+    ].map(method => ({
+      ...method,
+      extension: { path: `${method.path}WithKeyOrTags`, matches: mayHaveKeyOrTags }
+    }))
   }
+}
+
+/** Release 0.4 would ignore both. The token is field 1 of each request that has one. */
+function mayHaveKeyOrTags(request: Buffer): boolean {
+  return request.includes(TAG_PREFIX) || readStringField(request, 1).startsWith(KEY_PREFIX)
 }
 
 function readRequest(

@@ -6,7 +6,7 @@ import {
   scheduleFeature,
   withoutFormatByte
 } from '../../../src/eventstore/index.js'
-import { yieldToEventLoop } from '../../../src/kernel/index.js'
+import { parseList, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ScheduleToken } from '../../../src/wire/generated/event.js'
 import {
   ListSchedulesRequest,
@@ -86,7 +86,10 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
     const { mode, count: pending } = schedules(call)
     const plugins = store.feature(pluginFeature).plugins.records.filter(({ intercepts }) => intercepts)
     const interceptors = Object.fromEntries(plugins.map(({ name, isActive }) => [name, isActive]))
-    return encodeMessage(SchedulerStatus, { mode, pending, interceptors })
+    const encryptedFields = [
+      ...parseList(plugins.find(({ name }) => name === 'encryption')?.config.fields ?? '')
+    ]
+    return encodeMessage(SchedulerStatus, { mode, pending, interceptors, encryptedFields })
   }
 
   async function setMode(request: Buffer, call: ServerCall): Promise<Buffer> {

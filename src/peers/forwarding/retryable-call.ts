@@ -322,6 +322,7 @@ export function retryableUnary(
 }
 
 class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
+  declare readonly path: string
   protected readonly messages: readonly Buffer[]
 
   constructor(
@@ -332,6 +333,7 @@ class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
   ) {
     super(call, search)
     this.messages = [request]
+    if (method.extension?.matches(request)) this.path = method.extension.path
   }
 
   start(): void {

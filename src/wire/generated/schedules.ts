@@ -59,6 +59,8 @@ export interface SchedulerStatus {
   pending: number;
   /** The plugins that intercept the context's events, and whether each is active. */
   interceptors: { [key: string]: boolean };
+  /** The property `fields` of the plugin `encryption`. An import compares both, so that it stores nothing unprotected. */
+  encryptedFields: string[];
 }
 
 export interface SchedulerStatus_InterceptorsEntry {
@@ -300,7 +302,7 @@ export const SchedulerStatusRequest: MessageFns<SchedulerStatusRequest> = {
 };
 
 function createBaseSchedulerStatus(): SchedulerStatus {
-  return { mode: 0, pending: 0, interceptors: {} };
+  return { mode: 0, pending: 0, interceptors: {}, encryptedFields: [] };
 }
 
 export const SchedulerStatus: MessageFns<SchedulerStatus> = {
@@ -314,6 +316,9 @@ export const SchedulerStatus: MessageFns<SchedulerStatus> = {
     globalThis.Object.entries(message.interceptors).forEach(([key, value]: [string, boolean]) => {
       SchedulerStatus_InterceptorsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
     });
+    for (const v of message.encryptedFields) {
+      writer.uint32(34).string(v!);
+    }
     return writer;
   },
 
@@ -355,6 +360,14 @@ export const SchedulerStatus: MessageFns<SchedulerStatus> = {
             if (entry3.value !== undefined) {
               message.interceptors[entry3.key] = entry3.value;
             }
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.encryptedFields.push(reader.string());
             continue;
           }
         }

@@ -101,6 +101,11 @@ interface MethodBase {
 
 export interface UnaryMethod extends MethodBase {
   readonly kind: 'unary'
+  /**
+   * A second path, which only nodes use, for the requests that an older release would misread. Such a node lacks the path, and so refuses
+   * them. `matches` may throw if the request is malformed.
+   */
+  readonly extension?: { readonly path: string; matches(request: Buffer): boolean }
   /** Serves a call. The handler must charge the request's memory for as long as it retains it, as `unaryMethod` does. */
   handle(request: Buffer, call: UnaryCall): void
 }

@@ -1,4 +1,7 @@
 import t from 'tap'
+import { Connection } from '../../../src/cli/commands/import-export/connection.js'
+import { handOver } from '../../../src/cli/commands/import-export/schedules.js'
+import type { Copy } from '../../../src/cli/commands/import-export/switch-over.js'
 import type { TestServer } from '../../../src/testing.js'
 import { collect, range } from '../../client/support/helpers.js'
 import { MASTER } from '../../plugins/encryption/fixtures.js'
@@ -6,6 +9,7 @@ import { EMAIL, FIELDS, joined } from '../../plugins/encryption/server-fixture.j
 import { until } from '../../support/cluster-processes.js'
 import { filesWith } from '../../support/files-with.js'
 import { testServer } from '../../support/test-server.js'
+import { RunningCommand } from './fixture.js'
 
 const options = { plugins: ['encryption'], secrets: { master: MASTER } }
 const [source, target] = [await testServer(t, options), await testServer(t, options)]
@@ -64,7 +68,7 @@ await t.test('the copies follow the source, are armed by the switch-over, and ca
 
   await copy.cancelSchedule(held)
   await copy.cancelSchedule({ key: 'later' })
-  await t.rejects(forth('--switch-over'), /handed them over already/)
+  t.match(await forth('--switch-over'), /already handed over/)
   await back('--switch-over')
   for (const server of [source, target]) await server.clock.advance('10d')
   t.same(
@@ -87,13 +91,62 @@ await t.test('a failed switch-over arms the source again, and an interrupted one
   t.has(await list(target), { mode: 'armed', pending: 1 })
 })
 
+await t.test('a switch-over of several contexts can be killed and repeated', async t => {
+  const [done, open] = [await setUp('done'), await setUp('open')]
+  for (const { original } of [done, open]) await original.schedule(overdue(1), { after: '1d' })
+  await done.forth('--switch-over')
+  const args = ['import', '--from', source.address, '-c', 'done,open', '--switch-over']
+  const command = new RunningCommand(target.directory, ...args, '-S', target.url)
+  await command.until('the source is disarmed', async () => (await open.list(source)).mode !== 'armed')
+  await command.signal('SIGKILL')
+  await target.run(...args)
+  for (const server of [source, target]) await server.clock.advance('1d')
+  for (const { original, copy } of [done, open]) t.same([await original.head(), await copy.head()], [0, 1])
+})
+
+for (const [context, lost, mode] of [
+  ['source-lost', source, 'disarmed'],
+  ['target-lost', target, 'handed over']
+] as const)
+  await t.test(`${context}: no target is armed while another could still take over`, async t => {
+    const { original, forth, list } = await setUp(context)
+    await original.schedule(overdue(1), { after: '1d' })
+    await forth()
+    const loss = new AbortController()
+    const side = (server: TestServer) => {
+      const { signal } = server === lost ? loss : new AbortController()
+      return { connection: new Connection(context, server.open({ context }), { signal, onRetry() {} }) }
+    }
+    async function* finish() {
+      yield 'copied'
+      loss.abort()
+    }
+    await t.rejects(
+      collect(handOver([{ context, source: side(source), target: side(target) } as Copy], finish()))
+    )
+    t.same([(await list(source)).mode, (await list(target)).mode], [mode, 'disarmed'])
+    if (lost === target) await t.rejects(forth('--switch-over'), /myelin schedules arm -c target-lost/)
+    else await forth('--switch-over')
+  })
+
+await t.test('a copy up to a point in time has no scheduled events, and accepts new ones', async t => {
+  const { original, copy, forth, list } = await setUp('cut')
+  await original.append([overdue(0), overdue(1)])
+  await original.schedule(overdue(2), { after: '1d' })
+  t.match(await forth('--until', '0'), /not copied. Neither are scheduled events/)
+  await copy.schedule(overdue(3), { after: '1d' })
+  t.has(await list(target), { mode: 'armed', pending: 1 })
+})
+
 await t.test('encrypted fields are not stored in clear', async t => {
   const { original, forth, list } = await setUp('personal')
   const config = { key: 'secret:master', fields: FIELDS }
   await source.activate('encryption', config, 'personal')
   await original.schedule(joined('7'), { after: '1d' })
   await t.rejects(forth(), /not active in context personal of the target.*Nothing was written/)
-  await target.activate('encryption', config, 'personal')
+  await target.activate('encryption', { ...config, fields: FIELDS.slice(1) }, 'personal')
+  await t.rejects(forth(), /in clear: Joined:\$.id:\$.email\..*Nothing was written/)
+  await target.activate('encryption', { ...config, fields: ['More:$.id:$.name', ...FIELDS] }, 'personal')
   await forth()
   t.match((await list(target)).events, [{ preview: EMAIL }])
   t.same(filesWith(target.directory, EMAIL), [])

@@ -128,4 +128,14 @@ t.test('an import of all contexts between two secured servers outlasts a crash o
   await again.following()
   await source!.admin('register-context', '-c', 'late')
   t.match(await again.signal('SIGINT'), { exitCode: 1, errors: /new contexts: late. Do not switch over/ })
+
+  await courses.client.events.schedule({ type: 'Overdue' }, { after: '1d' })
+  const switchOver = (token: string) =>
+    runInProcess([...from, '--from-token', token, '-c', 'courses', ...to, '--switch-over'])
+  t.match(await switchOver('source-reader-token'), { exitCode: 1, errors: /AXONIQ-1001/ })
+  await courses.client.events.schedule({ type: 'Overdue' }, { after: '1d' })
+  t.match(await switchOver('source-admin-token'), {
+    exitCode: 0,
+    output: /2 scheduled events.*now publishes/s
+  })
 })

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { type PageRequest, readPage } from '../../../plugins/dashboard/event-pages.js'
+import { readRelated } from '../../../plugins/dashboard/related-events.js'
 import type { EventPage } from '../../../plugins/dashboard/state.js'
-import { dcbFeature } from '../../../src/eventstore/index.js'
+import { dcbFeature, EventStoreToken } from '../../../src/eventstore/index.js'
 import { ALL_RIGHTS } from '../../../src/wire/index.js'
 import { range } from '../../client/support/helpers.js'
 import { append, dcbDisk, untilIndexIdle } from '../../eventstore/dcb/dcb-fixture.js'
@@ -9,7 +10,7 @@ import { Member } from '../../eventstore/transfer-fixture.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { NO_INTERCEPTION } from '../../support/interception.js'
-import { testServer } from '../../support/test-server.js'
+import { probeOf, testServer } from '../../support/test-server.js'
 
 const positions = ({ events }: EventPage) => events.map(({ position }) => position)
 
@@ -51,6 +52,21 @@ t.test('a page of a tag reads no event but its own', async t => {
   t.match(await read('rare=7', previous.firstPosition), { firstPosition: 7, events: [{ position: 7 }] })
   t.same(positions(await read('early=true')), [2997, 2998, 2999])
   t.same(positions(await read('rare=none')), [])
+})
+
+t.test("searches for related events take turns with the context's other searches", async t => {
+  const probe = probeOf(EventStoreToken)
+  const server = await testServer(t, { plugins: [probe.plugin] })
+  await server.client.events.append(range(1000).map(() => ({ type: 'T', metadata: { causationId: 'c' } })))
+  const store = probe.service().get('default')
+  const reader = NO_INTERCEPTION.begin({ context: store.name, rights: ALL_RIGHTS })
+  await readRelated(
+    store,
+    { context: store.name, from: 0, count: 1, aggregate: undefined, sinceMs: undefined },
+    reader
+  )
+  t.ok(store.searchScheduler.slices > 15)
+  t.equal(store.searchScheduler.running, 0)
 })
 
 t.test('related events', async t => {

@@ -57,7 +57,7 @@ export const importCommand: AdminCommand = {
     {
       flags: '--ignore-plugins',
       description:
-        'copy a context although a plugin of it, such as encryption, is paused or not active in the target'
+        'copy a context although a plugin of it, such as encryption, is paused or not active in the target, or encrypts fewer fields there'
     },
     {
       flags: '--allow-incomplete',

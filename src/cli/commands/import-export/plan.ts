@@ -81,6 +81,11 @@ export class Planner {
           { context: name, interceptors: status?.interceptors ?? interceptorsIn(plugins, name) },
           { context, interceptors: inTarget?.interceptors ?? interceptorsIn(plugins, context) }
         )
+        const exposed = status?.encryptedFields.filter(field => !inTarget?.encryptedFields.includes(field))
+        if (exposed?.length)
+          throw new Error(
+            `The source encrypts fields that context ${context} of the target would store in clear: ${escapeLine(exposed.join(', '))}. Add them to the target's "fields", or add --ignore-plugins`
+          )
       }
       yield {
         sourceContext: name,

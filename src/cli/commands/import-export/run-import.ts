@@ -148,11 +148,11 @@ class ImportRun {
     const outcome: Outcome = {
       omissions: [],
       isEveryContext: false,
-      isHandedOver: this.args.has('switch-over')
+      isSwitchOver: this.args.has('switch-over')
     }
     // Before a switch-over, this shows that the target accepts the events, and leaves little to copy while neither side is armed.
     yield* this.#copySchedules(copies, outcome)
-    if (outcome.isHandedOver) yield* handOver(copies, this.#copyRest(jobs, copies, outcome))
+    if (outcome.isSwitchOver) yield* handOver(copies, this.#copyRest(jobs, copies, outcome))
     else yield* this.#checkReady(copies, outcome)
     yield switchOver(copies, outcome, await canHandOver(copies))
   }
@@ -166,16 +166,15 @@ class ImportRun {
 
   async *#copySchedules(
     copies: readonly Copy[],
-    { omissions, isHandedOver }: Outcome
+    { omissions, isSwitchOver }: Outcome
   ): AsyncGenerator<string> {
     for (const copy of copies.filter(({ listsSchedules }) => listsSchedules)) {
-      const result = await copySchedules(copy, isHandedOver)
-      if (typeof result === 'string') {
-        const omission = `${copy.context}: the scheduled events were not copied, because ${result}.`
-        if (isHandedOver) throw new Error(omission)
-        omissions.push(omission)
-      } else if (result > 0)
-        yield `${copy.context}: the target has ${counted(result, 'scheduled event')}, disarmed.`
+      const { line, reason } = await copySchedules(copy, isSwitchOver)
+      if (line !== undefined) yield `${copy.context}: ${line}`
+      if (reason === undefined) continue
+      const omission = `${copy.context}: the scheduled events were not copied, because ${reason}.`
+      if (isSwitchOver) throw new Error(omission)
+      omissions.push(omission)
     }
   }
 

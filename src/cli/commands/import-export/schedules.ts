@@ -6,6 +6,7 @@ import {
   SchedulerMode,
   type SchedulerStatus
 } from '../../../wire/generated/schedules.js'
+import { counted } from '../../progress.js'
 import { CallError, type Connection, isRefusal } from './connection.js'
 import type { Copy } from './switch-over.js'
 
@@ -29,17 +30,27 @@ export async function canHandOver(
 }
 
 /**
- * Disarms the target, and gives it exactly the pending events of the source. Returns their number, or the reason why they were not copied.
- * Unless `isSwitchOver` is set, an armed target stays so if there is nothing to copy.
+ * Disarms the target, and gives it exactly the pending events of the source. Returns a line for the user, or the reason why they were not
+ * copied. Unless `isSwitchOver` is set, an armed target stays so if there is nothing to copy.
  */
-export async function copySchedules(copy: Copy, isSwitchOver: boolean): Promise<number | string> {
+export async function copySchedules(
+  copy: Copy,
+  isSwitchOver: boolean
+): Promise<{ line?: string; reason?: string }> {
   const [source, target] = [copy.source.connection, copy.target.connection]
   const [original, existing] = [await source.get(GetStatus, {}), await schedulerStatus(target)]
-  if (original.pending === 0 && (existing?.mode ?? ARMED) === ARMED && !isSwitchOver) return 0
-  if (existing === undefined) return 'the target cannot import them'
-  if (original.mode === HANDED_OVER) return 'the source has handed them over already'
+  if (original.pending === 0 && (existing?.mode ?? ARMED) === ARMED && !isSwitchOver) return {}
+  if (existing === undefined) return { reason: 'the target cannot import them' }
+  if (original.mode === HANDED_OVER)
+    return existing.mode === ARMED
+      ? { line: 'Warning: the source has already handed over its scheduled events, so this run copies none.' }
+      : {
+          reason: `the source has already handed them over. If that was to this target, run "myelin schedules arm -c ${copy.context}" there`
+        }
   if (existing.mode === ARMED && (existing.pending > 0 || original.mode !== ARMED))
-    return `the target may be in use. To overwrite its scheduled events, run "myelin schedules disarm -c ${copy.context}" there`
+    return {
+      reason: `the target may be in use. To overwrite its scheduled events, run "myelin schedules disarm -c ${copy.context}" there`
+    }
   try {
     await target.get(SetMode, { mode: DISARMED })
     const batch: ScheduledEvent[] = []
@@ -48,10 +59,11 @@ export async function copySchedules(copy: Copy, isSwitchOver: boolean): Promise<
       if (batch.push(change) === CONCURRENCY) await flush()
     await flush()
   } catch (error) {
-    if (isRefusal(error)) return `a call was refused in ${error.message}`
+    if (isRefusal(error)) return { reason: `a call was refused in ${error.message}` }
     throw error
   }
-  return (await target.get(GetStatus, {})).pending
+  const { pending } = await target.get(GetStatus, {})
+  return { line: `the target has ${counted(pending, 'scheduled event')}, disarmed.` }
 }
 
 /** Disarms the sources, runs `finish`, and arms the targets. If `finish` fails, the sources that were armed are armed again. */
@@ -74,8 +86,10 @@ export async function* handOver(
     throw error
   }
   for (const { context, source, target } of copies) {
-    await target.connection.get(SetMode, { mode: ARMED })
+    if ((await source.connection.get(GetStatus, {})).mode === HANDED_OVER) continue
+    // In this order, a source that is merely disarmed has no armed copy, so it is always safe to arm it or to hand it over.
     await source.connection.get(SetMode, { mode: HANDED_OVER })
+    await target.connection.get(SetMode, { mode: ARMED })
     yield `${context}: the target now publishes the scheduled events.`
   }
 }

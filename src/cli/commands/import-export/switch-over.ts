@@ -24,7 +24,7 @@ export interface Copy {
 export interface Outcome {
   readonly omissions: string[]
   /** Whether the import moves the publication of scheduled events to the target (`--switch-over`). */
-  readonly isHandedOver: boolean
+  readonly isSwitchOver: boolean
   isEveryContext: boolean
 }
 
@@ -74,7 +74,7 @@ export async function findOmissions({ source, target, earlierTransformations }: 
 /** Returns the steps after an import that is ready for the switch-over. */
 export function switchOver(
   copies: readonly Copy[],
-  { isEveryContext, isHandedOver, omissions }: Outcome,
+  { isEveryContext, isSwitchOver, omissions }: Outcome,
   canHandOver: boolean
 ): string {
   const names = formatList(copies.map(({ context }) => context))
@@ -87,8 +87,8 @@ export function switchOver(
       'Cancel the scheduled events and deadlines that are still pending in the source. It would publish them, which closes the way back.',
     'Make sure that no application can write to the source. If it has stored an event since, run this command again.',
     canHandOver &&
-      !isHandedOver &&
-      'If the applications schedule events, run this command again with --switch-over. Until then, only the source publishes them.',
+      !isSwitchOver &&
+      'If the applications schedule events, run this command again with --switch-over. Until then, the source publishes them, and the target may refuse new ones.',
     'Point the applications to the target (axon.axonserver.servers), and start them. Their tracking tokens remain valid.',
     !canHandOver && 'Schedule the cancelled events and deadlines again, in the target.',
     "Back up the target, and keep the source's data."

@@ -1,7 +1,7 @@
 import { messageSchema, ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
-import type { Cancellable } from '../../core/pacing/time-slicer.js'
+import { type Cancellable, NEVER_CANCELLED } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type Criteria, type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
@@ -109,7 +109,7 @@ export class DcbReads {
     const head = await this.head()
     const at = Math.min(from ?? head, head)
     return this.state.read(async state => {
-      const search = state.search(criteria, this.store.createTimeSlicer({ cancelled: false }))
+      const search = state.search(criteria, this.store.createTimeSlicer(NEVER_CANCELLED))
       return { before: await search.lastTokens(at, count), after: await search.firstTokens(at, head, count) }
     })
   }

@@ -159,8 +159,10 @@ export class ScheduleApi {
       for (const { token, cursor } of page) yield read(token, cursor)
   }
 
-  /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
+  /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. Rejects like `schedule`. */
   async cancel(token: string): Promise<void> {
+    if (token.startsWith(KEY_PREFIX))
+      await this.store.requireFeatureVersion(SCHEDULE_FEATURE_VERSION, 'Keys of scheduled events')
     if (token.length <= TOKEN_CHARACTERS_MAX) await this.#propose(ScheduleEntry.cancel, [Buffer.from(token)])
   }
 

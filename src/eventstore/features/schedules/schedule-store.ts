@@ -70,6 +70,7 @@ export class ScheduleStore {
     }
     if (kind === ScheduleEntry.update) return this.#update(decodeScheduleBody(body), stamp)
     if (kind === ScheduleEntry.postpone) return this.#postpone(decodeScheduleBody(body), storedAtMs)
+    // Applications change only an armed context, and imports only one that is not.
     if (this.isArmed === (kind === ScheduleEntry.import)) return WRONG_MODE
     if (kind === ScheduleEntry.cancel) return this.remove(body.toString()) !== undefined
     const schedule = decodeScheduleBody(body)
