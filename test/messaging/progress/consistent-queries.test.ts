@@ -123,6 +123,18 @@ t.test('an application without the processor waits for all its copies, and for e
   t.match(await cluster.failure(), /c, whose clients may run event processor p, does not respond/)
 })
 
+t.test('an instance that has not reported yet does not pass on the progress of another', async t => {
+  for (const [processor, component] of [
+    ['p', 'answers'],
+    ['p*', 'renamed']
+  ] as const) {
+    const cluster = new ProgressCluster({ processor })
+    cluster.processor('old', at(9))
+    cluster.handler('new', component)
+    t.match(await cluster.failure(), /the handler new does not run event processor p/)
+  }
+})
+
 t.test('all rules that name a query apply', async t => {
   const { cluster } = setUp(at(9))
   cluster.setRule('second', { queries: 'f*', processor: 'q' })
