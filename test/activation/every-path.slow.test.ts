@@ -189,7 +189,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /StreamControl|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

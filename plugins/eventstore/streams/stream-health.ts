@@ -33,8 +33,8 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     isClusterWide: true,
     title: `A persistent stream of ${store.name} ${state}: ${id}`,
     meaning: `Its projections may be out of date. ${meaning}`,
-    remedy: `${remedy}. For details`,
-    command: ['streams', 'list', id, '-c', store.name]
+    remedy: `${remedy} (see docs/how-to/unblock-a-persistent-stream.md). For details`,
+    command: ['streams', '-c', store.name]
   })
   const failing = Object.keys(errors).find(segment => errors[+segment] !== '')
   const stuck = failing ?? Object.keys(stalls).find(segment => monitor.isOverdue(stalls[+segment]!.sinceMs))
@@ -44,9 +44,9 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
       'streamAbandoned',
       'has no client',
       cause,
-      'Start its application, or use "myelin streams pause" or "myelin streams delete"'
+      'Start its application, or pause or delete the stream'
     )
-  const remedy = 'Fix the cause in the application, or park the event with "myelin streams skip"'
+  const remedy = 'Fix the cause in the application, or skip the event'
   if (failing !== undefined) return problem('streamFailing', 'is in error', cause, remedy)
   if (stuck !== undefined) return problem('streamStalled', 'is stalled', cause, remedy)
   if (parked.length === 0) return undefined
@@ -54,7 +54,7 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     'eventsParked',
     'has parked events',
     `It has skipped ${parked.length}, starting with event ${parked[0]!.token}`,
-    'Fix the handler and use "myelin streams retry", or use "myelin streams discard"'
+    'Fix the handler and retry them, or discard them'
   )
 }
 

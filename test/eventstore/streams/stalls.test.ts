@@ -104,6 +104,7 @@ t.test('a stream without clients is a finding, but an idle or a paused one is no
   const { call } = await fixture.connect()
   await passSeconds(fixture, 90)
   t.equal(await findings(fixture), '')
+  t.match(await statusOf(fixture), { progress: { advancedAtMs: fixture.member.clock.now() - 80_000 } })
   call.halfClose()
   await passSeconds(fixture, 70)
   t.match(await findings(fixture), /^streamAbandoned/)

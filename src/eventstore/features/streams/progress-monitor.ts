@@ -21,7 +21,8 @@ interface Sample {
   /** Whether the stream had no client, although it was not paused. */
   readonly isAbandoned: boolean
   readonly isPaused: boolean
-  readonly advancedAtMs: number | undefined
+  /** Creating, resetting and resizing count as advancing. */
+  advancedAtMs: number | undefined
   /** The timestamp of the event after `position`, once it has been read. */
   oldestMs: number | undefined
 }
@@ -55,6 +56,8 @@ export class ProgressMonitor {
     const task = new DelayedTask(this.store.options.clock, sampleAll)
     this.#samples.clear()
     sampleAll()
+    // What happened under the previous leader is unknown.
+    for (const sample of this.#samples.values()) sample.advancedAtMs = undefined
     return { wake, stop: () => task.stop() }
   }
 
@@ -105,7 +108,7 @@ export class ProgressMonitor {
       position,
       isPaused,
       isAbandoned: !isPaused && !this.deliveries.get(record.id)?.clients,
-      advancedAtMs: position > (previous?.position ?? position) ? atMs : previous?.advancedAtMs,
+      advancedAtMs: previous === undefined || position > previous.position ? atMs : previous.advancedAtMs,
       oldestMs: this.lagAfter(position) === 0 ? atMs : knownMs
     }
     if (previous !== undefined && this.store.featureVersion >= STALL_FEATURE_VERSION)
