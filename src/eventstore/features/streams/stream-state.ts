@@ -164,7 +164,9 @@ export class StreamState implements FeatureState<number | undefined> {
     const rest = { ...required, stalls, parked, abandonedSinceMs, isPaused }
     const write = (key: keyof typeof StreamKeyKind, value: object) =>
       this.context.overlay.put(this.#bucket(key), Buffer.from(record.id), Buffer.from(JSON.stringify(value)))
-    this.records.set(record.id, record)
+    // Without undefined members, the record equals the one that a restart loads.
+    const defined = Object.entries(rest).filter(([, value]) => value !== undefined)
+    this.records.set(record.id, { ...required, ...Object.fromEntries(defined), positions })
     write('positions', positions)
     if (Object.entries(rest).some(([field, value]) => value !== before?.[field as keyof StreamRecord]))
       write('record', rest)
