@@ -71,13 +71,14 @@ function disarmedSchedules(context: string): Problem {
 function receiptShortage(store: ContextStore): Problem[] {
   const { counts, limits } = store.feature(receiptFeature)
   if (counts.explicit < NEARLY_FULL_RATIO * limits.countMax) return []
+  const isFull = counts.explicit >= limits.countMax
   return [
     {
       kind: 'receiptsNearlyFull',
-      severity: 'degraded',
+      severity: isFull ? 'broken' : 'degraded',
       context: store.name,
       isClusterWide: true,
-      title: `Context ${store.name} is running out of receipts`,
+      title: `Context ${store.name} ${isFull ? 'has run' : 'is running'} out of receipts`,
       meaning: `It holds ${counts.explicit} of at most ${limits.countMax}. At the limit, new idempotency keys and idempotent commands are refused`,
       remedy:
         'Raise receipts.max with "myelin update-context", or shorten receipts.window for future receipts'

@@ -139,6 +139,18 @@ t.test('only the errors that leave a commit open make an outcome unknown', async
   }
 })
 
+t.test('a server without receipts is asked for one only once a minute', async t => {
+  const [channel, clock] = [new ScriptedChannel(), new ManualClock()]
+  const { events } = createClient(channel, { clock })
+  for (const asks of [true, false, true]) {
+    if (asks) channel.fail(KeyedAppend, 'AXONIQ-1002')
+    channel.respond(AppendEvent, AppendEvent.response.decode(EMPTY))
+    await events.append([{ type: 'E' }])
+    clock.advance(30_000)
+  }
+  t.equal(channel.calls.length, 5)
+})
+
 t.test('an append that may have been stored never does without its automatic key', async t => {
   for (const code of ['AXONIQ-1002', 'AXONIQ-2011']) {
     const { client, channel } = setUp()

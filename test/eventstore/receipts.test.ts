@@ -1,6 +1,8 @@
 import assert from 'node:assert'
 import t, { type Test } from 'tap'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
+import { encodeSortable } from '../../src/eventstore/core/state/keys.js'
+import { ReceiptEntry } from '../../src/eventstore/features/receipts/receipt-entries.js'
 import { aggregateFeature, causeOf, receiptFeature } from '../../src/eventstore/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage, MARK_SEPARATOR } from '../../src/wire/index.js'
@@ -23,8 +25,8 @@ async function open(t: Test, options: MemberOptions = disk(new GroupHistory()), 
   const { store, clock } = member
   Object.assign(store.options, { receiptLimitsOf: () => ({ windowMs: WINDOW_MS, countMax }) })
   const receipts = store.feature(receiptFeature)
-  async function newMark(key: string): Promise<string> {
-    const [status] = await receipts.lookUp([{ scope: '', key, id: key, payload: '', ancestors: [] }])
+  async function newMark(key: string, scope = ''): Promise<string> {
+    const [status] = await receipts.lookUp([{ scope, key, id: key, payload: '', ancestors: [] }])
     assert(status?.is === 'new')
     return status.mark
   }
@@ -139,6 +141,50 @@ t.test('only the attempt that owns a receipt commits again, and a forged mark cl
   t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(1))
   t.strictSame(await appendWith(store, { mark: winner }, PLAIN), first(2))
   await t.rejects(appendWith(store, { mark: loser }, PLAIN), { code: 'AXONIQ-4005', message: /token 1/ })
+})
+
+t.test('an attempt that takes longer than the window is still protected', async t => {
+  const { store, newMark, pass } = await open(t)
+  const [slow, slower] = [await newMark('command'), await newMark('command')]
+  await appendWith(store, { key: 'keeps the clock running' }, PLAIN)
+  await pass(WINDOW_MS + 2000)
+  await appendWith(store, { mark: slow }, PLAIN)
+  await pass(WINDOW_MS)
+  await t.rejects(appendWith(store, { mark: slower }, PLAIN), { code: 'AXONIQ-4005' })
+  await t.resolves(newMark('command', 'another caller or command name'))
+  await pass(2000)
+  await t.resolves(newMark('command'), 'the receipt does not last as long as the mark')
+})
+
+t.test('a mark that is copied from an old event claims nothing', async t => {
+  const { store, receipts, newMark } = await open(t)
+  const mark = await newMark('command')
+  await store.propose(encodeEntry(store.header(ReceiptEntry.expire), encodeSortable(25 * 3_600_000)))
+  await appendWith(store, { mark }, PLAIN)
+  t.equal(receipts.counts.explicit, 0)
+})
+
+t.test('a handler may append to another context that keeps no receipts yet', async t => {
+  const mark = await (await open(t)).newMark('command')
+  const other = await open(t)
+  other.member.machine.useFeatureVersion!(6)
+  t.equal(other.store.featureVersion, 6)
+  t.strictSame(await appendWith(other.store, { mark }, PLAIN), first(0))
+})
+
+t.test('the checksum of the content is not stored as it is', async t => {
+  const { store, history } = await open(t)
+  await appendWith(store, { key: 'key', fingerprint: 0xfedcba98 }, PLAIN)
+  t.notOk(history.entries[0]!.data.includes('fedcba98', 'hex'))
+})
+
+t.test('short-lived keys cannot give each long-lived key a page of its own', async t => {
+  const { store, clock, receipts } = await open(t)
+  for (const i of range(20)) {
+    await appendWith(store, { key: `${i}`, expiresAtMs: clock.now() + (i % 2 === 0 ? 1 : WINDOW_MS) }, PLAIN)
+    clock.advance(1)
+  }
+  t.equal(Reflect.get(receipts, 'state').current.automatic.save().page, 0)
 })
 
 t.test('only the direct cause of an event counts', async t => {

@@ -122,6 +122,6 @@ t.test('at the bound, an explicit key is refused, and the client does without it
   for (const _ of range(3)) await append()
   t.equal(await events.head(), head + 3)
   await until('the status says so', async () =>
-    /running out of receipts/.test(await server.run('status').catch(String))
+    /has run out of receipts/.test(await server.run('status').catch(String))
   )
 })

@@ -1,5 +1,11 @@
 import t from 'tap'
-import { type Client, connect, type Handler, HandlerError } from '../../src/client/entry.js'
+import {
+  type Client,
+  connect,
+  type Handler,
+  HandlerError,
+  OutcomeUnknownError
+} from '../../src/client/entry.js'
 import { collect, gate, range, unique } from '../client/support/helpers.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 
@@ -148,6 +154,38 @@ t.test('a rule may take the key from the metadata, and make duplicates fail, als
   t.has(await run('messaging', 'c'), { errorCode: 'AXONIQ-4005', requestIdentifier: 'c' })
   t.equal(await countOf(type), 1)
   await t.rejects(setRules('key.key=traceId'), /different commands share/)
+})
+
+t.test('a key may be binary, as a UUID is in Axon Framework 4', async t => {
+  const type = await handle('ByKey', ({ type }) => store(type))
+  for (const byte of [0xfe, 0xfe, 0xff])
+    await near.commands.dispatch({ type, metadata: { request: Buffer.of(byte) } })
+  t.equal(await countOf(type), 2)
+})
+
+t.test('an attempt that is interrupted between two transactions is not reported as a success', async t => {
+  const type = await handle('ById', async ({ type }) => {
+    await store(type)
+    throw new OutcomeUnknownError('The second append was cut off', { ids: [], cause: undefined })
+  })
+  await t.rejects(near.commands.dispatch({ type }), { code: 'AXONIQ-10003' })
+})
+
+t.test('the events of other handlers never count for a running command', async t => {
+  const other = unique('Other')
+  let attempts = 0
+  const type = await handle('ById', async ({ type }) => {
+    if (attempts++ > 0) return store(type)
+    // A stream that is opened here runs its handlers in the asynchronous context of this one.
+    await near.commands.handle(other, () => store(other))
+    await near.commands.dispatch({ type: other })
+    const done = new AbortController()
+    await near.events.subscribe(other, () => store(other).then(() => done.abort()), { signal: done.signal })
+    throw new HandlerError('try again')
+  })
+  await t.rejects(far.commands.dispatch({ type, id: 'one' }), /try again/)
+  await far.commands.dispatch({ type, id: 'one' })
+  t.equal(await countOf(type), 1)
 })
 
 t.test('the status reports a command that always lacks its receipt, or its key', async t => {

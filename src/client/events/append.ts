@@ -54,7 +54,7 @@ export class Append {
       if (!isUnsupported && !(this.#key && hasCode(error, 'AXONIQ-2011'))) throw error
       // A server without receipts cannot be the one that has delivered the command.
       if (isUnsupported) this.#commandId = undefined
-      this.receipts.pause()
+      this.receipts.pause(isUnsupported ? 'unsupported' : 'refused')
       this.#key = undefined
       return this.#send()
     }

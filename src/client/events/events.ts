@@ -10,6 +10,7 @@ import type {
   StreamOptions,
   SubscribeOptions
 } from '../api.js'
+import { outsideCommand } from '../calls/current-command.js'
 import { Backoff, isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import {
@@ -144,7 +145,9 @@ export class EventsClient {
   }
 
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {
-    return this.session.track(new Subscription(this.session, name, handle, options).run())
+    return this.session.track(
+      outsideCommand(() => new Subscription(this.session, name, handle, options).run())
+    )
   }
 }
 

@@ -7,8 +7,8 @@ import type { Session } from '../calls/session.js'
 import { hasCode } from '../errors.js'
 import type { Reader } from './reader.js'
 
-/** How long the client does without automatic keys after the context has refused one. */
-const PAUSE_MS = 1000
+/** How long the client does without automatic keys after one has failed. Each new try sends all concurrent appends twice. */
+const PAUSE_MS = { refused: 1000, unsupported: 60_000 }
 /** Half of what the server accepts, because the clocks may differ. */
 const LIFETIME_MS_MAX = 1_800_000
 const READ_TIMEOUT_MS = 5000
@@ -38,8 +38,8 @@ export class Receipts {
     return { key: randomUUID(), expiresAt, eventsMayDiffer: true }
   }
 
-  pause(): void {
-    this.#pausedUntilMs = this.session.options.clock.monotonicMs() + PAUSE_MS
+  pause(reason: keyof typeof PAUSE_MS): void {
+    this.#pausedUntilMs = this.session.options.clock.monotonicMs() + PAUSE_MS[reason]
   }
 
   /** Returns the result of the append that has used an explicit key, if there was one. */

@@ -18,7 +18,7 @@ import {
   withEmbeddedMessage
 } from '../../wire/index.js'
 import { truncate } from '../client-text.js'
-import { encodeErrorResponse, type MessageFailure, SERVER_LOCATION } from '../handlers/error-response.js'
+import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
 import { readCommand } from '../handlers/message-checks.js'
 import { type IdempotencyRule, idempotencyRuleFor, ORIGIN_KEYS, type Rules } from '../rules.js'
 import type { CommandRouter } from './command-router.js'
@@ -27,8 +27,8 @@ import { ProtectionMonitor } from './protection-monitor.js'
 
 /** Field numbers of `Command.message_identifier` and `CommandResponse.request_identifier`. */
 const IdField = { command: 1, response: 7 } as const
-/** Protobuf tags of `Command.payload`, of the error in a `CommandResponse`, and of `ErrorMessage.location`. */
-const Tag = { payload: 34, errorCode: 18, errorMessage: 26, location: 18 } as const
+/** Protobuf tag of `Command.payload`. */
+const PAYLOAD_TAG = 34
 /** Estimated memory of a call and its promises, which outlive a cancellation. */
 const REQUEST_BYTES = 8 * 1024
 /** A response may hold personal data, so it is not kept for long. */
@@ -87,7 +87,8 @@ export class IdempotentCommands {
     const { name, messageIdentifier: id } = readCommand(command)
     const rule = idempotencyRuleFor(rules, name)
     if (rule === undefined) return undefined
-    const metaData = scanRequestMetaData(command)
+    // Axon Framework 4 sends a UUID as a binary value.
+    const metaData = scanRequestMetaData(command, 'latin1')
     // Commands without an id are not retries of each other.
     const idDigest = digest(id || this.deps.randomId())
     const key = rule.key && metaData.get(rule.key)
@@ -95,7 +96,7 @@ export class IdempotentCommands {
       scope: digest(JSON.stringify([rights.identity.id, name])),
       key: key ? digest(key) : idDigest,
       id: idDigest,
-      payload: digest(new LastFields(received).bytes(Tag.payload)),
+      payload: digest(new LastFields(received).bytes(PAYLOAD_TAG)),
       ancestors: ORIGIN_KEYS.flatMap(origin => markOf(metaData.get(origin)) ?? [])
     }
     const bytes = REQUEST_BYTES + 2 * command.length
@@ -152,13 +153,12 @@ export class IdempotentCommands {
     return response
   }
 
-  /** Returns the response to an attempt that has failed, because the command may have been applied all the same. */
+  /** Returns the response to an attempt that has failed, possibly because another attempt has been applied. */
   async #settle(request: Request, attempt: number, failure: Buffer): Promise<Buffer> {
     try {
       const status = await this.#lookUp(request)
-      // A handler may store events and then report an error on purpose.
-      const stands = status.is !== 'applied' || (status.attempt === attempt && !isInterruption(failure))
-      return stands ? failure : this.#respond(request, status)
+      // The attempt's own receipt proves only its first transaction, so it does not turn the failure into a success.
+      return status.is === 'applied' && status.attempt !== attempt ? this.#respond(request, status) : failure
     } catch (error) {
       const message = `Outcome unknown: an attempt of ${request.name} has failed, and its receipt could not be looked up (${reasonOf(error)}). Retry it with the same id or key`
       return this.#fail(request, { code: 'AXONIQ-10003', message })
@@ -189,13 +189,6 @@ export class IdempotentCommands {
     this.deps.commands.stats.failed(context, 'command', name, failure)
     return encodeErrorResponse(this.deps.randomId(), id, failure)
   }
-}
-
-/** Returns whether an error response comes from the server, or from a handler that does not know the outcome of its append. */
-function isInterruption(response: Buffer): boolean {
-  const fields = new LastFields(response)
-  const location = new LastFields(fields.message(Tag.errorMessage)).text(Tag.location)
-  return location === SERVER_LOCATION || fields.text(Tag.errorCode) === 'AXONIQ-10003'
 }
 
 function digest(data: string | Buffer): string {

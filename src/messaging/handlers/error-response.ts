@@ -3,9 +3,6 @@ import { QueryResponse } from '../../wire/generated/query.js'
 import { type ErrorCode, encodeMessage, ServerError } from '../../wire/index.js'
 import type { Handler } from './handler.js'
 
-/** The `location` of the errors that the server generates. */
-export const SERVER_LOCATION = 'AxonServer'
-
 /** An error that the server returns to a caller instead of a handler's response. */
 export interface MessageFailure {
   readonly code: ErrorCode
@@ -37,7 +34,7 @@ export function buildErrorResponse(
   return {
     messageIdentifier: messageId,
     errorCode: code,
-    errorMessage: { message, location: SERVER_LOCATION, details: [], errorCode: '' },
+    errorMessage: { message, location: 'AxonServer', details: [], errorCode: '' },
     payload: undefined,
     metaData: {},
     processingInstructions: [],

@@ -58,9 +58,9 @@ export function scanQueryRequest(request: Buffer): ScannedQuery {
   }
 }
 
-/** Reads the metadata of a `Command` or a `QueryRequest`. */
-export function scanRequestMetaData(request: Buffer): MetaDataText {
-  return scanMetaData(request, TAGS.metaData)
+/** Reads the metadata of a `Command` or a `QueryRequest`, like `scanMetaData`. */
+export function scanRequestMetaData(request: Buffer, binaryAs?: 'latin1'): MetaDataText {
+  return scanMetaData(request, TAGS.metaData, binaryAs)
 }
 
 class RequestFields {

@@ -1,5 +1,6 @@
 // A mark is a command's claim in the form in which it travels through a handler into its events. It is `claim, key tag, signature` in
-// Base64. Every part that derives from the command is an HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it.
+// Base64. The key tag shows whether a follow-up command has inherited its key. Every part that derives from the command is an
+// HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it.
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { type CommandLookup, MARK_SEPARATOR, markOf, readEventContent } from '../../../wire/index.js'

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
 import { DelayedTask, Mutex } from '../../../kernel/index.js'
 import { type CommandLookup, type CommandStatus, ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
@@ -21,6 +22,8 @@ import { ReceiptKeyKind, ReceiptState, RepeatedAppend, type SavedReceipts } from
 export const DEFAULT_RECEIPT_LIMITS: ReceiptLimits = { windowMs: 24 * 3_600_000, countMax: 1_000_000 }
 const RECEIPT_FEATURE_VERSION = 7
 const KEY_CHARACTERS_MAX = 255
+/** A mark has to outlast its handler, however short the window is. */
+const MARK_LIFETIME_MS_MIN = 24 * 3_600_000
 const EXPIRY_INTERVAL_MS = 1000
 
 /** What identifies the attempts of an append. */
@@ -46,7 +49,7 @@ type Write<Result> = (propose: Propose) => Promise<Result>
 
 /** Makes appends and commands idempotent (ADR 61). */
 export class ReceiptApi {
-  /** By key. Attempts take turns, because one would otherwise conflict with another that has no receipt yet. */
+  /** Serializes the attempts of each key, because one would otherwise conflict with another that has no receipt yet. */
   readonly #running = new Map<string, Mutex>()
 
   constructor(
@@ -70,7 +73,7 @@ export class ReceiptApi {
    */
   async append(identity: AppendIdentity, write: Write<unknown>): Promise<KeyedAppendResult> {
     const { key, mark, expiresAtMs } = identity
-    if (this.store.featureVersion < RECEIPT_FEATURE_VERSION) {
+    if (key !== '' && this.store.featureVersion < RECEIPT_FEATURE_VERSION) {
       // A client does without its automatic key, and should not have to wait for that.
       if (expiresAtMs !== 0)
         throw new ServerError(
@@ -116,7 +119,7 @@ export class ReceiptApi {
       await store.requireFeatureVersion(RECEIPT_FEATURE_VERSION, 'Idempotent commands')
       await store.propose(encodeEntry(store.header(ReceiptEntry.secret), Buffer.from(randomId())), 'exempt')
     }
-    const expiresAtMs = this.state.current.clock.expiryOf(this.limits.windowMs)
+    const expiresAtMs = state.current.clock.expiryOf(Math.max(this.limits.windowMs, MARK_LIFETIME_MS_MIN))
     const statuses = commands.map(async (command): Promise<CommandStatus> => {
       const { claim, mark } = issueMark(state.current.secret, command, { nonce: randomId(), expiresAtMs })
       const refusal = await this.#refusalOf([claim])
@@ -134,9 +137,11 @@ export class ReceiptApi {
         'AXONIQ-2010',
         `An idempotency key must have 1 to ${KEY_CHARACTERS_MAX} characters, not ${key.length}`
       )
+    const digest = hash('sha256', `${caller.length} ${caller}${key}`, 'binary')
     return {
-      key: hash('sha256', `${caller.length} ${caller}${key}`, 'binary').slice(0, KEY_BYTES),
-      fingerprint,
+      key: digest.slice(0, KEY_BYTES),
+      // A plain checksum would give away a short field that is encrypted or erased. The half of the digest that is not stored masks it.
+      fingerprint: fingerprint && crc32(digest.slice(KEY_BYTES), fingerprint),
       attempt: 0,
       expiresAtMs: expiresAtMs || this.state.current.clock.expiryOf(this.limits.windowMs),
       table: expiresAtMs === 0 ? 'explicit' : 'automatic'
@@ -147,8 +152,11 @@ export class ReceiptApi {
   async #claimsOfMark(mark: string): Promise<Claim[]> {
     // A new leader may not have applied the secret yet.
     if (this.state.current.secret === '') await this.store.caughtUp()
-    const claim = verifyMark(this.state.current.secret, mark)
-    return claim !== undefined && claim.expiresAtMs > this.state.current.clock.nowMs ? [claim] : []
+    const { secret, clock } = this.state.current
+    const claim = verifyMark(secret, mark)
+    if (claim === undefined || claim.expiresAtMs <= clock.nowMs) return []
+    // The window starts with the append, not with the delivery.
+    return [{ ...claim, expiresAtMs: clock.expiryOf(this.limits.windowMs) }]
   }
 
   async #write<Result>(
@@ -173,22 +181,20 @@ export class ReceiptApi {
     }
     const key = claims.at(-1)?.key
     if (key === undefined) return write(propose)
-    const turns = this.#running.get(key) ?? new Mutex()
-    this.#running.set(key, turns)
+    const mutex = this.#running.get(key) ?? new Mutex()
+    this.#running.set(key, mutex)
     try {
-      return await turns.run(() => this.#attempt(claims, countMax, () => write(propose)))
+      return await mutex.run(() => this.#attempt(claims, () => write(propose)))
     } finally {
-      if (turns.pending === 0) this.#running.delete(key)
+      if (mutex.pending === 0) this.#running.delete(key)
     }
   }
 
-  async #attempt<Result>(
-    claims: readonly Claim[],
-    countMax: number,
-    write: () => Promise<Result>
-  ): Promise<Result> {
+  async #attempt<Result>(claims: readonly Claim[], write: () => Promise<Result>): Promise<Result> {
     try {
-      throwIfServerError(await this.state.current.judge(claims, this.store.options.clock.now(), countMax))
+      throwIfServerError(
+        await this.state.current.checkClaims(claims, this.store.options.clock.now(), this.limits.countMax)
+      )
       return await write()
     } catch (error) {
       if (error instanceof RepeatedAppend || !isRefusal(error)) throw error
@@ -200,10 +206,10 @@ export class ReceiptApi {
   }
 
   async #refusalOf(claims: readonly Claim[]): Promise<ServerError | undefined> {
-    const verdict = await this.state.read(async state =>
-      state.judge(claims, this.store.options.clock.now(), this.limits.countMax)
+    const outcome = await this.state.read(async state =>
+      state.checkClaims(claims, this.store.options.clock.now(), this.limits.countMax)
     )
-    return verdict instanceof Error ? verdict : undefined
+    return outcome instanceof Error ? outcome : undefined
   }
 }
 

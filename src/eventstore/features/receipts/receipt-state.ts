@@ -31,7 +31,7 @@ export class RepeatedAppend extends ServerError {
 }
 
 /** Why a transaction must not be stored, or else those of its claims that have no receipt yet. */
-type Verdict = ServerError | readonly Claim[]
+type ClaimOutcome = ServerError | readonly Claim[]
 
 /** Applies an append only if its claims can be granted, and stores their receipts in the same step. */
 export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
@@ -43,9 +43,9 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
   /** The entries that this node is proposing. Other features have cached their work under the original inner buffer. */
   readonly proposed = new Map<Buffer, ClaimedEntry>()
   onReceipt = () => {}
-  /** Until then, checkpoints stay as the previous release writes them. */
+  /** Whether any entry of this feature has been applied. Until then, checkpoints keep the format of release 0.4. */
   #isUsed = false
-  #prepared: { body: ClaimedEntry; header: EntryHeader; verdict: Verdict } | undefined
+  #prepared: { body: ClaimedEntry; header: EntryHeader; outcome: ClaimOutcome } | undefined
 
   constructor(private readonly context: StateServices) {
     this.clock = new ReceiptClock(context.options.clock)
@@ -77,17 +77,17 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
     const body = this.proposed.get(data) ?? decodeClaimedEntry(data)
     // A context that adopts a preserved log writes its id only into the outer header.
     const header = { ...decodeEntryHeader(body.inner), contextId: outer.contextId }
-    const prepareInner = (verdict: Verdict) => {
-      this.#prepared = { body, header, verdict }
-      return verdict instanceof Error ? undefined : this.context.prepare(body.inner, header)
+    const prepareInner = (outcome: ClaimOutcome) => {
+      this.#prepared = { body, header, outcome }
+      return outcome instanceof Error ? undefined : this.context.prepare(body.inner, header)
     }
-    const verdict = this.judge(body.claims, outer.storedAtMs, body.countMax)
-    return verdict instanceof Promise ? verdict.then(prepareInner) : prepareInner(verdict)
+    const outcome = this.checkClaims(body.claims, outer.storedAtMs, body.countMax)
+    return outcome instanceof Promise ? outcome.then(prepareInner) : prepareInner(outcome)
   }
 
   apply({ kind, storedAtMs }: EntryHeader, entry: CommittedEntry): unknown {
     this.#isUsed = true
-    if (kind === ReceiptEntry.claimed) return this.#applyClaimed(entry, storedAtMs)
+    if (kind === ReceiptEntry.claimed) return this.#applyClaimed(entry)
     if (kind === ReceiptEntry.secret) this.secret ||= entryBody(entry.data).toString()
     else {
       this.clock.advanceTo(decodeSortable(entryBody(entry.data)))
@@ -100,9 +100,9 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
     return TABLES.some(table => this[table].expiredPages(this.#nowOf(table, wallMs)).length > 0)
   }
 
-  /** Decides about a transaction's claims. The leader calls this in advance, but only the call for its log entry is authoritative. */
-  judge(claims: readonly Claim[], wallMs: number, countMax: number): MaybePromise<Verdict> {
-    const decide = (receipts: readonly (Receipt | undefined)[]): Verdict => {
+  /** Checks a transaction's claims against the receipts. The leader calls this in advance, but only the call for its log entry is authoritative. */
+  checkClaims(claims: readonly Claim[], wallMs: number, countMax: number): MaybePromise<ClaimOutcome> {
+    const decide = (receipts: readonly (Receipt | undefined)[]): ClaimOutcome => {
       const granted: Claim[] = []
       for (const [i, claim] of claims.entries()) {
         const receipt = receipts[i]
@@ -118,15 +118,14 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
     return lookups.some(Boolean) ? Promise.all(lookups).then(decide) : decide([])
   }
 
-  #applyClaimed({ index, term }: CommittedEntry, wallMs: number): unknown {
-    const { body, header, verdict } = this.#prepared!
+  #applyClaimed({ index, term }: CommittedEntry): unknown {
+    const { body, header, outcome } = this.#prepared!
     this.#prepared = undefined
-    if (verdict instanceof Error) return verdict
+    if (outcome instanceof Error) return outcome
     const head = this.context.segments.nextToken
     const result = this.context.apply({ index, term, data: body.inner }, header)
     if (this.context.segments.nextToken === head) return result
-    for (const claim of verdict)
-      this[claim.table].add(claim, result as AppendResult, this.#nowOf(claim.table, wallMs), body.countMax)
+    for (const claim of outcome) this[claim.table].add(claim, result as AppendResult, body.countMax)
     this.onReceipt()
     return result
   }

@@ -23,7 +23,6 @@ export interface SavedTable {
 interface Page {
   /** The shard of each receipt in the `PageIndex`. */
   readonly shards: Uint16Array
-  readonly firstExpiresAtMs: number
   lastExpiresAtMs: number
   count: number
 }
@@ -74,16 +73,14 @@ export class ReceiptTable {
     return pages.length === 0 ? undefined : this.#read(Buffer.from(key, 'latin1'), pages)
   }
 
-  add(claim: Claim, { firstToken, count }: AppendResult, nowMs: number, countMax: number): void {
+  add(claim: Claim, { firstToken, count }: AppendResult, countMax: number): void {
     const page = this.#addToIndex(this.#openNumber, claim)
     const offset = (page.count - 1) * RECEIPT_BYTES
     this.#open ??= Buffer.alloc(PAGE_RECEIPTS_MAX * RECEIPT_BYTES)
     writeClaim(claim, this.#open, offset)
     this.#open.writeUIntBE(firstToken, offset + CLAIM_BYTES, 6)
     this.#open.writeUInt32BE(count, offset + CLAIM_BYTES + 6)
-    const isFull = page.count >= Math.min(PAGE_RECEIPTS_MAX, PAGE_SHARE_MAX * countMax)
-    // A trickle of new receipts must not keep the expired ones on their page.
-    if (!isFull && page.firstExpiresAtMs > nowMs) return
+    if (page.count < Math.min(PAGE_RECEIPTS_MAX, PAGE_SHARE_MAX * countMax)) return
     this.context.overlay.put(this.#bucket, encodeSortable(this.#openNumber), Buffer.from(this.#openReceipts))
     this.#openNumber++
   }
@@ -120,8 +117,7 @@ export class ReceiptTable {
   #addToIndex(number: number, { key, expiresAtMs }: Claim): Page {
     let page = this.#pages.get(number)
     if (page === undefined) {
-      const shards = new Uint16Array(PAGE_RECEIPTS_MAX)
-      page = { shards, firstExpiresAtMs: expiresAtMs, lastExpiresAtMs: 0, count: 0 }
+      page = { shards: new Uint16Array(PAGE_RECEIPTS_MAX), lastExpiresAtMs: 0, count: 0 }
       this.#pages.set(number, page)
     }
     page.shards[page.count++] = this.#index.add(key, number)

@@ -19,8 +19,8 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: `${DIRECTORY}/receipt-state`,
-        find: 'const claim of verdict',
-        replace: 'const claim of this.proposed.size > 0 ? verdict : []'
+        find: 'const claim of outcome',
+        replace: 'const claim of this.proposed.size > 0 ? outcome : []'
       }
     ],
     invariant: 'one transaction per key',
@@ -77,7 +77,7 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'attempts-overlap',
     description: 'an attempt conflicts with another that is not committed yet',
-    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, turns)', replace: '' }],
+    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, mutex)', replace: '' }],
     invariant: 'one transaction per key',
     with: ['receipts', 'slowDisk'],
     isExclusive: true,
