@@ -1,12 +1,12 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { type CliEnvironment, runCommandLine } from './cli/index.js'
 import { checkDuration } from './client/check.js'
 import type { Duration, Schema } from './client/index.js'
 import { type EventStore, EventStoreToken, ScheduleClock, scheduleFeature } from './eventstore/index.js'
 import { DEFAULT_PLUGINS } from './kernel/config/properties/myelin.js'
+import { sleep, systemClock } from './kernel/index.js'
 import { Kernel } from './kernel/kernel.js'
 import { findPluginCommands } from './kernel/loader/plugin-commands.js'
 import { readPluginList } from './kernel/loader/plugin-list.js'
@@ -168,7 +168,7 @@ function createTestClock(eventStore: () => EventStore): TestClock {
         while (await store.feature(scheduleFeature).wake(nowMs)) {
           if (timeout.aborted)
             throw new Error(`Context ${store.name} does not publish its due events. See server.log`)
-          await delay(2)
+          await sleep(systemClock, 2)
         }
     }
   }
