@@ -1,5 +1,11 @@
-import type { Cluster } from '../../src/cluster/index.js'
-import { type EventStore, NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from '../../src/eventstore/index.js'
+import { type Cluster, RECEIPTS_MAX, RECEIPTS_MAX_PROPERTY } from '../../src/cluster/index.js'
+import {
+  type ContextStore,
+  type EventStore,
+  NEAR_QUOTA_RATIO,
+  receiptFeature,
+  STORAGE_QUOTA_PROPERTY
+} from '../../src/eventstore/index.js'
 import {
   counter,
   gauge,
@@ -13,7 +19,7 @@ const MIB = 1024 * 1024
 /** The suggested quota is this many times the current usage. */
 const SUGGESTED_GROWTH = 1.5
 
-/** Creates the `storageQuota` component of /actuator/health, which reports the contexts that are near or at their quota. */
+/** Creates the `storageQuota` component of /actuator/health, which reports the contexts that are near or at their quota or receipt limit. */
 export function quotaHealth(
   { admin, reports, view: { node } }: Cluster,
   eventStore: EventStore
@@ -25,37 +31,62 @@ export function quotaHealth(
     name: 'storageQuota',
     check: () =>
       healthOf(
-        eventStore.stores().flatMap(({ name: context, quota }): Problem[] => {
-          const { quotaBytes } = quota
-          if (quotaBytes === undefined) return []
-          const { usedBytes } = quota
-          if (usedBytes < NEAR_QUOTA_RATIO * quotaBytes) return []
-          const isFull = usedBytes >= quotaBytes
-          const suggestedMiB = Math.ceil((SUGGESTED_GROWTH * Math.max(usedBytes, quotaBytes)) / MIB)
-          const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes.toLocaleString('en')} bytes`
-          return [
-            {
-              kind: isFull ? 'quotaReached' : 'quotaNearlyReached',
-              severity: isFull ? 'broken' : 'degraded',
-              context,
-              title: `Context ${context} ${isFull ? 'has reached' : 'is close to'} its storage quota`,
-              meaning: `${usage}. ${isFull ? 'Appends are' : 'At the quota, appends will be'} rejected, but reads still work`,
-              remedy:
-                'Check the free disk space and raise the quota, or let old events expire once they are backed up',
-              command: [
-                'update-context',
-                '-c',
-                context,
-                '-prop',
-                `${STORAGE_QUOTA_PROPERTY}=${suggestedMiB}MB`
-              ],
-              commandNode: isAdminNode() ? node : reports.leaderOf(admin.metadata.admin.group),
-              isClusterWide: true
-            }
-          ]
-        })
+        eventStore
+          .stores()
+          .flatMap(store => [...storageShortage(store), ...receiptShortage(store)])
+          .map(problem => ({
+            ...problem,
+            commandNode: isAdminNode() ? node : reports.leaderOf(admin.metadata.admin.group),
+            isClusterWide: true
+          }))
       )
   }
+}
+
+function storageShortage({ name: context, quota }: ContextStore): Problem[] {
+  const { quotaBytes } = quota
+  if (quotaBytes === undefined) return []
+  const { usedBytes } = quota
+  if (usedBytes < NEAR_QUOTA_RATIO * quotaBytes) return []
+  const isFull = usedBytes >= quotaBytes
+  const suggestedMiB = Math.ceil((SUGGESTED_GROWTH * Math.max(usedBytes, quotaBytes)) / MIB)
+  const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes.toLocaleString('en')} bytes`
+  return [
+    {
+      kind: isFull ? 'quotaReached' : 'quotaNearlyReached',
+      severity: isFull ? 'broken' : 'degraded',
+      context,
+      title: `Context ${context} ${isFull ? 'has reached' : 'is close to'} its storage quota`,
+      meaning: `${usage}. ${isFull ? 'Appends are' : 'At the quota, appends will be'} rejected, but reads still work`,
+      remedy:
+        'Check the free disk space and raise the quota, or let old events expire once they are backed up',
+      command: ['update-context', '-c', context, '-prop', `${STORAGE_QUOTA_PROPERTY}=${suggestedMiB}MB`]
+    }
+  ]
+}
+
+function receiptShortage(store: ContextStore): Problem[] {
+  const { counts, limits } = store.feature(receiptFeature)
+  if (counts.explicit < NEAR_QUOTA_RATIO * limits.countMax) return []
+  const isFull = counts.explicit >= limits.countMax
+  const suggested = Math.min(
+    RECEIPTS_MAX,
+    Math.ceil(SUGGESTED_GROWTH * Math.max(counts.explicit, limits.countMax))
+  )
+  const canRaise = suggested > limits.countMax
+  return [
+    {
+      kind: 'receiptsNearlyFull',
+      severity: isFull ? 'broken' : 'degraded',
+      context: store.name,
+      title: `Context ${store.name} ${isFull ? 'has run' : 'is running'} out of receipts`,
+      meaning: `It holds ${counts.explicit} of at most ${limits.countMax}. At the limit, new idempotency keys and idempotent commands are refused`,
+      remedy: `Shorten receipts.window for future receipts${canRaise ? ', or raise the limit' : ''}`,
+      command: canRaise
+        ? ['update-context', '-c', store.name, '-prop', `${RECEIPTS_MAX_PROPERTY}=${suggested}`]
+        : undefined
+    }
+  ]
 }
 
 /** Creates the `myelin.context.storage.*` metrics of the contexts that this node stores. */

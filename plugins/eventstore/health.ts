@@ -1,14 +1,6 @@
-import {
-  type ContextStore,
-  type EventStore,
-  receiptFeature,
-  scheduleFeature,
-  snapshotFeature
-} from '../../src/eventstore/index.js'
+import { type EventStore, scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { type HealthCheck, healthOf, type Problem } from '../../src/kernel/index.js'
 import { SchedulerMode } from '../../src/wire/generated/schedules.js'
-
-const NEARLY_FULL_RATIO = 0.9
 
 /** Creates the `localEventStore` component of /actuator/health. */
 export function eventStoreHealth(eventStore: EventStore): HealthCheck {
@@ -36,7 +28,6 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       for (const store of eventStore.stores())
         if (store.feature(scheduleFeature).mode === SchedulerMode.DISARMED)
           problems.push(disarmedSchedules(store.name))
-      problems.push(...eventStore.stores().flatMap(receiptShortage))
       return healthOf(problems, details)
     }
   }
@@ -66,24 +57,6 @@ function disarmedSchedules(context: string): Problem {
     remedy: 'Finish the import with --switch-over. If no other context publishes these events, arm them',
     command: ['schedules', 'arm', '-c', context]
   }
-}
-
-function receiptShortage(store: ContextStore): Problem[] {
-  const { counts, limits } = store.feature(receiptFeature)
-  if (counts.explicit < NEARLY_FULL_RATIO * limits.countMax) return []
-  const isFull = counts.explicit >= limits.countMax
-  return [
-    {
-      kind: 'receiptsNearlyFull',
-      severity: isFull ? 'broken' : 'degraded',
-      context: store.name,
-      isClusterWide: true,
-      title: `Context ${store.name} ${isFull ? 'has run' : 'is running'} out of receipts`,
-      meaning: `It holds ${counts.explicit} of at most ${limits.countMax}. At the limit, new idempotency keys and idempotent commands are refused`,
-      remedy:
-        'Raise receipts.max with "myelin update-context", or shorten receipts.window for future receipts'
-    }
-  ]
 }
 
 function rejectedWrites(reason: string): Problem {

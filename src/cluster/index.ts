@@ -21,6 +21,8 @@ export {
   EFFECTIVE_PROPERTIES,
   FAILURE_TOLERANCE_PROPERTY,
   ignoredProperties,
+  RECEIPTS_MAX,
+  RECEIPTS_MAX_PROPERTY,
   RETENTION_TIME_PROPERTY
 } from './metadata/context-properties.js'
 export { scheduleContextScan } from './metadata/context-scan.js'

@@ -15,7 +15,9 @@ export const DELETED_EVENTS_PROPERTY = 'event.deleted-events'
 export const FAILURE_TOLERANCE_PROPERTY = 'replication.failure-tolerance'
 /** The context properties that set how long receipts are kept, and how many. */
 const RECEIPT_WINDOW_PROPERTY = 'receipts.window'
-const RECEIPTS_MAX_PROPERTY = 'receipts.max'
+export const RECEIPTS_MAX_PROPERTY = 'receipts.max'
+/** The highest value of `receipts.max`. */
+export const RECEIPTS_MAX = 10_000_000
 /** The context properties that have an effect, apart from rules. */
 export const EFFECTIVE_PROPERTIES = [
   RECEIPT_WINDOW_PROPERTY,
@@ -41,7 +43,7 @@ const FORMATS = new Map<string, { parse(text: string): unknown; readonly expecte
   ],
   [FAILURE_TOLERANCE_PROPERTY, { parse: parseTolerance, expected: 'a number of node failures from 0 to 99' }],
   [RECEIPT_WINDOW_PROPERTY, { parse: parseReceiptWindowMs, expected: 'a duration from 1s to 365d' }],
-  [RECEIPTS_MAX_PROPERTY, { parse: parseReceiptsMax, expected: 'a number from 1 to 10000000' }],
+  [RECEIPTS_MAX_PROPERTY, { parse: parseReceiptsMax, expected: `a number from 1 to ${RECEIPTS_MAX}` }],
   ['snapshot.retention-time', DURATION],
   ['event.segment-size', SIZE],
   ['snapshot.segment-size', SIZE]
@@ -207,7 +209,7 @@ function parseReceiptWindowMs(text: string): number | undefined {
 }
 
 function parseReceiptsMax(text: string): number | undefined {
-  return /^[1-9]\d*$/.test(text) && Number(text) <= 10_000_000 ? Number(text) : undefined
+  return /^[1-9]\d*$/.test(text) && Number(text) <= RECEIPTS_MAX ? Number(text) : undefined
 }
 
 function parseQuotaBytes(text: string): number | undefined {

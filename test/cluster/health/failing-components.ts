@@ -6,6 +6,7 @@ import { retentionHealth } from '../../../plugins/cluster/retention-status.js'
 import { eventStoreHealth } from '../../../plugins/eventstore/health.js'
 import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
 import { processorHealth, routerHealth } from '../../../plugins/messaging/health.js'
+import { idempotencyHealth } from '../../../plugins/messaging/idempotency-health.js'
 import { peersHealth } from '../../../plugins/peers/health.js'
 import { stateStoreHealth } from '../../../plugins/rocksdb/health.js'
 import { tlsHealth } from '../../../plugins/tls/expiry.js'
@@ -14,6 +15,7 @@ import { pluginHealth } from '../../../src/activation/index.js'
 import { PluginReports } from '../../../src/cluster/routing/plugin-reports.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
 import { type HealthCheck, silentLogger, systemClock } from '../../../src/kernel/index.js'
+import { rulesOf } from '../../../src/messaging/index.js'
 import { InterceptorStats } from '../../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'
 
@@ -60,6 +62,13 @@ export async function failingComponents(
       { parked: [{ token: 0 }] }
     ].map(problem => ({ id: 'mail', positions: [0], errors: {}, ...problem }))
   }
+  const rules = rulesOf({
+    'consistency.orders.queries': 'FindOrder',
+    'consistency.orders.processor': 'orders',
+    'consistency.mail.queries': 'FindMail',
+    'consistency.mail.stream': 'mail',
+    'idempotency.payments.commands': 'Pay'
+  })
   const admission = smallAdmission()
   admission.memory.reserve(testOwner('1@shop', 'x')).refuse(1)
   const interceptors = new InterceptorStats(systemClock, silentLogger)
@@ -77,9 +86,16 @@ export async function failingComponents(
     tlsHealth(tls, inDays(90)),
     tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
     processorHealth({
-      progress: { stalled: () => [], mismatches: () => [] },
+      progress: {
+        stalled: () => [{ context: 'x', name: 'invoices', progress: { lag: 1, nextToken: 0 } }],
+        mismatches: () => rules.consistency.map(rule => ({ context: 'x', rule, reason: 'it is missing' }))
+      },
       processors: { failing: () => [{ context: 'x', name: 'orders', clientId: '1@shop' }] }
     } as never),
+    idempotencyHealth(
+      { commands: { allHandlers: () => [handler] }, served: { rules: () => rules } } as never,
+      { monitor: { unprotected: () => [{ name: 'Pay', lacks: 'receipt' }] } } as never
+    ),
     streamHealth({ stores: () => [{ name: 'x', feature: () => streams }] } as never),
     upgradeHealth({ reports: { versions: () => [{ node: 'a', version: '1' }, { node: 'b' }] } } as never),
     peersHealth({ peers: () => [{ node: 'c', isConnected: false }], isMember: () => true } as never),

@@ -236,6 +236,17 @@ t.test('the commands of every kind of finding work as printed', options, async t
     await t.resolves(append('solo', 1, 10))
   })
 
+  await t.test('receipts at their limit', async t => {
+    await api('a').change('PATCH', '/v1/context/solo', { 'receipts.max': '1' })
+    await run(t, `myelin append Paid '{}' -c solo --idempotency-key k --cacert 'my ca.pem' -S ${urlOf('c')}`)
+    await follow(t, 'b', 'receiptsNearlyFull')
+  })
+
+  await t.test('disarmed schedules', async t => {
+    await run(t, `myelin schedules disarm -c solo --cacert 'my ca.pem' -S ${urlOf('c')}`, 'solo')
+    await follow(t, 'b', 'schedulesDisarmed', 'solo')
+  })
+
   await t.test('corrupt events', async t => {
     const directory = join(cluster.server('c').directory, 'data', 'solo')
     const file = join(directory, readdirSync(directory).find(name => name.endsWith('.events'))!)
