@@ -100,7 +100,12 @@ t.test('a classic context keeps its events, snapshots and persistent streams', a
       await snapshotsOf(copy, id),
       (await snapshotsOf(orders, id)).filter(({ payload }) => payload!.type !== 'empty')
     )
-  const streams = (context: Context) => context.call(rpcs.PersistentStreamService.ListStreams, {})
+  // Each leader samples the times on its own, so they are not part of the copy.
+  const streams = async (context: Context) =>
+    (await context.call(rpcs.PersistentStreamService.ListStreams, {})).map(stream => ({
+      ...stream,
+      progress: { ...stream.progress, lagMs: undefined, advancedAtMs: undefined }
+    }))
   t.strictSame(await streams(copy), await streams(orders))
 
   await orders.append(classicEvent('b', 1))
