@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { until } from '../../support/cluster-processes.js'
@@ -50,14 +50,18 @@ async function checkCommands(t: Test, deployment: Deployment): Promise<void> {
 }
 
 async function countStale(deployment: Deployment, name: string, load: Load): Promise<number> {
-  let stale = 0
+  const stale: string[] = []
   await run(deployment, name, load, async (deposit, [writer, reader]) => {
     await writer.succeed('deposit', deposit)
     const answer = await reader.succeed('find', deposit)
     assert.match(answer, /^(true|false)$/)
-    if (answer === 'false') stale++
+    if (answer === 'false') stale.push(deposit.request)
   })
-  return stale
+  // An event that the application has dropped is another fault than an early answer, and must not pass for one in the control run.
+  await until('the projection has handled the deposits that queries missed', () =>
+    stale.every(request => existsSync(join(deployment.readModel, request)))
+  )
+  return stale.length
 }
 
 async function medianDelayMs(deployment: Deployment): Promise<number> {

@@ -110,7 +110,8 @@ public final class Bank {
                 .componentRegistry(registry -> registry.registerComponent(TokenStore.class, c -> tokens))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(pooled -> pooled
                         .defaults(processor -> processor.tokenStore(tokens)
-                                .initialSegmentCount(4).maxClaimedSegments(3).tokenClaimInterval(500).claimExtensionThreshold(1000))
+                                // With more segments, 5.0.0 itself drops events; see docs/concepts/classic-and-dcb.md.
+                                .initialSegmentCount(1).tokenClaimInterval(500).claimExtensionThreshold(1000))
                         .defaultProcessor("deposits", handlers -> handlers.autodetected(c -> deposits)))));
     }
 
