@@ -28,7 +28,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'liveness',
     with: ['bitFlips'],
-    seed: 1
+    seed: 3
   },
   {
     name: 'status-ignores-corruption',

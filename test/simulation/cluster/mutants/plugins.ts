@@ -10,7 +10,7 @@ export const PLUGIN_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'intercepted writes',
     with: ['plugins'],
-    seed: 5
+    seed: 2
   },
   {
     name: 'no-interceptor-fence',
