@@ -4,10 +4,10 @@ import { CancelScheduledEventRequest, ScheduleToken } from '../../../src/wire/ge
 import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
+  FieldReader,
   LastFields,
   type MessageSchema,
   messageSchema,
-  readStringField,
   requestDecoder,
   validateMessage
 } from '../../../src/wire/index.js'
@@ -91,9 +91,15 @@ export function schedulerService(
   }
 }
 
-/** Release 0.4 would ignore both. The token is field 1 of each request that has one. */
+/** The protobuf tag of the token, which is field 1 of each request that has one. */
+const TOKEN_TAG = 10
+
+/** Release 0.4 would ignore both. The request is not validated yet, so this reads only its first field, where encoders put the token. */
 function mayHaveKeyOrTags(request: Buffer): boolean {
-  return request.includes(TAG_PREFIX) || readStringField(request, 1).startsWith(KEY_PREFIX)
+  const reader = new FieldReader(request)
+  const hasKey =
+    reader.next() === TOKEN_TAG && reader.view().toString('latin1', 0, KEY_PREFIX.length) === KEY_PREFIX
+  return hasKey || request.includes(TAG_PREFIX)
 }
 
 function readRequest(
