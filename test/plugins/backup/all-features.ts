@@ -49,7 +49,13 @@ export async function useEverything(tiered: TieredNodes, kind: Kind): Promise<vo
   await schedules.schedule(IN_A_YEAR_MS, event('reminder', 0))
   await schedules.schedule(IN_A_YEAR_MS, event('', 0), 'key:deadline')
   if (kind === 'DCB') await schedules.setMode(SchedulerMode.DISARMED)
-  await streams.create('stream', streamProperties({ segments: 2 }))
+  await streams.create(
+    'stream',
+    streamProperties({
+      segments: 2,
+      sequencingPolicy: { policyName: 'SequentialPerAggregatePolicy', parameter: [] }
+    })
+  )
   await streams.reset('stream', { $case: 'position', value: 32 })
   // This transformation stays open.
   if (kind !== 'DCB') await collect(store, new Map([[32, undefined]]))
@@ -70,7 +76,11 @@ export async function contentOf(store: ContextStore) {
     schedules: await store.state.stateOf(scheduleFeature).stored.due(Number.MAX_SAFE_INTEGER, 10),
     schedulerMode: store.feature(scheduleFeature).mode,
     receipt: await store.feature(receiptFeature).find(CALLER, 'request'),
-    streams: [...(await streams.list())],
+    // Only a leader samples the times.
+    streams: Array.from(await streams.list(), stream => ({
+      ...stream,
+      progress: { ...stream.progress, lagMs: undefined, advancedAtMs: undefined }
+    })),
     transformations: JSON.stringify(await transformations.list()),
     dcb: store.feature(dcbFeature).isActive && [
       await tagged('seat=1'),
