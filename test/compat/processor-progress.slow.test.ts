@@ -102,7 +102,7 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
   )
   first.program.kill()
   const pending = count()
-  t.match(await wait('tally-2'), /tally-2 is 8 events behind/)
+  t.match(await wait('tally-2'), /tally-2 (is 8 events behind|has unclaimed segments)/)
   second.unblock()
   t.equal(await pending, 'tally-2 3')
 }
@@ -152,10 +152,12 @@ async function deploy(t: Test, nodes: ClusterProcesses, { project, mode, isDcb }
       const program = new ClientProgram([...java, name, file, mode])
       t.teardown(() => program.kill())
       await program.printed('ready', 1, DEADLINE_MS)
-      await until(
-        `${name} has claimed its segments`,
-        async () => (await listed(name))?.trackers?.length === 2
-      )
+      // A pooled processor reports a segment only after its first batch. Whether that is empty, or blocks, depends on a race.
+      if (isBlocked) await program.printed('blocked', 1, DEADLINE_MS)
+      await until(`${name} reports`, async () => {
+        const trackers = (await listed(name))?.trackers
+        return trackers !== undefined && (isBlocked || trackers.length === 2)
+      })
       return { program, block, unblock: () => rmSync(file) }
     }
   }
