@@ -50,7 +50,7 @@ function tokenOf(key: string): string {
   return `key:${checkName('key', key)}`
 }
 
-/** Repeats a refused call. Once an attempt has had an unknown outcome, it repeats only until `resendUntilMs`, and fails with that. */
+/** Retries a refused call. After an attempt with an unknown outcome, it retries only until `resendUntilMs`, and any failure is reported as unknown. */
 function send<Request, Response>(
   session: Session,
   rpc: Rpc<Request, Response>,

@@ -9,34 +9,38 @@ const HASH_TABLE = randomFillSync(new Uint32Array(256 * KEY_BYTES))
 
 /** Finds the pages that may hold a key, by a 32-bit hash. It takes about 12 bytes per key, and never pauses to grow. */
 export class PageIndex {
-  readonly #shards = new Map<number, number[]>()
+  /** Sparse while there are few keys. Once it is dense, a lookup has fewer cache misses than in a `Map`. */
+  readonly #shards: number[][] = []
 
   /** Returns the key's shard, which `remove` needs. It is below 2^16. */
   add(key: string, page: number): number {
     const hash = hashOf(key)
     const shard = hash % SHARDS
-    const entries = this.#shards.get(shard)
-    if (entries === undefined) this.#shards.set(shard, [entryOf(hash, page)])
+    const entries = this.#shards[shard]
+    if (entries === undefined) this.#shards[shard] = [entryOf(hash, page)]
     else entries.push(entryOf(hash, page))
     return shard
   }
 
   /** Removes one of the page's keys from a shard. */
   remove(shard: number, page: number): void {
-    const entries = this.#shards.get(shard)!
+    const entries = this.#shards[shard]!
     // Unlike `%`, this stays fast for numbers beyond 32 bits.
     const at = entries.findIndex(entry => Number.isInteger((entry - page) / PAGES_MAX))
     entries[at] = entries.at(-1)!
     entries.pop()
-    if (entries.length === 0) this.#shards.delete(shard)
+    if (entries.length === 0) delete this.#shards[shard]
   }
 
   pagesOf(key: string): number[] {
     const hash = hashOf(key)
+    const entries = this.#shards[hash % SHARDS]
+    if (entries === undefined) return []
     const first = entryOf(hash, 0)
     const pages: number[] = []
-    for (const entry of this.#shards.get(hash % SHARDS) ?? [])
-      if (Math.floor((entry - first) / PAGES_MAX) === 0) pages.push(entry - first)
+    // An iterator would allocate a number for each entry.
+    for (let i = 0; i < entries.length; i++)
+      if (Math.floor((entries[i]! - first) / PAGES_MAX) === 0) pages.push(entries[i]! - first)
     return pages
   }
 }
