@@ -1,5 +1,5 @@
 import type { Cluster, ContextRouter } from '../../src/cluster/index.js'
-import { type ContextStore, dcbFeature, type EventStore, streamFeature } from '../../src/eventstore/index.js'
+import { type ContextStore, dcbFeature, type EventStore, namesDigest, streamFeature } from '../../src/eventstore/index.js'
 import {
   type EventLogs,
   type LogRequest,
@@ -8,7 +8,7 @@ import {
   readerKey
 } from '../../src/messaging/index.js'
 
-/** The caller has given up by then, and its next request must not find the search still running. */
+/** Cancels a search once its caller has timed out, so that repeated polls cannot pile up searches. */
 const SEARCH_MS_MAX = 2000
 
 /** Gives messaging what it needs from the event store to tell the progress of consumers. */
@@ -18,8 +18,7 @@ export function createEventLogs(cluster: Cluster, router: ContextRouter, eventSt
     nodeFor: (context, route) => router.nodeFor(context, route),
     isDcb: context => cluster.admin.metadata.find(context)?.dcb === true,
     pollStreams: context => storesOf(context).flatMap(store => [...pollStreams(store)]),
-    hasStreamOf: (context, events) =>
-      storesOf(context).some(store => store.feature(dcbFeature).reads.hasStreamOf(events)),
+    namesDigest,
     read: request => readLog(eventStore.get(request.context), request)
   }
 }
@@ -30,7 +29,7 @@ function* pollStreams(store: ContextStore) {
     yield { context, reader: readerKey(tracker), position: tracker.nextToken }
     tracker.sendLastSkipped()
   }
-  for (const { position } of store.feature(dcbFeature).reads.streams) yield { context, position }
+  for (const stream of store.feature(dcbFeature).reads.streams) yield { context, ...stream }
 }
 
 async function readLog(

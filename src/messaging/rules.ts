@@ -14,8 +14,6 @@ export interface ConsistencyRule {
   /** The names of the events that the processor reads. Empty if it reads all. */
   readonly events: readonly string[]
   readonly timeoutMs: number
-  /** How many events an instance may be behind and still receive the queries. */
-  readonly lagMax: number | undefined
 }
 
 /** Stores at most one transaction for all attempts of a command. */
@@ -44,7 +42,7 @@ export const NO_RULES: Rules = { consistency: [], idempotency: [], invalid: [] }
 
 /** The settings of each kind of rule. The first selects the messages, and an empty value for it turns the rule off. */
 const SETTINGS: Readonly<Record<string, readonly string[]>> = {
-  consistency: ['queries', 'processor', 'stream', 'events', 'timeout', 'max-lag'],
+  consistency: ['queries', 'processor', 'stream', 'events', 'timeout'],
   idempotency: ['commands', 'key', 'on-duplicate']
 }
 /** Every message is compared with the names in all rules of its kind. */
@@ -80,6 +78,12 @@ export function matchesName(pattern: string, name: string): boolean {
 /** Returns the first idempotency rule that names a command. */
 export function idempotencyRuleFor({ idempotency }: Rules, command: string): IdempotencyRule | undefined {
   return idempotency.find(({ commands }) => commands.some(pattern => matchesName(pattern, command)))
+}
+
+/** Returns the event names that a consistency rule lists for a processor, or none. */
+export function eventNamesFor({ consistency }: Rules, processor: string): readonly string[] {
+  const rule = consistency.find(({ consumer, events }) => events.length > 0 && matchesName(consumer.name, processor))
+  return rule?.events ?? []
 }
 
 function parseRules(properties: Properties): Rules {
@@ -118,10 +122,7 @@ function consistencyRule(rule: RuleProperties): ConsistencyRule {
     consumer:
       stream === undefined ? { kind: 'processor', name: processor! } : { kind: 'stream', name: stream },
     events: events ?? [],
-    timeoutMs: rule.read('timeout', 'a duration from 1ms to 60s', parseTimeoutMs) ?? TIMEOUT_MS_DEFAULT,
-    lagMax: rule.read('max-lag', 'a number of events', text =>
-      /^\d{1,15}$/.test(text) ? Number(text) : undefined
-    )
+    timeoutMs: rule.read('timeout', 'a duration from 1ms to 60s', parseTimeoutMs) ?? TIMEOUT_MS_DEFAULT
   }
 }
 

@@ -44,7 +44,7 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
   await append(ADDED)
   await until('the first event is handled', async () => (await count(0)) === 'tally-1 1')
   if (isFiltered) t.equal(await count(), 'tally-1 1')
-  else t.match(await wait('tally-1'), /needs a second one/, 'token 0 looks like no token')
+  else t.match(await wait('tally-1'), /Append a second event/, 'token 0 looks like no token')
   for (const token of [1, 2]) {
     const lag = token === 1 && !isFiltered ? 2 : 1
     first.block()

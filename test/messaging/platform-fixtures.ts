@@ -11,12 +11,14 @@ export interface SessionOptions {
   readonly component?: string
   /** The identity of its application. */
   readonly caller?: string
+  readonly peer?: string
   readonly tags?: ReadonlyMap<string, string>
 }
 
 export function connect(messaging: TestMessaging, options: SessionOptions = {}) {
   const { clientId = 'client', context = 'default', version = '4.6', component = 'orders' } = options
   const out = new FakeStream()
+  Object.assign(out, { peer: options.peer })
   if (options.caller !== undefined) out.memory.transfer(identifiedOwner(options.caller, context))
   const session = messaging.platform.openStream(context, out)
   session.register({ clientId, componentName: component, tags: options.tags ?? new Map(), version })

@@ -180,7 +180,7 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
       reads.decodeSelection(request),
       sequencedIn(SourceField.event),
       controller,
-      `an application (${call.peer})`
+      call.peer
     )
   )
   const fail = () => call.fail(controller.signal.reason)

@@ -1,7 +1,6 @@
 import { ContextName, Type } from '../../../src/api/index.js'
 import { parseList } from '../../../src/kernel/index.js'
-import { type Messaging, matchesName } from '../../../src/messaging/index.js'
-import { unknownContextError } from '../../../src/wire/grpc/index.js'
+import { eventNamesFor, type Messaging } from '../../../src/messaging/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
 /** Returns the route with which scripts and tests wait for a projection. */
@@ -58,13 +57,9 @@ export function waitRoute({ waits, served }: Messaging): HttpRoute {
       memory,
       signal
     }) {
-      if (served.nodesOf(context) === undefined) throw unknownContextError(context)
-      const rule = served
-        .rules(context)
-        .consistency.find(rule => rule.events.length > 0 && matchesName(rule.consumer.name, name))
       const selector = {
         consumer: { kind, name },
-        events: events === undefined ? (rule?.events ?? []) : parseList(events)
+        events: events === undefined ? eventNamesFor(served.rules(context), name) : parseList(events)
       }
       return {
         json: { position: await waits.until(selector, { context, position, timeoutMs, memory, signal }) }

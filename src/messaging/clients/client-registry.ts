@@ -23,6 +23,8 @@ export interface ClientKey {
 /** A client that has registered on a platform stream. Each stream has its own entry. */
 export interface ConnectedClient extends ClientDescription, ClientKey {
   readonly streamId: string
+  /** The connection of its platform stream; see `ServerCall.peer`. */
+  readonly peer?: string | undefined
   /** The node that the client is connected to. Absent for this node. */
   readonly node?: string
 }
@@ -76,7 +78,7 @@ export class ClientRegistry {
   }
 
   /** Registers a client. Throws AXONIQ-2001 if its names or tags are too long, and AXONIQ-1900 if the context has too many clients. */
-  connect(context: string, description: ClientDescription, caller?: string): ConnectedClient {
+  connect(context: string, description: ClientDescription, caller?: string, peer?: string): ConnectedClient {
     checkDescription(description)
     this.quota.change({ context, caller }, 'clients', entriesOfClient(description))
     const client: ConnectedClient = {
@@ -86,6 +88,7 @@ export class ClientRegistry {
       version: description.version,
       context,
       caller,
+      peer,
       streamId: clientStreamId(description.clientId, this.randomId())
     }
     this.stats.connects++

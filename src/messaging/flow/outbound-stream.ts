@@ -4,6 +4,8 @@ import type { Reservation } from '../../kernel/index.js'
 export interface OutboundStream {
   /** See `ServerCall.memory`. */
   readonly memory: Reservation
+  /** See `ServerCall.peer`. */
+  readonly peer?: string
   /** Sends one message. Returns false to signal backpressure; the message is accepted either way. */
   write(message: Buffer): boolean
   /** Number of bytes written but not yet sent, or undefined if the transport does not report it. */

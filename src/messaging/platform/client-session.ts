@@ -67,10 +67,10 @@ export class ClientSession {
   register(description: ClientDescription): void {
     if (this.#isClosed || this.#client !== undefined || this.owner.isObserver) return
     const { clientId, componentName, version, tags } = description
-    const { memory } = this.out
+    const { memory, peer } = this.out
     const bytes = registrationBytes([clientId, componentName, version], tags)
     if (!memory.fits(bytes)) throw overloadError(memory, bytes)
-    this.#client = this.deps.clients.connect(this.context, description, identityOf(memory.owner))
+    this.#client = this.deps.clients.connect(this.context, description, identityOf(memory.owner), peer)
     memory.charge(bytes)
     this.owner.registered()
   }

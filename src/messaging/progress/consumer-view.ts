@@ -1,6 +1,6 @@
 import { formatList } from '../../kernel/index.js'
 import type { ConsistencyRule } from '../rules.js'
-import { mayHaveHandledOnlyEvent, processorPosition } from './processor-position.js'
+import { mayHaveHandledOnlyEvent } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
 
 /** Selects event processors or persistent streams. */
@@ -9,7 +9,7 @@ export type ConsumerSelector = Pick<ConsistencyRule, 'consumer' | 'events'>
 /** The position that a consumer is certain to have reached, or -1 if none is. */
 export interface Reached {
   readonly position: number
-  /** Says why it is no further, as a clause. Callers of queries see it, so it must not quote a handler's error. */
+  /** The consumer's state, for the error of a wait that times out. Callers of queries see it, so it must not quote a handler's error. */
   readonly reason: string
 }
 
@@ -23,7 +23,7 @@ export interface ConsumerView {
   /** Every event that was acknowledged before the view was requested is below this position. */
   readonly head: number
   readonly slowest: Reached
-  /** What is wrong with the selector, as a clause. */
+  /** Why the selector matches no consumer, or undefined if it matches one. */
   readonly mismatch: string | undefined
   /** Returns how current the answers of a query handler are. */
   of(handler: { readonly clientId: string; readonly componentName: string }): Reached
@@ -48,7 +48,7 @@ export async function viewConsumers(
     of({ clientId, componentName }) {
       const own = byClient.get(clientId)
       if (own !== undefined) return own
-      // A new instance may register its handlers before its own copy shows up, and must not pass on the progress of another.
+      // A new instance may register its handlers before its own copy shows up, so the progress of other copies says nothing about it.
       const mayHaveCopy = selector.consumer.name.includes('*') || components.has(componentName)
       if (!mayHaveCopy || copies.length === 0) return slowest
       return unknown(`the handler ${clientId} does not run ${describeConsumer(selector.consumer)}`)
@@ -80,19 +80,19 @@ async function readProcessors(
   context: string,
   { consumer, events }: ConsumerSelector
 ) {
-  const poll = await sources.poll({ context, name: consumer.name, events })
-  const { statuses, silentNodes, hasStreamOfEvents } = poll
+  const poll = await sources.poll({ context, name: consumer.name })
+  const { statuses, silentNodes, streams } = poll
   const positions = statuses.map(status =>
-    processorPosition(status, sources.isDcb(context), poll.classicReaders)
+    sources.positionOf(status, streams, events)
   )
-  // A forgotten or misspelt name would release queries early, so the names count only while some stream asks for exactly those.
-  const lookups = positions.map(({ position = 0, isFiltered }) => ({
+  // A forgotten or misspelt name would release queries early, so the names count only for a processor that asks for exactly those.
+  const lookups = positions.map(({ position = 0, readsExpectedEvents }) => ({
     position,
-    events: isFiltered && hasStreamOfEvents ? events : []
+    events: readsExpectedEvents ? events : []
   }))
   const { head, found } = await sources.read({ context, isLinearizable: true, lookups })
   const copies = statuses.map(({ name, instances }, i): Copy => {
-    const { isComplete, isFiltered } = positions[i]!
+    const { isComplete, isFiltered, readsExpectedEvents } = positions[i]!
     const clientIds = instances.map(({ client }) => client.clientId)
     const copy = (position: number, state: string) => ({
       position,
@@ -106,10 +106,10 @@ async function readProcessors(
     if (mayHaveHandledOnlyEvent(positions[i]!, head))
       return copy(
         0,
-        'reports the same position before and after the first event, so the context needs a second one'
+        'cannot show whether it has handled the only event of the context. Append a second event, of any type'
       )
     const hint =
-      isFiltered && !hasStreamOfEvents
+      isFiltered && !readsExpectedEvents
         ? ' (for Axon Framework 5, "events" must list exactly the events that it handles)'
         : ''
     return copy(found[i]!.position, describeLag(found[i]!.position, head) + hint)
@@ -122,7 +122,7 @@ async function readProcessors(
   let mismatch: string | undefined
   if (copies.length === 0)
     mismatch = `no application reports a streaming ${subject} (with access control, it needs the role USE_CONTEXT or CONTEXT_ADMIN)`
-  else if (events.length > 0 && !hasStreamOfEvents && positions.some(({ isFiltered }) => isFiltered))
+  else if (events.length > 0 && positions.every(one => one.isFiltered && !one.readsExpectedEvents))
     mismatch = `${subject} does not read exactly the events ${formatList(events)}`
   const components = new Set(
     statuses.flatMap(({ instances }) => instances.map(({ client }) => client.componentName))

@@ -9,6 +9,10 @@ export interface OpenStream {
   readonly context: string
   /** The `readerKey` of the client that called EventStore.ListEvents. Absent for DcbEventStore.Stream, which names no client. */
   readonly reader?: string | undefined
+  /** The connection of a DCB stream; see `ServerCall.peer`. */
+  readonly peer?: string | undefined
+  /** Set for a DCB stream that selects events by name; see `EventLogs.namesDigest`. */
+  readonly namesDigest?: string | undefined
   /** The position after the last event that was sent. */
   readonly position: number
 }
@@ -43,8 +47,8 @@ export interface EventLogs {
    * blacklist also sends that event now, because its processor could not report having passed it otherwise.
    */
   pollStreams(context?: string): OpenStream[]
-  /** Returns whether this node serves a DCB stream that selects exactly these event names. */
-  hasStreamOf(context: string, events: readonly string[]): boolean
+  /** Returns a short text that is equal for equal sets of event names. */
+  namesDigest(events: readonly string[]): string
   /** Reads this node's replica. */
   read(request: LogRequest): Promise<LogResponse>
 }

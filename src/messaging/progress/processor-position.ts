@@ -1,7 +1,7 @@
 // Turns what Axon Framework reports into positions. test/compat/processor-progress.slow.test.ts checks these conventions.
 
 import type { ProcessorStatus, SegmentStatus } from '../processor/processor-status.js'
-import { readerKey } from './event-logs.js'
+import type { OpenStreams } from './open-streams.js'
 
 export interface ProcessorPosition {
   /** The position of the slowest claimed segment, or undefined if none is claimed. */
@@ -10,21 +10,24 @@ export interface ProcessorPosition {
   readonly isComplete: boolean
   /** Whether it is taken to read a DCB stream, and so to receive only the events that it handles. */
   readonly isFiltered: boolean
+  /** Whether each instance with segments has a DCB stream that selects exactly the expected event names. */
+  readonly readsExpectedEvents: boolean
 }
 
 /**
  * Returns how far a processor has come. A report does not say which API the processor reads. In a DCB context, it therefore counts as a DCB
- * reader, which gives the lower position, unless its clients are among the `classicReaders`; see `readerKey`.
+ * reader, which gives the lower position, unless its clients use only the classic API. `namesDigest` stands for the expected event names.
  */
 export function processorPosition(
   { mode, instances }: ProcessorStatus,
   isDcb: boolean,
-  classicReaders: Pick<ReadonlySet<string>, 'has'>
+  streams: OpenStreams,
+  namesDigest: string
 ): ProcessorPosition {
   const active = instances.filter(({ segments }) => segments.length > 0)
   // Only Axon Framework 4 has tracking processors.
   const isFiltered =
-    isDcb && mode !== 'Tracking' && active.some(({ client }) => !classicReaders.has(readerKey(client)))
+    isDcb && mode !== 'Tracking' && active.some(({ client }) => !streams.isClassicReader(client))
   const segments = active.flatMap(instance => instance.segments)
   const slowest = segments.reduce(
     (min, segment) => Math.min(min, segmentPosition(segment, isFiltered)),
@@ -33,7 +36,8 @@ export function processorPosition(
   return {
     position: segments.length > 0 ? slowest : undefined,
     isComplete: coversAllEvents(segments),
-    isFiltered
+    isFiltered,
+    readsExpectedEvents: isFiltered && active.every(({ client }) => streams.dcbOf(client)?.namesDigests.has(namesDigest))
   }
 }
 
@@ -43,7 +47,7 @@ export function segmentPosition({ tokenPosition }: SegmentStatus, isFiltered: bo
 }
 
 /** Returns whether a processor may have handled the only event of its context, which its report cannot show. */
-export function mayHaveHandledOnlyEvent({ position, isFiltered }: ProcessorPosition, head: number): boolean {
+export function mayHaveHandledOnlyEvent({ position, isFiltered }: Pick<ProcessorPosition, 'position' | 'isFiltered'>, head: number): boolean {
   return head === 1 && position === 0 && !isFiltered
 }
 

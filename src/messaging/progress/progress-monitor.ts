@@ -1,5 +1,6 @@
 import type { ProcessorProgress } from '../../api/index.js'
 import { batched, groupBy, Mutex, SingleFlight, type Timer, withTimeout } from '../../kernel/index.js'
+import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { EventProcessors } from '../processor/event-processors.js'
 import {
@@ -8,9 +9,9 @@ import {
   processorKey,
   type SegmentStatus
 } from '../processor/processor-status.js'
-import { type ConsistencyRule, matchesName } from '../rules.js'
-import { type OpenStream, readerKey } from './event-logs.js'
-import { mayHaveHandledOnlyEvent, processorPosition, segmentPosition } from './processor-position.js'
+import { type ConsistencyRule, eventNamesFor } from '../rules.js'
+import type { OpenStreams } from './open-streams.js'
+import { mayHaveHandledOnlyEvent, segmentPosition } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
 import type { ProgressWaits } from './progress-waits.js'
 
@@ -48,7 +49,7 @@ const MEASURE_WAIT_MS = 500
 const GRACE_MS = 60_000
 /** A processor that disappears keeps its sample for this long, because reconnecting does not cure a stall. */
 const SAMPLE_AGE_MS_MAX = 15_000
-/** Beyond this many samples, those are dropped at once, so that clients cannot pile them up by changing names. */
+/** Beyond this many samples, those of vanished processors are dropped at once, so that clients cannot pile them up by changing names. */
 const SAMPLES_MAX = 10_000
 
 /** Measures the progress of all event processors in the cluster. Every node does so, so that a failover does not restart the clock of a stall. */
@@ -104,21 +105,20 @@ export class ProgressMonitor {
     )
     if (byContext.size === 0) return
     const open = await sources.streams()
-    const streams = groupBy(open.rows, ({ reader, context, position }) => reader ?? `${context}@${position}`)
     const isPartial = silent.length + open.silent.length > 0
     // A context that cannot be read has findings of its own.
     await Promise.allSettled(
       [...byContext].map(([context, some]) =>
-        scheduler.call(() => this.#measureContext(context, some, streams, isPartial), context)
+        scheduler.call(() => this.#measureContext(context, some, open.streams, isPartial), context)
       )
     )
   }
 
-  /** `streams` has the classic streams by reader, and the DCB streams by context and position. It `isPartial` if a node did not respond. */
+  /** `isPartial` means that a node did not respond, so reports and streams may be missing. */
   async #measureContext(
     context: string,
     statuses: readonly ProcessorStatus[],
-    streams: ReadonlyMap<string, OpenStream[]>,
+    streams: OpenStreams,
     isPartial: boolean
   ): Promise<void> {
     const { sources, clock, scheduler } = this.deps
@@ -126,13 +126,12 @@ export class ProgressMonitor {
     const lookups = readings.map(({ position = 0, events }) => ({ position, events }))
     const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
     await scheduler.forEach(context, statuses.entries(), ([i, status]) => {
-      const { position, isComplete, isFiltered, isIdle, events } = readings[i]!
+      const { position, isFiltered, isIdle, needsAllNodes } = readings[i]!
       const { name, tokenStoreIdentifier, instances } = status
       const previous = this.sampleOf(status)
       const next = isIdle ? { position: head, timestampMs: undefined } : found[i]!
       const lag = head - next.position
       const isPaused = !instances.some(({ isRunning, isInError }) => isRunning || isInError)
-      const needsAllNodes = !isComplete || (isFiltered && !isIdle && events.length === 0)
       const isUncertain = (isPartial && needsAllNodes) || mayHaveHandledOnlyEvent(readings[i]!, head)
       const hasMoved = previous?.position !== undefined && position !== previous.position
       const takenAtMs = clock.monotonicMs()
@@ -163,43 +162,26 @@ export class ProgressMonitor {
     })
   }
 
-  #read(status: ProcessorStatus, streams: ReadonlyMap<string, OpenStream[]>) {
+  #read(status: ProcessorStatus, streams: OpenStreams) {
     const { context, name, instances } = status
-    const classicReaders = {
-      has: (key: string) => streams.get(key)?.some(stream => stream.context === context) === true
-    }
-    const {
-      isComplete,
-      isFiltered,
-      position: claimed
-    } = processorPosition(status, this.deps.sources.isDcb(context), classicReaders)
+    const expected = eventNamesFor(this.deps.served.rules(context), name)
+    const reported = this.deps.sources.positionOf(status, streams, expected)
+    const { isComplete, isFiltered, readsExpectedEvents, position: claimed } = reported
     // A pooled processor releases a failing segment between attempts. The others go on, which must not look like progress.
     const position = isComplete ? claimed : (this.sampleOf(status)?.position ?? claimed)
-    const rule = this.deps.served
-      .rules(context)
-      .consistency.find(
-        rule =>
-          rule.events.length > 0 &&
-          matchesName(rule.consumer.name, name) &&
-          !this.#mismatches.has(`${context}/${rule.name}`)
-      )
-    const events = isFiltered ? (rule?.events ?? []) : []
-    // Without its event names, a DCB reader is idle if a stream has sent nothing beyond its position. That stream could be another
-    // processor's, so this can miss a stall, and is not good enough for queries.
-    const isAtEndOfStream = isFiltered && events.length === 0 && streams.has(`${context}@${position}`)
+    const clients = instances.flatMap(({ client, segments }) => (segments.length > 0 ? client : []))
+    // Without its event names, a DCB reader is idle if a stream of its client has sent nothing beyond its position. That stream could be
+    // another processor's, so this can miss a stall, and is not good enough for queries.
+    const isAtEndOfStream = (client: ConnectedClient) =>
+      isFiltered && !readsExpectedEvents && streams.dcbOf(client)?.positions.has(position!)
     // An application may report here a processor that reads another context.
-    const isIdleElsewhere = instances.some(({ client }) =>
-      streams
-        .get(readerKey(client))
-        ?.some(stream => stream.context !== context && stream.position === position)
-    )
-    return {
-      position,
-      isComplete,
-      isFiltered,
-      events,
-      isIdle: isComplete && (isAtEndOfStream || isIdleElsewhere)
-    }
+    const isIdleElsewhere = (client: ConnectedClient) =>
+      streams.classicOf(client).some(stream => stream.context !== context && stream.position === position)
+    const isIdle = isComplete && (clients.some(isAtEndOfStream) || clients.some(isIdleElsewhere))
+    // A classic stream that was not polled, as on a node of release 0.4, may be holding back blacklisted events.
+    const hasKnownStreams = readsExpectedEvents || clients.every(client => streams.isClassicReader(client))
+    const needsAllNodes = !isComplete || !(isIdle || hasKnownStreams)
+    return { position, isFiltered, isIdle, needsAllNodes, events: readsExpectedEvents ? expected : [] }
   }
 
   #expire(statuses: readonly ProcessorStatus[]): void {

@@ -1,23 +1,19 @@
-import { type Clock, type Scheduler, TIMED_OUT, withTimeout } from '../../kernel/index.js'
+import { TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { ServedContexts } from '../peers/served-contexts.js'
-import type { Platform } from '../platform/platform.js'
-import type { ProcessorReport, ProcessorReports } from '../processor/processor-reports.js'
-import { processorStatuses } from '../processor/processor-status.js'
-import { fromReportJson, type ReportJson, toReportJson } from '../processor/report-json.js'
+import type { MessagingComponents } from '../components.js'
+import { fromReportJson, type ProcessorReport, type ProcessorReports, type ReportJson, toReportJson } from '../processor/processor-reports.js'
+import { type ProcessorStatus, processorStatuses } from '../processor/processor-status.js'
 import { matchesName } from '../rules.js'
 import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-logs.js'
+import { OpenStreams } from './open-streams.js'
+import { type ProcessorPosition, processorPosition } from './processor-position.js'
 
-export interface ProgressSourcesDeps {
+export interface ProgressSourcesDeps extends MessagingComponents {
   readonly node: string
   readonly processors: ProcessorReports
-  readonly platform: Platform
-  readonly served: ServedContexts
-  readonly clock: Clock
-  readonly scheduler: Scheduler
   readonly rpc: RpcClient | undefined
 }
 
@@ -25,15 +21,13 @@ interface PollRequest {
   readonly context: string
   /** A pattern of processor names. */
   readonly name: string
-  readonly events: readonly string[]
 }
 
 interface PollResponse {
   /** The reports of the `silentClients` have no segments. */
   readonly reports: readonly ReportJson[]
   readonly silentClients: readonly string[]
-  readonly classicReaders: readonly string[]
-  readonly hasStreamOfEvents: boolean
+  readonly streams: readonly OpenStream[]
 }
 
 const POLL = defineRpc<PollRequest, PollResponse>('/myelin.Progress/Poll')
@@ -46,7 +40,7 @@ const REPORT_TIMEOUT_MS = 1000
 export class ProgressSources {
   /** Set when the node starts. */
   logs: EventLogs | undefined
-  /** The clients that owe a report for too long. They are not asked again meanwhile, so that one hung client does not delay every poll. */
+  /** The clients whose requested report is overdue. They are not asked again meanwhile, so that one hung client does not delay every poll. */
   readonly #overdue = new Set<ConnectedClient>()
 
   constructor(private readonly deps: ProgressSourcesDeps) {}
@@ -54,13 +48,14 @@ export class ProgressSources {
   get methods(): UnaryMethod[] {
     return [
       rpcHandler(POLL, request => this.#pollLocal(request)),
-      rpcHandler(STREAMS, () => this.#localStreams()),
+      rpcHandler(STREAMS, () => this.#allLocalStreams()),
       rpcHandler(LOG, request => this.#readLocal(request))
     ]
   }
 
-  isDcb(context: string): boolean {
-    return this.#logs.isDcb(context)
+  /** Calls `processorPosition` for a processor that is expected to read these event names. */
+  positionOf(status: ProcessorStatus, streams: OpenStreams, events: readonly string[]): ProcessorPosition {
+    return processorPosition(status, this.#logs.isDcb(status.context), streams, this.#logs.namesDigest(events))
   }
 
   /** Asks the clients of all nodes for new reports. An earlier one proves nothing, because its processor may have been reset since. */
@@ -76,16 +71,15 @@ export class ProgressSources {
       statuses: processorStatuses(reports, []).filter(({ isStreaming }) => isStreaming),
       silentNodes: remote?.failed ?? [],
       silentClients: responses.flatMap(([, response]) => response.silentClients),
-      classicReaders: new Set(responses.flatMap(([, response]) => response.classicReaders)),
-      hasStreamOfEvents: responses.some(([, response]) => response.hasStreamOfEvents)
+      streams: new OpenStreams(responses.flatMap(([, response]) => response.streams))
     }
   }
 
   /** Lists the open event streams of all contexts, and the connected nodes that did not respond. */
-  async streams(): Promise<{ rows: OpenStream[]; silent: readonly string[] }> {
+  async streams(): Promise<{ streams: OpenStreams; silent: readonly string[] }> {
     const remote = await this.deps.rpc?.broadcast(this.deps.served.otherNodes, STREAMS, {})
-    const rows = [await this.#localStreams(), ...(remote?.responses.values() ?? [])].flat()
-    return { rows, silent: remote?.failed ?? [] }
+    const rows = [await this.#allLocalStreams(), ...(remote?.responses.values() ?? [])].flat()
+    return { streams: new OpenStreams(rows), silent: remote?.failed ?? [] }
   }
 
   async read(request: LogRequest): Promise<LogResponse> {
@@ -103,11 +97,18 @@ export class ProgressSources {
     return this.deps.scheduler.call(() => this.#logs.read(request), request.context)
   }
 
-  #localStreams(): Promise<OpenStream[]> {
-    return this.deps.scheduler.call(() => this.logs?.pollStreams() ?? [])
+  #allLocalStreams(): Promise<OpenStream[]> {
+    return this.deps.scheduler.call(() => this.#localStreams())
   }
 
-  #pollLocal({ context, name, events }: PollRequest): Promise<PollResponse> {
+  /** A stream keeps its `peer` only if a client has registered on that connection, which is not so if the stream was forwarded. */
+  #localStreams(context?: string): OpenStream[] {
+    const peers = new Set(Array.from(this.deps.clients.all(), ({ peer }) => peer))
+    const streams = this.logs?.pollStreams(context) ?? []
+    return streams.map(stream => (peers.has(stream.peer) ? stream : { ...stream, peer: undefined }))
+  }
+
+  #pollLocal({ context, name }: PollRequest): Promise<PollResponse> {
     const { processors, scheduler } = this.deps
     // A restricted client could release the queries of others by reporting any position.
     const matching = () =>
@@ -115,9 +116,7 @@ export class ProgressSources {
         ({ info, isRestricted }) => !isRestricted && matchesName(name, info.processorName)
       )
     return scheduler.call(async () => {
-      const classicReaders = [
-        ...new Set(this.#logs.pollStreams(context).flatMap(({ reader }) => reader ?? []))
-      ]
+      const streams = this.#localStreams(context)
       const silent = new Set<ConnectedClient>()
       const requests: Promise<unknown>[] = []
       await scheduler.forEach(context, matching(), report => {
@@ -129,8 +128,7 @@ export class ProgressSources {
           toReportJson({ client, info: silent.has(client) ? { ...info, segmentStatus: [] } : info })
         ),
         silentClients: [...silent].map(({ clientId }) => clientId),
-        classicReaders,
-        hasStreamOfEvents: events.length > 0 && this.#logs.hasStreamOf(context, events)
+        streams
       }
     }, context)
   }

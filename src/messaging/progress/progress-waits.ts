@@ -1,14 +1,14 @@
 import {
   batched,
-  type Clock,
-  formatList,
+ type Clock, type Scheduler,  formatList,
   getOrCreate,
   Mutex,
   type Reservation,
-  type Scheduler,
   sleep
 } from '../../kernel/index.js'
+import { unknownContextError } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
+import type { ServedContexts } from '../peers/served-contexts.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import { type ConsumerSelector, type ConsumerView, describeConsumer, viewConsumers } from './consumer-view.js'
 import type { ProgressSources } from './progress-sources.js'
@@ -20,19 +20,17 @@ export interface Wait {
   /** The caller's memory, which is charged for the wait and for the `heldBytes` that the callbacks retain. */
   readonly memory: Reservation
   readonly heldBytes: number
+  /** Ends the wait, but only between two polls, so that abandoned polls count towards the limit of `until`. */
+  readonly signal?: AbortSignal
   /** Given a view for each selector and the head when the wait began, returns why it must go on, or undefined if it is over. */
-  obstacle(views: readonly ConsumerView[], head: number): string | undefined
-  /** Called once, unless the wait is cancelled. Without a failure, it directly follows the last call of `obstacle`. */
+  reasonToWait(views: readonly ConsumerView[], head: number): string | undefined
+  /** Called once, unless the wait is cancelled. Without a failure, it directly follows the last call of `reasonToWait`. */
   done(failure?: MessageFailure): void
 }
 
 /** Estimated memory of a wait: its closures, promises and timers. */
 const WAIT_BYTES = 4096
-/** Between two polls, a wait pauses for a tenth of its age, but no longer than this. */
-const PAUSE_MS_MAX = 10
-/** Each wait raises that limit in its context, so that thousands of old waits for a stuck consumer cost little. */
-const PAUSE_MS_PER_WAIT = 0.1
-/** The number of `until` calls in progress in one context. Unlike queries, each has polls of its own. */
+/** The maximum number of `until` calls in progress in one context. Unlike queries, each has polls of its own. */
 const EXPLICIT_WAITS_MAX = 32
 
 /** Waits for consumers by polling them. The waits of one rule share its polls. Nothing is replicated, and an idle node does no work. */
@@ -44,7 +42,7 @@ export class ProgressWaits {
 
   constructor(
     private readonly sources: ProgressSources,
-    private readonly deps: { readonly clock: Clock; readonly scheduler: Scheduler }
+    private readonly deps: { readonly clock: Clock; readonly scheduler: Scheduler; readonly served: ServedContexts }
   ) {}
 
   /** The number of waits in progress, by context. */
@@ -54,12 +52,12 @@ export class ProgressWaits {
 
   /** Starts a wait, and returns a function that cancels it. It fails with AXONIQ-5006 at its timeout, and with AXONIQ-1900 for lack of memory. */
   start(wait: Wait): () => void {
-    const { clock, scheduler } = this.deps
+    const { clock, scheduler, served } = this.deps
     const { context, selectors, timeoutMs } = wait
     const startMs = clock.monotonicMs()
     const unknown = () =>
       `the progress of ${formatList(selectors.map(({ consumer }) => describeConsumer(consumer)))} is unknown`
-    let obstacle: string | undefined
+    let lastReason: string | undefined
     let head: number | undefined
     let isOver = false
     const cancel = () => {
@@ -72,27 +70,27 @@ export class ProgressWaits {
       wait.done(failure)
     }
     const timer = clock.after(timeoutMs, () => {
-      const message = `The projection did not catch up within ${timeoutMs} ms: ${obstacle ?? unknown()}. Retry later, or run "myelin status".`
+      const message = `The projection did not catch up within ${timeoutMs} ms: ${lastReason ?? unknown()}. Retry later, or run "myelin status".`
       scheduler.run(memory.owner, () => finish({ code: 'AXONIQ-5006', message }))
     })
     const check = (views: readonly ConsumerView[]) => {
       if (isOver) return
       head ??= views[0]!.head
-      obstacle = wait.obstacle(views, head)
-      if (obstacle === undefined) finish()
+      lastReason = wait.reasonToWait(views, head)
+      if (lastReason === undefined) finish()
     }
     const poll = async () => {
       while (!isOver) {
+        if (served.nodesOf(context) === undefined) return finish(unknownContextError(context))
+        if (wait.signal?.aborted) return finish({ code: 'AXONIQ-1400', message: 'The wait was interrupted. Retry it.' })
         try {
           const views = await Promise.all(selectors.map(selector => this.view(context, selector)))
           await scheduler.call(() => check(views), memory.owner)
         } catch (error) {
           // The next leader may respond in time.
-          obstacle = `${unknown()} (${(error as Error).message})`
+          lastReason = `${unknown()} (${(error as Error).message})`
         }
-        const pauseMsMax = PAUSE_MS_MAX + PAUSE_MS_PER_WAIT * this.#waits.get(context)!
-        if (!isOver)
-          await sleep(clock, 1 + Math.floor(Math.min(pauseMsMax, (clock.monotonicMs() - startMs) / 10)))
+        if (!isOver) await sleep(clock, pauseMs(clock.monotonicMs() - startMs, this.#waits.get(context)!))
       }
     }
     // A poll retains its waits even if they are cancelled, so the charge must outlive the call.
@@ -107,11 +105,7 @@ export class ProgressWaits {
   /** Resolves with `position`, which defaults to the current head, once all selected consumers have reached it. Fails like `start`. */
   async until(
     selector: ConsumerSelector,
-    {
-      position,
-      signal,
-      ...wait
-    }: Pick<Wait, 'context' | 'timeoutMs' | 'memory'> & { position?: number | undefined; signal: AbortSignal }
+{ position, ...wait }: Pick<Wait, 'context' | 'timeoutMs' | 'memory' | 'signal'> & { position?: number | undefined }
   ): Promise<number> {
     if (this.#explicitWaits.get(wait.context) === EXPLICIT_WAITS_MAX)
       throw new ServerError(
@@ -127,15 +121,12 @@ export class ProgressWaits {
             ...wait,
             selectors: [selector],
             heldBytes: 0,
-            obstacle([view], head) {
+            reasonToWait([view], head) {
               position ??= head
-              // An abandoned wait ends only here, so that its poll counts towards the limit.
-              return signal.aborted || view!.slowest.position >= position ? undefined : view!.slowest.reason
+return view!.slowest.position >= position ? undefined : view!.slowest.reason
             },
             done(failure) {
               if (failure !== undefined) reject(new ServerError(failure.code, failure.message))
-              else if (signal.aborted)
-                reject(new ServerError('AXONIQ-1400', 'The wait was interrupted. Retry it.'))
               else resolve(position!)
             }
           })
@@ -149,6 +140,14 @@ export class ProgressWaits {
     const polls = getOrCreate(this.#polls, selector, () => new Map())
     return getOrCreate(polls, context, create)(undefined)
   }
+}
+
+/**
+ * Returns the pause between two polls: a tenth of the wait's age, up to a limit of about 10 ms. The limit grows with the number of waits in
+ * the context and with the age, so that neither thousands of waits for a stuck consumer nor an hour's wait for a rebuild cost much.
+ */
+function pauseMs(ageMs: number, waits: number): number {
+  return 1 + Math.floor(Math.min(ageMs / 10, 10 + waits / 10 + ageMs / 1000))
 }
 
 /** Counts `work` for as long as it runs. */

@@ -38,7 +38,7 @@ export class ConsistencyGate {
     return this.#rulesFor(context, name).length > 0 || positionIn(request) !== undefined
   }
 
-  /** Ends with one call of `release` or `fail`, possibly before it returns. Otherwise, it returns a function that cancels the wait. */
+  /** Calls either `release` or `fail` once, possibly before it returns. Returns a function that cancels the wait, if one has started. */
   hold(context: string, query: HeldQuery): (() => void) | undefined {
     const { name, memory, heldBytes } = query
     const rules = this.#rulesFor(context, name)
@@ -55,12 +55,11 @@ export class ConsistencyGate {
       return undefined
     }
     let eligible: Set<QueryHandler>
-    const obstacle = (views: readonly ConsumerView[], head: number) => {
-      const targets = rules.map(({ lagMax = 0 }) => position ?? Math.max(0, head - lagMax))
+    const reasonToWait = (views: readonly ConsumerView[], head: number) => {
       const behind = (handler: QueryHandler) =>
         position === 0
           ? undefined
-          : views.map(view => view.of(handler)).find((reached, i) => reached.position < targets[i]!)
+          : views.map(view => view.of(handler)).find(reached => reached.position < (position ?? head))
       const handlers = Array.from(query.candidates(), ({ stream }) => stream)
       if (handlers.length === 0) return `query ${name} has no handler`
       eligible = new Set(handlers.filter(handler => behind(handler) === undefined))
@@ -75,7 +74,7 @@ export class ConsistencyGate {
       timeoutMs: Math.min(query.timeoutMs ?? Number.POSITIVE_INFINITY, ...rules.map(rule => rule.timeoutMs)),
       memory,
       heldBytes,
-      obstacle,
+      reasonToWait,
       done: failure => (failure === undefined ? query.release(eligible) : query.fail(failure))
     })
   }

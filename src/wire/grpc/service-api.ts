@@ -21,7 +21,7 @@ export interface ServerCall {
   readonly context: string
   /** The caller's permissions, which are preserved when the call is forwarded. Unrestricted if access control is disabled. */
   readonly rights: CallRights
-  /** Network address of the caller, for logging. */
+  /** The caller's address and port, which identify its connection. For a forwarded call, the name of the forwarding node. */
   readonly peer: string
   /**
    * The memory that this call holds. The transport charges incomplete and unsent messages, and a service charges whatever it retains for the

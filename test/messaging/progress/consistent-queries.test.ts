@@ -3,13 +3,13 @@ import { unlimitedReservation } from '../../../src/kernel/index.js'
 import { readerKey } from '../../../src/messaging/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'
 import { Caller, queryRequest, Subscriber } from '../query/fixtures.js'
-import { at, ProgressCluster } from './fixtures.js'
+import { at, dcbStream, ProgressCluster } from './fixtures.js'
 
 const position = (value: string) =>
   ({ metaData: { 'myelin-position': { data: { $case: 'textValue', value } } } }) as const
 
-function setUp(info = at(9, 5), rule: Record<string, string> = {}) {
-  const cluster = new ProgressCluster(rule)
+function setUp(info = at(9, 5)) {
+  const cluster = new ProgressCluster({})
   return { cluster, processor: cluster.processor('one', info), handler: cluster.handler('one') }
 }
 
@@ -87,7 +87,29 @@ t.test("in a DCB context, only the client's own classic stream makes its positio
     cluster.streams = [{ context: 'default', reader: readerKey({ caller, clientId: 'one' }), position: 10 }]
     await cluster.failure({ id: caller })
   }
+  cluster.streams.push(dcbStream('one', 10))
+  await cluster.failure({ id: 'both APIs' })
   t.same(handler.calls, ['query shop'])
+})
+
+t.test('the event names of a rule count only for the instances that read exactly those', async t => {
+  for (const oldPeer of ['old', 'a messaging-only node']) {
+    const cluster = new ProgressCluster({ processor: 'p*', events: 'Wanted' })
+    cluster.isDcb = true
+    cluster.processor('old', at(10))
+    cluster.processor('new', { ...at(10), processorName: 'p2' })
+    const handlers = [cluster.handler('old'), cluster.handler('new')]
+    cluster.streams = [dcbStream(oldPeer, 10), dcbStream('new', cluster.events.push('Added'), 'Wanted,Added')]
+    for (let i = 0; i < 20; i++) cluster.query()
+    await cluster.pass()
+    t.same(handlers.map(({ queries }) => queries.length), [20, 0])
+  }
+})
+
+t.test('a report of token 0 does not prove that the first event was handled', async t => {
+  const { cluster } = setUp(at(0))
+  cluster.events.length = 1
+  t.match(await cluster.failure(), /Append a second event/)
 })
 
 t.test('an instance is judged by its own token store, also when a query is rerouted', async t => {
@@ -123,7 +145,7 @@ t.test('an application without the processor waits for all its copies, and for e
   t.match(await cluster.failure(), /c, whose clients may run event processor p, does not respond/)
 })
 
-t.test('an instance that has not reported yet does not pass on the progress of another', async t => {
+t.test('an instance that has not reported yet is not judged by the progress of another', async t => {
   for (const [processor, component] of [
     ['p', 'answers'],
     ['p*', 'renamed']
@@ -153,13 +175,10 @@ t.test('a query waits for the next leader', async t => {
   t.same(handler.calls, ['query q'])
 })
 
-t.test('a position or a maximum lag replaces the head', async t => {
-  const { cluster, handler } = setUp(at(5), { 'max-lag': '4' })
-  await cluster.failure({ id: 'lag 4' })
-  cluster.events.push('Wanted')
-  await cluster.failure({ id: 'lag 5' })
+t.test('a position replaces the head', async t => {
+  const { cluster, handler } = setUp(at(5))
   for (const id of ['6', '7']) await cluster.failure({ id, ...position(id) })
-  t.same(handler.calls, ['query lag 4', 'query 6'])
+  t.same(handler.calls, ['query 6'])
   t.match(await cluster.failure(position('-1')), /not an integer/)
   cluster.properties = {}
   t.match(await cluster.failure(position('1')), /no consistency rule/)
@@ -194,4 +213,17 @@ t.test('a context has a limited number of explicit waits', async t => {
   processor.info = at(9, 9)
   t.same(await cluster.finish(Promise.all(waits)), Array(32).fill(10))
   t.equal(await cluster.finish(wait()), 10)
+})
+
+t.test('an abandoned wait ends although the context has no leader', async t => {
+  const { cluster } = setUp()
+  cluster.leader = undefined
+  const { waits } = cluster.get('a')
+  const controller = new AbortController()
+  const options = { context: 'default', timeoutMs: 60_000, memory: unlimitedReservation(), signal: controller.signal }
+  const wait = waits.until({ consumer: { kind: 'processor', name: 'p' }, events: [] }, options)
+  const rejected = t.rejects(wait, { code: 'AXONIQ-1400' })
+  controller.abort()
+  await cluster.pass(60_000)
+  await rejected
 })

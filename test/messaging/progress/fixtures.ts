@@ -14,6 +14,11 @@ export function at(...tokens: (number | undefined)[]): Pick<EventProcessorInfo, 
   }
 }
 
+/** Returns a DCB stream of these event names. A client's connection is named after its id. */
+export function dcbStream(peer: string, position: number, events = 'Wanted'): OpenStream {
+  return { context: 'default', peer, position, namesDigest: events }
+}
+
 /** Three nodes in virtual time. Callers use `a`, applications use `b`, and `c` has the events, at first the tokens 0 to 9. */
 export class ProgressCluster extends TestCluster {
   /** The name of each event. */
@@ -29,8 +34,8 @@ export class ProgressCluster extends TestCluster {
     const logs: EventLogs = {
       nodeFor: () => this.leader,
       isDcb: () => this.isDcb,
-      pollStreams: () => this.streams,
-      hasStreamOf: (_, events) => events.join() === 'Wanted',
+      pollStreams: () => [],
+      namesDigest: events => events.join(),
       read: async ({ lookups }) => ({
         head: this.events.length,
         streams: [],
@@ -42,7 +47,8 @@ export class ProgressCluster extends TestCluster {
         })
       })
     }
-    for (const node of ['a', 'b', 'c']) this.get(node).followEvents(logs)
+    for (const node of ['a', 'c']) this.get(node).followEvents(logs)
+ this.get('b').followEvents({ ...logs, pollStreams: () => this.streams })
   }
 
   setRule(name: string, settings: Record<string, string>): void {
@@ -59,7 +65,7 @@ export class ProgressCluster extends TestCluster {
     info: Partial<EventProcessorInfo>,
     options: SessionOptions & { isRestricted?: boolean } = {}
   ) {
-    const { out, session } = connect(this.get('b'), { clientId, component: 'answers', ...options })
+    const { out, session } = connect(this.get('b'), { clientId, peer: clientId, component: 'answers', ...options })
     const client = { info, isHung: false, requests: 0, session }
     const report = () => session.processorInfo(processorInfo(client.info), options)
     out.onWrite = () => {

@@ -3,7 +3,7 @@ import { processorHealth } from '../../../plugins/messaging/health.js'
 import { processorMetrics } from '../../../plugins/messaging/processor-metrics.js'
 import { readerKey } from '../../../src/messaging/index.js'
 import { processorIdentity } from '../processor-fixtures.js'
-import { at, ProgressCluster } from './fixtures.js'
+import { at, dcbStream, ProgressCluster } from './fixtures.js'
 
 async function findingsAfter(cluster: ProgressCluster, seconds = 70): Promise<string[]> {
   await cluster.pass(seconds * 1000)
@@ -66,10 +66,10 @@ for (const rule of [undefined, { events: 'Wanted' }])
       cluster.isDcb = true
       cluster.processor('one', at(10))
       cluster.events.push('Other', 'Other')
-      cluster.streams = [{ context: 'default', position: 10 }]
+      cluster.streams = [dcbStream('one', 10)]
       t.same(await findingsAfter(cluster), [])
       t.match(progressOf(cluster), { lag: 0 })
-      cluster.streams = [{ context: 'default', position: cluster.events.push('Wanted') }]
+      cluster.streams = [dcbStream('one', cluster.events.push('Wanted'))]
       t.match(await findingsAfter(cluster), [rule ? /event 12/ : /event 10/])
     }
   )
@@ -90,7 +90,36 @@ t.test('a rule without its processor, or with the wrong events, is a finding', a
   t.same(await findingsAfter(cluster, 50), [])
   t.match(await findingsAfter(cluster, 20), [/consumerMissing.*no application reports/])
   cluster.processor('one', at(10))
+  cluster.streams = [dcbStream('one', 10)]
   t.match(await findingsAfter(cluster, 5), [/does not read exactly the events Misspelt/])
   cluster.setRule('r', { events: 'Wanted' })
   t.same(await findingsAfter(cluster, 5), [])
+})
+
+t.test("another client's idle stream does not hide a stall", async t => {
+  const cluster = new ProgressCluster()
+  cluster.isDcb = true
+  cluster.processor('hung', at(10))
+  cluster.processor('idle', { ...at(10), processorName: 'q' })
+  cluster.streams = [dcbStream('idle', 10), dcbStream('hung', cluster.events.push('Other'), 'Other')]
+  t.match(await findingsAfter(cluster), { length: 1, 0: /processorStalled/ })
+})
+
+t.test('the old version of a projection is not stalled at an event that only the new one reads', async t => {
+  const cluster = new ProgressCluster({ processor: 'p*', events: 'Wanted,Added' })
+  cluster.isDcb = true
+  cluster.processor('old', at(10))
+  cluster.processor('new', { ...at(cluster.events.push('Added')), processorName: 'p2' })
+  cluster.streams = [dcbStream('old', 10), dcbStream('new', 11, 'Wanted,Added')]
+  t.same(await findingsAfter(cluster), [])
+})
+
+t.test('while a node cannot be polled, a stall needs a stream on another node', async t => {
+  const cluster = new ProgressCluster()
+  cluster.leader = 'a'
+  cluster.network.serve('c', [])
+  cluster.processor('one', at(5))
+  t.same(await findingsAfter(cluster), [])
+  cluster.streams = [{ context: 'default', reader: readerKey({ clientId: 'one' }), position: 10 }]
+  t.match(await findingsAfter(cluster), [/processorStalled/])
 })

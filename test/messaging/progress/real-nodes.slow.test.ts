@@ -129,3 +129,13 @@ await t.test('a classic stream is attributed to its client although another node
   call('event.EventStore/ListEvents').write(encodeMessage(GetEventsRequest, request))
   t.match(await wait('p'), { exitCode: 0 })
 })
+
+await t.test('deleting a context ends its waits', async t => {
+  const waiting = nodes.run('relay', 'processors', 'wait', 'p', '-c', 'shop', '-t', TOKEN)
+  await until('the wait has begun', async () => {
+    const metrics = await fetch(`${url}/actuator/prometheus`, { headers: { 'axoniq-access-token': TOKEN } })
+    return (await metrics.text()).includes('myelin_processors_waits{')
+  })
+  await nodes.succeed('store', 'delete-context', '-t', TOKEN, '-c', 'shop')
+  t.match((await waiting).errors, /AXONIQ-1302/)
+})

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { messageSchema, ServerError } from '../../../wire/index.js'
 import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
@@ -22,7 +23,9 @@ interface Idle {
 }
 
 interface OpenStream {
-  readonly criteria: Criteria
+  readonly peer: string
+  /** The `namesDigest` of the events that it selects. Undefined if it accepts any name. */
+  readonly namesDigest: string | undefined
   /** The position after the last event that was sent. */
   position: number
 }
@@ -47,16 +50,6 @@ export class DcbReads {
 
   get streams(): Iterable<Readonly<OpenStream>> {
     return this.#streams.values()
-  }
-
-  /** Returns whether an open stream selects events by exactly these names. */
-  hasStreamOf(events: readonly string[]): boolean {
-    const wanted = new Set(events.map(nameTerm))
-    return [...this.streams].some(
-      ({ criteria }) =>
-        criteria.every(({ names }) => names.length > 0 && names.every(name => wanted.has(name))) &&
-        new Set(criteria.flatMap(({ names }) => names)).size === wanted.size
-    )
   }
 
   /** Returns the first token with `from` ≤ token < `to` whose event has one of these names. */
@@ -136,7 +129,7 @@ export class DcbReads {
     { from, criteria }: EventQuery,
     format: BatchFormat,
     controller: AbortController,
-    reader = 'an application'
+    peer = 'unknown'
   ): AsyncGenerator<EventBatch | Idle> {
     const { store } = this
     if (store.streamsEnded.aborted) throw this.#closedError()
@@ -146,9 +139,11 @@ export class DcbReads {
       caller.cancelled = true
       wake()
     })
-    const open = { criteria, position: from }
+    const isByName = criteria.length > 0 && criteria.every(({ names }) => names.length > 0)
+    const namesDigest = isByName ? digestOf(criteria.flatMap(({ names }) => names)) : undefined
+    const open = { peer, namesDigest, position: from }
     this.#streams.set(controller, open)
-    const removeReader = store.addReader({ reader }, from)
+    const removeReader = store.addReader({ reader: `an application (${peer})` }, from)
     try {
       // Catch up, so that the stream sees every acknowledged tag change. Without a leader, the stream still delivers the local events.
       await store.caughtUp()?.catch(() => {})
@@ -205,6 +200,15 @@ export class DcbReads {
       `This node no longer serves streams for context ${this.store.name}. Reopen the stream from the last position received`
     )
   }
+}
+
+/** Returns a short text that is equal for equal sets of event names. */
+export function namesDigest(events: readonly string[]): string {
+  return digestOf(events.map(nameTerm))
+}
+
+function digestOf(terms: readonly string[]): string {
+  return createHash('sha256').update([...new Set(terms)].sort().join('')).digest('base64')
 }
 
 const nameTerm = (name: string) => encodeTerm(Buffer.from(name))
