@@ -1,5 +1,11 @@
 import type { Cluster, ContextRouter } from '../../src/cluster/index.js'
-import { type ContextStore, dcbFeature, type EventStore, namesDigest, streamFeature } from '../../src/eventstore/index.js'
+import {
+  type ContextStore,
+  dcbFeature,
+  type EventStore,
+  namesDigest,
+  streamFeature
+} from '../../src/eventstore/index.js'
 import {
   type EventLogs,
   type LogRequest,

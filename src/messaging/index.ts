@@ -40,7 +40,14 @@ export type { LocalCallerQuery } from './query/local-caller-query.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
 export { QueryRouter } from './query/query-router.js'
 export type { QueryOptions } from './query/query-router-state.js'
-export { eventNamesFor, idempotencyRuleFor, isRuleProperty, matchesName, type Rules, rulesOf } from './rules.js'
+export {
+  eventNamesFor,
+  idempotencyRuleFor,
+  isRuleProperty,
+  matchesName,
+  type Rules,
+  rulesOf
+} from './rules.js'
 export { ShutdownGate } from './shutdown-gate.js'
 export { peekQueryName } from './subscription/handler-messages.js'
 export type { SubscriptionCounts } from './subscription/subscription-stats.js'

@@ -82,7 +82,9 @@ export function idempotencyRuleFor({ idempotency }: Rules, command: string): Ide
 
 /** Returns the event names that a consistency rule lists for a processor, or none. */
 export function eventNamesFor({ consistency }: Rules, processor: string): readonly string[] {
-  const rule = consistency.find(({ consumer, events }) => events.length > 0 && matchesName(consumer.name, processor))
+  const rule = consistency.find(
+    ({ consumer, events }) => events.length > 0 && matchesName(consumer.name, processor)
+  )
   return rule?.events ?? []
 }
 

@@ -176,12 +176,7 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
   const { reads } = store.feature(dcbFeature)
   const controller = new AbortController()
   const responses = new FlowControlledStream(call, { ...options, isEndless: true }, request =>
-    reads.stream(
-      reads.decodeSelection(request),
-      sequencedIn(SourceField.event),
-      controller,
-      call.peer
-    )
+    reads.stream(reads.decodeSelection(request), sequencedIn(SourceField.event), controller, call.peer)
   )
   const fail = () => call.fail(controller.signal.reason)
   controller.signal.addEventListener('abort', fail)

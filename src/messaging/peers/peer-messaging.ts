@@ -5,7 +5,13 @@ import type { MessagingComponents } from '../components.js'
 import { countClients, type LeaderlessContext, NODE_LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { RemoteProcessors } from '../processor/event-processors.js'
-import { fromReportJson, type ProcessorReport, type ProcessorReports, type ReportJson, toReportJson } from '../processor/processor-reports.js'
+import {
+  fromReportJson,
+  type ProcessorReport,
+  type ProcessorReports,
+  type ReportJson,
+  toReportJson
+} from '../processor/processor-reports.js'
 import { HandlerLinks } from './handler-links.js'
 import { HANDLER_LINK_PATH } from './outbound-link.js'
 import type { PeerOptions } from './peer-options.js'

@@ -82,9 +82,7 @@ async function readProcessors(
 ) {
   const poll = await sources.poll({ context, name: consumer.name })
   const { statuses, silentNodes, streams } = poll
-  const positions = statuses.map(status =>
-    sources.positionOf(status, streams, events)
-  )
+  const positions = statuses.map(status => sources.positionOf(status, streams, events))
   // A forgotten or misspelt name would release queries early, so the names count only for a processor that asks for exactly those.
   const lookups = positions.map(({ position = 0, readsExpectedEvents }) => ({
     position,

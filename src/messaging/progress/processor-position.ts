@@ -37,7 +37,8 @@ export function processorPosition(
     position: segments.length > 0 ? slowest : undefined,
     isComplete: coversAllEvents(segments),
     isFiltered,
-    readsExpectedEvents: isFiltered && active.every(({ client }) => streams.dcbOf(client)?.namesDigests.has(namesDigest))
+    readsExpectedEvents:
+      isFiltered && active.every(({ client }) => streams.dcbOf(client)?.namesDigests.has(namesDigest))
   }
 }
 
@@ -47,7 +48,10 @@ export function segmentPosition({ tokenPosition }: SegmentStatus, isFiltered: bo
 }
 
 /** Returns whether a processor may have handled the only event of its context, which its report cannot show. */
-export function mayHaveHandledOnlyEvent({ position, isFiltered }: Pick<ProcessorPosition, 'position' | 'isFiltered'>, head: number): boolean {
+export function mayHaveHandledOnlyEvent(
+  { position, isFiltered }: Pick<ProcessorPosition, 'position' | 'isFiltered'>,
+  head: number
+): boolean {
   return head === 1 && position === 0 && !isFiltered
 }
 

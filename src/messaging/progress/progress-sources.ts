@@ -4,7 +4,13 @@ import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
-import { fromReportJson, type ProcessorReport, type ProcessorReports, type ReportJson, toReportJson } from '../processor/processor-reports.js'
+import {
+  fromReportJson,
+  type ProcessorReport,
+  type ProcessorReports,
+  type ReportJson,
+  toReportJson
+} from '../processor/processor-reports.js'
 import { type ProcessorStatus, processorStatuses } from '../processor/processor-status.js'
 import { matchesName } from '../rules.js'
 import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-logs.js'
@@ -55,7 +61,12 @@ export class ProgressSources {
 
   /** Calls `processorPosition` for a processor that is expected to read these event names. */
   positionOf(status: ProcessorStatus, streams: OpenStreams, events: readonly string[]): ProcessorPosition {
-    return processorPosition(status, this.#logs.isDcb(status.context), streams, this.#logs.namesDigest(events))
+    return processorPosition(
+      status,
+      this.#logs.isDcb(status.context),
+      streams,
+      this.#logs.namesDigest(events)
+    )
   }
 
   /** Asks the clients of all nodes for new reports. An earlier one proves nothing, because its processor may have been reset since. */

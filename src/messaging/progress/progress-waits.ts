@@ -1,15 +1,17 @@
 import {
   batched,
- type Clock, type Scheduler,  formatList,
+  type Clock,
+  formatList,
   getOrCreate,
   Mutex,
   type Reservation,
+  type Scheduler,
   sleep
 } from '../../kernel/index.js'
 import { unknownContextError } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ServedContexts } from '../peers/served-contexts.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
+import type { ServedContexts } from '../peers/served-contexts.js'
 import { type ConsumerSelector, type ConsumerView, describeConsumer, viewConsumers } from './consumer-view.js'
 import type { ProgressSources } from './progress-sources.js'
 
@@ -42,7 +44,11 @@ export class ProgressWaits {
 
   constructor(
     private readonly sources: ProgressSources,
-    private readonly deps: { readonly clock: Clock; readonly scheduler: Scheduler; readonly served: ServedContexts }
+    private readonly deps: {
+      readonly clock: Clock
+      readonly scheduler: Scheduler
+      readonly served: ServedContexts
+    }
   ) {}
 
   /** The number of waits in progress, by context. */
@@ -82,7 +88,8 @@ export class ProgressWaits {
     const poll = async () => {
       while (!isOver) {
         if (served.nodesOf(context) === undefined) return finish(unknownContextError(context))
-        if (wait.signal?.aborted) return finish({ code: 'AXONIQ-1400', message: 'The wait was interrupted. Retry it.' })
+        if (wait.signal?.aborted)
+          return finish({ code: 'AXONIQ-1400', message: 'The wait was interrupted. Retry it.' })
         try {
           const views = await Promise.all(selectors.map(selector => this.view(context, selector)))
           await scheduler.call(() => check(views), memory.owner)
@@ -105,7 +112,10 @@ export class ProgressWaits {
   /** Resolves with `position`, which defaults to the current head, once all selected consumers have reached it. Fails like `start`. */
   async until(
     selector: ConsumerSelector,
-{ position, ...wait }: Pick<Wait, 'context' | 'timeoutMs' | 'memory' | 'signal'> & { position?: number | undefined }
+    {
+      position,
+      ...wait
+    }: Pick<Wait, 'context' | 'timeoutMs' | 'memory' | 'signal'> & { position?: number | undefined }
   ): Promise<number> {
     if (this.#explicitWaits.get(wait.context) === EXPLICIT_WAITS_MAX)
       throw new ServerError(
@@ -123,7 +133,7 @@ export class ProgressWaits {
             heldBytes: 0,
             reasonToWait([view], head) {
               position ??= head
-return view!.slowest.position >= position ? undefined : view!.slowest.reason
+              return view!.slowest.position >= position ? undefined : view!.slowest.reason
             },
             done(failure) {
               if (failure !== undefined) reject(new ServerError(failure.code, failure.message))

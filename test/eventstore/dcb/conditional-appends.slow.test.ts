@@ -223,7 +223,7 @@ t.test('a stream positioned beyond the head is reported for as long as it is ope
   )
   for (const stream of streams) await stream.next()
   await eventually(() => store.outOfRangeReaders.list().length > 0, 'the stream is reported')
-  t.same(store.outOfRangeReaders.list(), [{ reader: 'from 2', fromToken: 2, lastToken: 0 }])
+  t.same(store.outOfRangeReaders.list(), [{ reader: 'an application (from 2)', fromToken: 2, lastToken: 0 }])
   for (const stream of streams) await stream.return(undefined)
   t.same(store.outOfRangeReaders.list(), [])
 })

@@ -102,7 +102,10 @@ t.test('the event names of a rule count only for the instances that read exactly
     cluster.streams = [dcbStream(oldPeer, 10), dcbStream('new', cluster.events.push('Added'), 'Wanted,Added')]
     for (let i = 0; i < 20; i++) cluster.query()
     await cluster.pass()
-    t.same(handlers.map(({ queries }) => queries.length), [20, 0])
+    t.same(
+      handlers.map(({ queries }) => queries.length),
+      [20, 0]
+    )
   }
 })
 
@@ -220,7 +223,12 @@ t.test('an abandoned wait ends although the context has no leader', async t => {
   cluster.leader = undefined
   const { waits } = cluster.get('a')
   const controller = new AbortController()
-  const options = { context: 'default', timeoutMs: 60_000, memory: unlimitedReservation(), signal: controller.signal }
+  const options = {
+    context: 'default',
+    timeoutMs: 60_000,
+    memory: unlimitedReservation(),
+    signal: controller.signal
+  }
   const wait = waits.until({ consumer: { kind: 'processor', name: 'p' }, events: [] }, options)
   const rejected = t.rejects(wait, { code: 'AXONIQ-1400' })
   controller.abort()

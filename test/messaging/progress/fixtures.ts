@@ -1,5 +1,11 @@
 import type { EventLogs, OpenStream } from '../../../src/messaging/progress/event-logs.js'
-import type { EventProcessorInfo } from '../../../src/wire/generated/control.js'
+import {
+  type EventProcessorInfo,
+  PlatformInboundInstruction,
+  PlatformOutboundInstruction
+} from '../../../src/wire/generated/control.js'
+import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import type { BytesClient } from '../../support/bytes-client.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect, type SessionOptions } from '../platform-fixtures.js'
 import { processorInfo, processorSegment } from '../processor-fixtures.js'
@@ -48,7 +54,7 @@ export class ProgressCluster extends TestCluster {
       })
     }
     for (const node of ['a', 'c']) this.get(node).followEvents(logs)
- this.get('b').followEvents({ ...logs, pollStreams: () => this.streams })
+    this.get('b').followEvents({ ...logs, pollStreams: () => this.streams })
   }
 
   setRule(name: string, settings: Record<string, string>): void {
@@ -65,7 +71,12 @@ export class ProgressCluster extends TestCluster {
     info: Partial<EventProcessorInfo>,
     options: SessionOptions & { isRestricted?: boolean } = {}
   ) {
-    const { out, session } = connect(this.get('b'), { clientId, peer: clientId, component: 'answers', ...options })
+    const { out, session } = connect(this.get('b'), {
+      clientId,
+      peer: clientId,
+      component: 'answers',
+      ...options
+    })
     const client = { info, isHung: false, requests: 0, session }
     const report = () => session.processorInfo(processorInfo(client.info), options)
     out.onWrite = () => {
@@ -106,4 +117,19 @@ export class ProgressCluster extends TestCluster {
       await this.settle()
     }
   }
+}
+
+/** Reports a processor to a real node. Returns a function that opens further calls on the same connection. */
+export function reportOver(client: BytesClient, clientId: string, info: Partial<EventProcessorInfo>) {
+  const call = (name: string) => client.duplex(`/io.axoniq.axonserver.grpc.${name}`).on('error', () => {})
+  const platform = call('control.PlatformService/OpenStream')
+  const send = (request: PlatformInboundInstruction['request']) =>
+    platform.write(encodeMessage(PlatformInboundInstruction, { request, instructionId: '' }))
+  platform.on('data', (bytes: Buffer) => {
+    const { instructionId } = decodeMessage(PlatformOutboundInstruction, bytes)
+    send({ $case: 'result', value: { instructionId, success: true, error: undefined } })
+  })
+  send({ $case: 'register', value: { clientId, componentName: 'shop', tags: {}, version: '4.6' } })
+  send({ $case: 'eventProcessorInfo', value: processorInfo(info) })
+  return call
 }

@@ -1,15 +1,10 @@
 import t from 'tap'
 import { connect } from '../../../src/client/entry.js'
-import {
-  PlatformInboundInstruction,
-  PlatformOutboundInstruction
-} from '../../../src/wire/generated/control.js'
 import { GetEventsRequest } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
-import { processorInfo } from '../processor-fixtures.js'
-import { at } from './fixtures.js'
+import { at, reportOver } from './fixtures.js'
 
 const TOKEN = 'the-token-of-the-administrator'
 const APPLICATION = 'the-token-of-the-application'
@@ -114,16 +109,7 @@ await t.test(
 await t.test('a classic stream is attributed to its client although another node serves it', async t => {
   const client = new BytesClient(address, 'shop', { token: APPLICATION })
   t.teardown(() => client.close())
-  const call = (name: string) => client.duplex(`/io.axoniq.axonserver.grpc.${name}`).on('error', () => {})
-  const platform = call('control.PlatformService/OpenStream')
-  const send = (request: PlatformInboundInstruction['request']) =>
-    platform.write(encodeMessage(PlatformInboundInstruction, { request, instructionId: '' }))
-  platform.on('data', (bytes: Buffer) => {
-    const { instructionId } = decodeMessage(PlatformOutboundInstruction, bytes)
-    send({ $case: 'result', value: { instructionId, success: true, error: undefined } })
-  })
-  send({ $case: 'register', value: { clientId: 'one', componentName: 'shop', tags: {}, version: '4.6' } })
-  send({ $case: 'eventProcessorInfo', value: processorInfo(at(2)) })
+  const call = reportOver(client, 'one', at(2))
   t.match((await wait('p', '--timeout', '1s')).errors, /p is 1 event behind/)
   const request = { ...decodeMessage(GetEventsRequest, Buffer.alloc(0)), clientId: 'one', numberOfPermits: 9 }
   call('event.EventStore/ListEvents').write(encodeMessage(GetEventsRequest, request))
@@ -131,7 +117,7 @@ await t.test('a classic stream is attributed to its client although another node
 })
 
 await t.test('deleting a context ends its waits', async t => {
-  const waiting = nodes.run('relay', 'processors', 'wait', 'p', '-c', 'shop', '-t', TOKEN)
+  const waiting = nodes.run('relay', 'processors', 'wait', 'absent', '-c', 'shop', '-t', TOKEN)
   await until('the wait has begun', async () => {
     const metrics = await fetch(`${url}/actuator/prometheus`, { headers: { 'axoniq-access-token': TOKEN } })
     return (await metrics.text()).includes('myelin_processors_waits{')

@@ -208,7 +208,9 @@ export function namesDigest(events: readonly string[]): string {
 }
 
 function digestOf(terms: readonly string[]): string {
-  return createHash('sha256').update([...new Set(terms)].sort().join('')).digest('base64')
+  return createHash('sha256')
+    .update([...new Set(terms)].sort().join(''))
+    .digest('base64')
 }
 
 const nameTerm = (name: string) => encodeTerm(Buffer.from(name))
