@@ -104,7 +104,7 @@ async function readProcessors(
     if (mayHaveHandledOnlyEvent(positions[i]!, head))
       return copy(
         0,
-        'cannot show whether it has handled the only event of the context. Append a second event, of any type'
+        'cannot show whether it has handled the only event of the context. Append a second event (see docs/how-to/read-your-writes.md)'
       )
     const hint =
       isFiltered && !readsExpectedEvents

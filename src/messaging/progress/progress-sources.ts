@@ -1,9 +1,10 @@
-import { TIMED_OUT, withTimeout } from '../../kernel/index.js'
+import { type Clock, type Scheduler, TIMED_OUT, withTimeout } from '../../kernel/index.js'
 import { defineRpc, type RpcClient, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ConnectedClient } from '../clients/client-registry.js'
-import type { MessagingComponents } from '../components.js'
+import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
+import type { ServedContexts } from '../peers/served-contexts.js'
+import type { Platform } from '../platform/platform.js'
 import {
   fromReportJson,
   type ProcessorReport,
@@ -17,9 +18,14 @@ import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-log
 import { OpenStreams } from './open-streams.js'
 import { type ProcessorPosition, processorPosition } from './processor-position.js'
 
-export interface ProgressSourcesDeps extends MessagingComponents {
+export interface ProgressSourcesDeps {
   readonly node: string
   readonly processors: ProcessorReports
+  readonly clients: ClientRegistry
+  readonly platform: Platform
+  readonly served: ServedContexts
+  readonly clock: Clock
+  readonly scheduler: Scheduler
   readonly rpc: RpcClient | undefined
 }
 
