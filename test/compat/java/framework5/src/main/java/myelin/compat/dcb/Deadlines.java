@@ -49,7 +49,7 @@ public final class Deadlines {
         var channel = application.getComponent(AxonServerConnectionManager.class).getConnection().dcbEventChannel();
         for (String order : List.of("17", "17", "18")) {
             var event = Event.newBuilder().setIdentifier(UUID.randomUUID().toString())
-                    .setName("PaymentOverdue").setVersion("0.0.1").setPayload(ByteString.copyFromUtf8("{}"))
+                    .setName("com.shop.PaymentOverdue").setVersion("0.0.1").setPayload(ByteString.copyFromUtf8("{}"))
                     .putMetadata("myelin.tag.order", order).build();
             channel.reschedule("key:pay/" + order, Duration.ofMinutes(15), event).join();
         }
