@@ -9,7 +9,7 @@ type Memory = Parameters<BatchHandler>[1]['memory']
 /** An outage can look like a limit on the size, so a lowered limit doubles after so many accepted requests. */
 const REQUESTS_UNTIL_GROWTH = 100
 
-/** The receiver has refused a request with a single event. `refusals` leaves out timeouts and broken connections. */
+/** The receiver has refused a request with a single event. `refusals` counts its attempts, except timeouts and broken connections. */
 export class EventRefusedError extends Error {
   constructor(
     message: string,

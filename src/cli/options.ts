@@ -65,7 +65,7 @@ export class ParsedArguments {
       .filter(value => value !== '')
   }
 
-  /** Parses a list of `key=value` pairs. A comma that no key follows belongs to the value. Throws if an item is malformed. */
+  /** Parses a list of `key=value` pairs. A comma starts a new pair only before `key=`, so `a=1,2,b=3` has two. Throws if an item is malformed. */
   map(name: string): Record<string, string> {
     const entries = this.values(name).flatMap(value => value.split(/,+(?=[^,]*=|$)/))
     return Object.fromEntries(

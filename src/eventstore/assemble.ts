@@ -32,7 +32,7 @@ export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
     configureFeature(snapshots, { aggregates, dcb, options }),
     configureFeature(schedules, { aggregates, dcb, options }),
     configureFeature(streams, { plugins, options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
-    configureFeature(transformations, { dcb }),
+    configureFeature(transformations, { dcb, streams }),
     configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
     configureFeature(retention, { transformations, dcb }),
     configureFeature(keyedSnapshots, { dcb }),

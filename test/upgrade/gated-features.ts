@@ -1,5 +1,8 @@
+import { rpcs } from '../../src/client/entry.js'
+import { collect } from '../client/support/helpers.js'
 import { runInProcess } from '../support/command-line.js'
 import type { ServerProcess } from '../support/server-process.js'
+import { streamProperties } from '../support/stream-client.js'
 import { call, createContext, EVENT_API, rest, withClient } from './content/feature.js'
 import { expireOnlyEvent } from './content/retention.js'
 
@@ -116,13 +119,17 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     accepted: /"success":true/,
     refused: /Nothing was changed.*idempotency\.unused\.commands.*upgrade .*node-3/
   },
-  ...['former-keys=secret:master', 'replacements={}'].map(property => ({
-    name: `the property ${property} of encryption`,
+  ...[
+    { plugin: 'encryption', property: 'former-keys=secret:master' },
+    { plugin: 'encryption', property: 'replacements={}' },
+    { plugin: 'webhook', property: 'park-after=3' }
+  ].map(({ plugin, property }) => ({
+    name: `the property ${property} of ${plugin}`,
     since: '0.5.0',
     async attempt(server: ServerProcess, round: string) {
       const context = `${property.split('=')[0]}-${round}`
       await createContext(server, context)
-      const command = ['configure-plugin', '-p', 'encryption', '-c', context, '-prop', property]
+      const command = ['configure-plugin', '-p', plugin, '-c', context, '-prop', property]
       const { exitCode, errors } = await runInProcess([...command, '-S', server.url])
       return exitCode === 0 ? 'configured' : errors
     },
@@ -174,6 +181,20 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     attempt: server => rest(server, 'POST', '/v1/persistent-streams/any/skip?segment=0&event=0'),
     accepted: /has no persistent stream/,
     refused: /older version|different version|another version/
+  },
+  {
+    name: 'the sequencing policy by tag',
+    since: '0.5.0',
+    attempt: server =>
+      withClient(server, 'default', async client => {
+        const { CreateStream, DeleteStream } = rpcs.PersistentStreamService
+        const sequencingPolicy = { policyName: 'TagSequencingPolicy', parameter: ['order'] }
+        const initializationProperties = streamProperties({ segments: 2, sequencingPolicy })
+        await collect(client.call(CreateStream, [{ streamId: 'by-tag', initializationProperties }]))
+        await collect(client.call(DeleteStream, [{ streamId: 'by-tag' }]))
+      }).then(() => 'accepted', String),
+    accepted: /^accepted$/,
+    refused: /TagSequencingPolicy cannot be used.*older version/
   },
   {
     name: 'recording erasures',

@@ -32,7 +32,7 @@ const isReleased = ({ since }: { readonly since: string }) => semver.lte(since, 
 t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { timeout: 600_000 }, async t => {
   const needed = propertiesOf(LAST_RELEASE)
   const idle = `+${testDirectory(t, { 'idle.mjs': IDLE_PLUGIN })}/idle.mjs`
-  const plugins = { 'myelin.plugins': [needed['myelin.plugins'] ?? [], idle].flat().join() }
+  const plugins = { 'myelin.plugins': [needed['myelin.plugins'] ?? [], '+webhook', idle].flat().join() }
   const nodes = new ClusterProcesses({ ...SMALL_FILES, ...needed })
   t.teardown(() => nodes.remove())
   const checkout = releaseServer(LAST_RELEASE)

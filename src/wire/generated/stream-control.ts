@@ -33,10 +33,13 @@ export interface ChangeStreamRequest {
     | undefined;
 }
 
-/** Gives a stream of one segment more segments, and a new sequencing policy. */
+/**
+ * Sets a stream's sequencing policy and its number of segments. The stream must currently have a single segment, because the positions of
+ * several segments are valid only under their policy.
+ */
 export interface SplitStream {
   segments: number;
-  /** The name, followed by the parameters. */
+  /** The name of the policy, followed by its parameters. */
   policy: string[];
 }
 

@@ -1,6 +1,11 @@
 import t from 'tap'
 import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
+import { retentionFeature, streamFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import type { ChangeStreamRequest } from '../../../src/wire/generated/stream-control.js'
+import { streamProperties } from '../../support/stream-client.js'
+import { GroupHistory, Member, transferState } from '../transfer-fixture.js'
+import { disk } from '../transfer-pair.js'
+import { transform } from '../transformations/transformation-fixture.js'
 import { range, runPendingWork, StreamFixture, TAIL } from './stream-fixture.js'
 
 async function passSeconds(fixture: StreamFixture, seconds: number): Promise<void> {
@@ -21,6 +26,12 @@ async function change({ streams }: StreamFixture, change: ChangeStreamRequest['c
 async function statusOf({ streams }: StreamFixture) {
   await runPendingWork()
   return [...streams.statuses()][0]!
+}
+
+async function deleteBefore({ member }: StreamFixture, token: number): Promise<void> {
+  const retention = member.store.feature(retentionFeature)
+  await retention.sealSegment()
+  await retention.delete(await retention.prepareDeletion(token))
 }
 
 /** Returns a stream of ten events that has parked these, and whose client has received the rest. */
@@ -179,4 +190,84 @@ t.test('the recorded stalls are bounded, and those of idle segments end when a c
   client.acknowledgeAll()
   await runPendingWork()
   t.equal(stalls(), 0)
+})
+
+t.test('a state transfer carries parked events, stalls and the pause', async t => {
+  const { fixture, client } = await withParked([2])
+  client.fail(0, 3)
+  await change(fixture, { $case: 'paused', value: true })
+  await fixture.member.checkpoint()
+  const follower = await Member.open(disk(fixture.member.options.history, { isLeader: false }))
+  await transferState(fixture.member, follower)
+  t.match(follower.store.feature(streamFeature).records.get('s'), {
+    parked: [{ token: 2, error: 'boom' }],
+    stalls: { 0: { suspect: { token: 3 } } },
+    isPaused: true
+  })
+})
+
+t.test('a parked event that retention deletes stays listed, without its error text', async t => {
+  const { fixture, client } = await withParked([2, 6])
+  client.acknowledgeAll()
+  await deleteBefore(fixture, 5)
+  const deleted = { token: 2, error: 'Retention has deleted the event', isRetrying: false }
+  t.match(await statusOf(fixture), { parked: [deleted, { token: 6, error: 'boom' }] })
+  await change(fixture, { $case: 'retry', value: -1 })
+  t.same(client.tokens, [6], 'no other event is sent in its place')
+  t.match(await statusOf(fixture), { parked: [deleted] })
+})
+
+t.test('a segment is no longer in error once its failing event is gone', async t => {
+  const { fixture, client } = await withParked([])
+  client.fail(0, 9)
+  client.call.halfClose()
+  await deleteBefore(fixture, 10)
+  await fixture.connect()
+  t.equal(await findings(fixture), '')
+})
+
+t.test('a transformation removes error texts, and a failing client gets its event again', async t => {
+  const { fixture, client } = await withParked([2])
+  client.fail(0, 3)
+  await transform(fixture.member.store, new Map([[3, undefined]]))
+  const erased = { parked: [{ token: 2, error: /erasure/ }], segments: [{ error: /erasure/ }] }
+  t.match(await statusOf(fixture), erased)
+  client.fail(0, 3)
+  t.match(await statusOf(fixture), erased, 'the client still has the old content')
+  client.releaseClosed()
+  await runPendingWork()
+  t.same(client.tokens, [3])
+  client.fail(0, 3, 'empty')
+  t.match(await statusOf(fixture), { segments: [{ error: 'empty' }] })
+})
+
+t.test('an error text that is under way during an erasure never reaches the log', async t => {
+  for (const step of ['buffered failure', 'buffered retry', 'failed retry', 'running retry']) {
+    const { fixture, client } = await withParked([2], { bufferMs: 1000 })
+    const { store, options } = fixture.member
+    if (step !== 'buffered failure') client.acknowledgeAll()
+    await change(fixture, { $case: 'retry', value: 2 })
+    const fail = () => client.fail(0, step === 'buffered failure' ? 3 : 2, 'personal')
+    if (step !== 'running retry') fail()
+    if (step === 'buffered retry') client.releaseClosed()
+    await store.feature(transformationFeature).compact()
+    if (step === 'running retry') fail()
+    client.releaseClosed()
+    await fixture.streams.deliveries.flush()
+    t.notOk(
+      options.history.entries.some(({ data }) => data.includes('personal')),
+      step
+    )
+  }
+})
+
+t.test('an erasure keeps error texts while a member of release 0.4 would keep them', async t => {
+  const member = await Member.open(disk(new GroupHistory()))
+  member.machine.useFeatureVersion!(6)
+  const streams = member.store.feature(streamFeature)
+  await streams.create('s', streamProperties())
+  const progress = [{ generation: 1, segment: 0, position: -1, error: 'boom' }]
+  await streams.propose({ kind: 'progress', id: 's', progress })
+  await member.store.feature(transformationFeature).compact()
+  t.same(streams.records.get('s')!.errors, { 0: 'boom' })
 })

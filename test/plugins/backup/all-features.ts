@@ -57,6 +57,12 @@ export async function useEverything(tiered: TieredNodes, kind: Kind): Promise<vo
     })
   )
   await streams.reset('stream', { $case: 'position', value: 32 })
+  const { generation } = streams.records.get('stream')!
+  const stall = { sinceMs: 1, suspect: { token: 32, type: 'Poison', id: 'e', isIsolated: true, attempts: 3 } }
+  const progress = [{ generation, segment: 0, position: 31, error: 'boom', stall }]
+  await streams.propose({ kind: 'progress', id: 'stream', progress })
+  await streams.skip('stream', 0, 32)
+  await streams.change({ streamId: 'stream', change: { $case: 'paused', value: true } })
   // This transformation stays open.
   if (kind !== 'DCB') await collect(store, new Map([[32, undefined]]))
 }

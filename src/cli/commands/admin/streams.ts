@@ -45,7 +45,7 @@ export const streams: AdminCommand = {
     {
       flags: '--policy <name,parameters>',
       description:
-        'the new sequencing policy when resizing a stream of one segment, such as TagSequencingPolicy,order'
+        'the new sequencing policy for resize, such as TagSequencingPolicy,order; the stream must currently have one segment'
     },
     {
       flags: '--event <token>',
@@ -183,7 +183,7 @@ function changeParked(action: 'retry' | 'discard', args: ParsedArguments, token:
     await control(client, streamId, { $case: action, value: token ?? -1 })
     return action === 'discard'
       ? `Discarded ${events}.`
-      : `Retrying ${events}. What fails again stays parked.`
+      : `Retrying ${events}. An event that fails again stays parked.`
   }
 }
 

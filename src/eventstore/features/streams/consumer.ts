@@ -1,7 +1,7 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
-import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
+import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
 import type { RetryOutcome } from './stream-record.js'
 import type { Suspect } from './stream-summary.js'
 
@@ -99,7 +99,11 @@ export class Consumer implements LeaseHolder {
     const { progress } = this.delivery
     if (suspect !== undefined) lease.nameSuspect(suspect, error !== '')
     if (lease.isRetrying && error !== '') {
-      lease.retry!.error = retainedText(error, PARKED_ERROR_BYTES_MAX)
+      lease.retry!.error ??= retainedText(error, PARKED_ERROR_BYTES_MAX)
+      this.delivery.revoke(lease)
+    } else if (error !== '' && lease.acknowledgedToken < lease.sentBeforeErasureToken) {
+      // The text may quote erased content. The next lease delivers the event as it is now.
+      progress.reportStall(lease, ERASED_TEXT)
       this.delivery.revoke(lease)
     } else if (error === '' && suspect === undefined) progress.report(lease, lease.reportedToken, '')
     else progress.reportStall(lease, error || undefined)

@@ -46,6 +46,9 @@ export class DeliveryManager implements StreamDeliveryDeps {
       else delivery?.end()
       onChanged()
     }
+    state.onErased = () => {
+      for (const delivery of this.#byId.values()) delivery.contentErased()
+    }
     return {
       stop: () => {
         this.#leadership = undefined

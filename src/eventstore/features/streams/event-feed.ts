@@ -7,6 +7,7 @@ import { readRun } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from './event-partitioner.js'
 import type { Lease } from './lease.js'
+import { DELETED_TEXT } from './retained-text.js'
 import type { StreamOptions } from './stream-options.js'
 import { classifyRedelivery, type RetryOutcome, type StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
@@ -21,7 +22,7 @@ export interface EventFeedDeps {
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 256 * 1024
 const ROUNDS_PER_ROTATION = 4
-/** Appending this to an encoded signal sets its field. */
+/** Protobuf merges concatenated messages, so appending this to an encoded signal sets `isRetry`. */
 const IS_RETRY = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRetry: true })
 
 /**
@@ -126,12 +127,12 @@ export class EventFeed {
     }, isReplay)
   }
 
-  /** Sends the event that a lease has to retry, which should be the first of the run. */
+  /** Sends the parked event that a lease has to retry. It is the first of the run, unless retention has deleted it. */
   #sendParked(lease: Lease, { firstToken: token, events: [event] }: EventRun, hash: number): void {
     const { clock, tail } = this.deps.store.options
     const segment = hash < 0 ? lease.segment : hash % this.record.positions.length
     if (event === undefined || token !== lease.retry!.token)
-      this.delivery.endRetry(lease, { kind: 'failed', error: 'Retention has deleted the event' })
+      this.delivery.endRetry(lease, { kind: 'failed', error: DELETED_TEXT })
     else if (segment !== lease.segment) this.delivery.endRetry(lease, { kind: 'moved', segment })
     else if (lease.consumer.hasCapacityFor(event.length)) {
       lease.retry!.sentAtMs = clock.monotonicMs()

@@ -28,6 +28,8 @@ export class Lease {
   acknowledgedToken: number
   /** The highest position that has been passed to the progress writer. */
   reportedToken: number
+  /** `sentToken` at the latest erasure. The client may have the old content of the events up to this one. */
+  sentBeforeErasureToken = -1
   /** Set while the lease is being revoked, during which no events are sent. Ends the lease if the client does not release it in time. */
   revocationTimer: Timer | undefined
   /** Whether the revocation waits for the running batch, even if that is slow. */
@@ -40,7 +42,7 @@ export class Lease {
   retry: { readonly token: number; sentAtMs?: number; error?: string } | undefined
   /** The latest suspect that the client has named, or that the stream has recorded. */
   knownSuspect: Suspect | undefined
-  /** The latest event that was sent while no other was unacknowledged. Keeping all of them would take unbounded memory. */
+  /** The latest event that was sent while no other was unacknowledged. A label for every event in flight would take unbounded memory. */
   #firstSent: EventLabel | undefined
 
   constructor(

@@ -8,7 +8,7 @@ const CONTEXT_PARKED_MAX = 10_000
 /** Stands for all parked events of a stream. */
 const ALL = -1
 
-/** An order to park an event. `parkedMax` is the proposer's limit, so that replicas with different settings reach the same result. */
+/** A request to park an event. `parkedMax` is the proposer's limit, so that replicas with different settings reach the same result. */
 export interface Skip {
   readonly segment: number
   readonly token: number

@@ -28,8 +28,8 @@ interface Sample {
 }
 
 /**
- * Samples the progress of a context's streams on the leader. What has not changed between two samples is recorded in the log, so that neither
- * a reconnecting client nor a new leader restarts the timeouts.
+ * Samples the progress of a context's streams on the leader. A stall or a lack of clients that lasts for two samples is written to the log,
+ * so that neither a reconnecting client nor a new leader restarts the timeouts.
  */
 export class ProgressMonitor {
   /** The latest samples, by generation. */
@@ -83,7 +83,7 @@ export class ProgressMonitor {
     }
   }
 
-  /** Returns whether the stall timeout has passed since a time. 0 stands for no time. */
+  /** Returns whether the stall timeout has passed since a time. Returns false for 0, which means never. */
   isOverdue(sinceMs = 0): boolean {
     return sinceMs !== 0 && this.store.options.clock.now() - sinceMs >= this.deliveries.options.stallMs
   }

@@ -1,7 +1,7 @@
 import { DelayedTask } from '../../../kernel/index.js'
 import type { ApiServices } from '../../core/feature.js'
 import type { Lease } from './lease.js'
-import { ErrorAllowance } from './retained-text.js'
+import { ERASED_TEXT, ErrorAllowance } from './retained-text.js'
 import type { StreamOptions } from './stream-options.js'
 import {
   type RetryOutcome,
@@ -82,6 +82,16 @@ export class ProgressWriter {
   reportRetry({ generation, segment }: Lease, token: number, outcome: RetryOutcome): void {
     this.#pending.set(`${token}`, { generation, segment, position: -1, retry: { token, ...outcome } })
     this.#scheduleWrite()
+  }
+
+  /** Removes the error texts that are not stored yet. */
+  eraseErrors(): void {
+    for (const [key, progress] of this.#pending) {
+      const { error, retry } = progress
+      if (error) this.#pending.set(key, { ...progress, error: ERASED_TEXT })
+      else if (retry?.kind === 'failed' && retry.error)
+        this.#pending.set(key, { ...progress, retry: { ...retry, error: ERASED_TEXT } })
+    }
   }
 
   /**

@@ -10,6 +10,10 @@ const SHORT_TEXT_BYTES = 32
 export const PARKED_ERROR_BYTES_MAX = 300
 const LABEL_TEXT_BYTES_MAX = 100
 
+/** These replace an error text, which may quote an event, once that content is gone. They fit into `SHORT_TEXT_BYTES`. */
+export const ERASED_TEXT = '(text removed by an erasure)'
+export const DELETED_TEXT = 'Retention has deleted the event'
+
 /** Returns a client's text in the form that is retained: truncated, and without control characters, which take six bytes in JSON. */
 export function retainedText(text: string, bytesMax = TEXT_BYTES_MAX): string {
   const bytes = Buffer.from(text.slice(0, bytesMax).replace(/[^\P{Cc}\n\t]/gu, ' '))

@@ -5,6 +5,7 @@ import { Consumer, type ConsumerSink } from './consumer.js'
 import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
+import { ERASED_TEXT } from './retained-text.js'
 import { quoteTruncated } from './stream-errors.js'
 import { sampleIntervalMs } from './stream-options.js'
 import { advancePositions, type RetryOutcome, type StreamRecord, withProgress } from './stream-record.js'
@@ -122,7 +123,7 @@ export class StreamDelivery {
 
   /**
    * Revokes a lease, but waits for its running batch. That tells a slow batch from a failing one, which Axon Framework does not report: it
-   * finishes and acknowledges the former, and drops the latter. A lease or a retry first gets one sample interval.
+   * finishes and acknowledges the former, and drops the latter. Does nothing within one sample interval of a grant or a retry.
    */
   recall(lease: Lease): void {
     if (lease.revocationTimer !== undefined || lease.namesSuspects) return
@@ -142,14 +143,23 @@ export class StreamDelivery {
     this.#feed.wake()
   }
 
+  /** Keeps errors about the events that were sent before an erasure from being stored after it. */
+  contentErased(): void {
+    this.progress.eraseErrors()
+    for (const lease of this.leases.values()) {
+      lease.sentBeforeErasureToken = lease.sentToken
+      if (lease.isRetrying) lease.retry!.error = ERASED_TEXT
+    }
+  }
+
   /** Called when a segment has handled or passed over events. */
   advanced(): void {
     this.progress.watchSkipped()
-    // A stall ends only in the log, so its finding must not wait for the next periodic update.
+    // Store the progress of a stalled segment at once, even without an acknowledgement, because that ends its finding.
     for (const segment in this.deps.state.current.records.get(this.id)?.stalls) {
       const lease = this.leases.get(+segment)
       if (lease && lease.processedToken > lease.reportedToken)
-        this.progress.report(lease, lease.processedToken)
+        this.progress.report(lease, lease.processedToken, '')
     }
   }
 

@@ -155,7 +155,7 @@ export class StreamApi {
     await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax })
   }
 
-  /** Retries or discards parked events, or pauses, resumes or splits a stream (StreamControl.ChangeStream). */
+  /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy (StreamControl.ChangeStream). */
   async change(
     { streamId: id, change }: ChangeStreamRequest,
     client: StreamClient = { caller: '' }
@@ -349,6 +349,8 @@ export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,
   keyKinds: StreamKeyKind,
+  // An error text may quote an event.
+  eventKeyKinds: [StreamKeyKind.record],
   featureVersion: STALL_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   serve: (store, state, deps: StreamDeps) => new StreamApi(store, state, deps),

@@ -5,7 +5,7 @@ export const STALL_FEATURE_VERSION = 7
 /** The most segments of one stream whose stalls are recorded. Every replica keeps them in memory. */
 export const STALLS_MAX = 32
 
-/** The properties of a stream that an application defines. The filter never changes, and the policy only when a single segment is split. */
+/** The properties of a stream that an application defines. The filter never changes, and the policy only while the stream has one segment. */
 export interface StreamDefinition {
   readonly name: string
   readonly policy: string
@@ -93,7 +93,7 @@ export function resetStream(
     handled: 'replay' as const
   }))
   const positions = record.positions.map(() => position)
-  // The stream delivers the later ones again by itself.
+  // Parked events after the new position will be replayed, so they need no retry.
   const parked = record.parked?.filter(({ token }) => token <= position)
   return { ...record, generation, positions, errors: {}, stalls: undefined, parked, earlier }
 }
@@ -107,7 +107,7 @@ export function withProgress(record: StreamRecord, progress: readonly SegmentPro
     earlier = earlier.map(old => ({ ...old, positions: advancePositions(old, progress) }))
   const isAhead = (old: StreamGeneration) => highest(old) > Math.min(...positions)
   if (current.length > 0 && !earlier.every(isAhead)) earlier = earlier.filter(isAhead)
-  // The report of a failure may have been under way while its event was skipped.
+  // Ignore a failure that was reported before its event was skipped, but is applied afterwards.
   const timely = current.filter(({ segment, position, stall }) => !stall || position === positions[segment])
   const changed = timely.filter(
     ({ segment, error }) => error !== undefined && error !== (errors[segment] ?? '')
@@ -141,6 +141,21 @@ function withRetryOutcome(
     if (retry.kind === 'moved') return { ...event, segment: retry.segment }
     return { ...event, isRetrying: false, attempts: event.attempts + 1, error: retry.error ?? event.error }
   })
+}
+
+/** Returns the record with `text` in place of the errors about events before a token. Returns the same object if there are none. */
+export function withErrorsReplaced(record: StreamRecord, beforeToken: number, text: string): StreamRecord {
+  const isAffected = ({ token, error }: { token: number; error: string }) =>
+    token < beforeToken && error !== '' && error !== text
+  const segments = Object.keys(record.errors).filter(segment =>
+    isAffected({ token: record.positions[+segment]! + 1, error: record.errors[+segment]! })
+  )
+  if (segments.length === 0 && !record.parked?.some(isAffected)) return record
+  return {
+    ...record,
+    errors: { ...record.errors, ...Object.fromEntries(segments.map(segment => [segment, text])) },
+    parked: record.parked?.map(event => (isAffected(event) ? { ...event, error: text } : event))
+  }
 }
 
 /** Returns the record paused or resumed. A pause does not count towards any timeout. */

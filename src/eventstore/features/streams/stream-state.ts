@@ -5,13 +5,16 @@ import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
 import { bucketForContext } from '../../core/state/keys.js'
 import { changeParked, parkEvent, type Skip } from './parked-events.js'
+import { DELETED_TEXT, ERASED_TEXT } from './retained-text.js'
 import { invalidRequestError, unknownStreamError } from './stream-errors.js'
 import {
   resetStream,
   resizeStream,
   type SegmentProgress,
+  STALL_FEATURE_VERSION,
   type StreamDefinition,
   type StreamRecord,
+  withErrorsReplaced,
   withPause,
   withProgress
 } from './stream-record.js'
@@ -54,6 +57,8 @@ export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
   /** Called from `apply` after any change of a stream other than progress. */
   onChanged: ((id: string) => void) | undefined
+  /** Called after an erasure has removed the stored error texts. */
+  onErased: (() => void) | undefined
 
   private constructor(
     readonly context: StateServices,
@@ -108,6 +113,25 @@ export class StreamState implements FeatureState<number | undefined> {
 
   save(): number | undefined {
     return this.generation === 0 ? undefined : this.generation
+  }
+
+  /** Removes all error texts, because any of them may quote the erased content. Call it during `apply`. */
+  contentErased(): void {
+    this.#replaceErrors(Number.POSITIVE_INFINITY, ERASED_TEXT)
+    this.onErased?.()
+  }
+
+  eventsDeleted(): void {
+    this.#replaceErrors(this.context.segments.firstToken, DELETED_TEXT)
+  }
+
+  #replaceErrors(beforeToken: number, text: string): void {
+    // Release 0.4 keeps the texts, and every member must reach the same state.
+    if (this.context.featureVersion < STALL_FEATURE_VERSION) return
+    for (const record of this.records.values()) {
+      const changed = withErrorsReplaced(record, beforeToken, text)
+      if (changed !== record) this.#put(changed, record)
+    }
   }
 
   #create(change: Extract<StreamChange, { kind: 'create' }>): true | ServerError {

@@ -52,6 +52,7 @@ const RECENT_ERASURES_MAX = 8
 
 export interface TransformationStateDeps {
   readonly dcb: { eventsTransformed(): void }
+  readonly streams: { contentErased(): void }
 }
 
 /** The replicated state of transformations. It is authoritative for event content; `TransformationWorker` updates the files to match. */
@@ -172,7 +173,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   /** Records an erasure, unless the group may still have members that cannot. Call it during `apply`. */
   recordErasure(erasure: Omit<Erasure, 'number' | 'compaction'>): void {
-    if (erasure.kind === 'shred') this.#invalidateReads()
+    if (erasure.kind === 'shred') this.#contentErased()
     if (this.context.featureVersion < ERASURE_FEATURE_VERSION) return
     const { erasures = 0, recentErasureIds = [], compactions } = this.saved
     this.stored.putErasure({ ...erasure, number: erasures + 1, compaction: compactions + 1 })
@@ -251,7 +252,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
           compactedThrough: this.saved.newest?.number
         }
         // This also covers snapshots that were overwritten, and keys that a node of the previous release has destroyed.
-        this.#invalidateReads()
+        this.#contentErased()
     }
   }
 
@@ -277,6 +278,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     if (applying.keepsNames) this.saved = { ...this.saved, keptNames: (this.saved.keptNames ?? 0) + 1 }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
     this.deps.dcb.eventsTransformed()
+    this.#contentErased()
+  }
+
+  #contentErased(): void {
+    this.deps.streams.contentErased()
     this.#invalidateReads()
   }
 
