@@ -200,6 +200,9 @@ t.test('context commands pass every option to the server', async t => {
     errors: /currently ignored: x/
   })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
+  const rule = 'idempotency.pay.commands=Pay,Refund,idempotency.pay.key=request,'
+  t.match(await run('update-context', '-c', 'orders', '-prop', rule), { errors: /updated\n$/ })
+  t.has(orders()!.metaData, { 'idempotency.pay.commands': 'Pay,Refund', 'idempotency.pay.key': 'request' })
   t.match(
     await run('add-node-to-context', '-c', 'orders', '-n', 'c', '-r', 'PRIMARY'),
     done('Node c added to context orders as PRIMARY\n')

@@ -16,7 +16,7 @@ const TEMPLATE = `axoniq.axonserver:
           - { node: c, role: PASSIVE_BACKUP }
           - { node: b, role: PRIMARY }
         contexts:
-          - { name: orders, metaData: { code: 007, event.retention-time: 30d }, dcbContext: true }
+          - { name: orders, metaData: { code: 007, idempotency.a.commands: "*Pay,Ship", event.retention-time: 30d }, dcbContext: true }
       - { name: spare, roles: [{ node: a, role: MESSAGING_ONLY }, { node: b, role: SECONDARY }, { node: c, role: PRIMARY }] }
     applications:
       - name: till
@@ -52,7 +52,7 @@ t.test('a template forms its cluster in any join order, and its export forms the
   t.ok(await new PasswordHasher().verify('secret', access.users[0]!.password))
   t.match(
     exported,
-    /code: "007".*retention-time: 30d.*dcbContext: true.*MESSAGING_ONLY.*SECONDARY.*till.*USE_CONTEXT.*root.*ADMIN/s
+    /code: "007".*a.commands: "\*Pay,Ship".*retention-time: 30d.*dcbContext: true.*MESSAGING_ONLY.*SECONDARY.*till.*USE_CONTEXT.*root.*ADMIN/s
   )
   t.notMatch(exported, /token|password/)
   t.equal((await form(exported, ['b', 'c'])).exported, exported)
@@ -77,6 +77,7 @@ t.test('an error in a template is reported with its line and key', async t => {
     ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*Unknown role BOSS/],
     ['30d', 'soon', /line 11, .*event.retention-time must be a duration/],
     ['30d', '90, event.retention-deletes-last-copy: true', /line 11, .*must be a duration with a unit/],
+    ['30d', '30d, consistency.a.queries: Find', /line 11, .*exactly one of consistency.a.processor/],
     ['name: orders', 'name: ../x', /line 11, .*is not a valid name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
     ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],

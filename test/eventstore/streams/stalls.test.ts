@@ -1,9 +1,9 @@
 import t from 'tap'
 import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
+import { parkEvent } from '../../../src/eventstore/features/streams/parked-events.js'
 import { retentionFeature, streamFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import type { ChangeStreamRequest } from '../../../src/wire/generated/stream-control.js'
-import { streamProperties } from '../../support/stream-client.js'
-import { GroupHistory, Member, transferState } from '../transfer-fixture.js'
+import { Member, transferState } from '../transfer-fixture.js'
 import { disk } from '../transfer-pair.js'
 import { transform } from '../transformations/transformation-fixture.js'
 import { range, runPendingWork, StreamFixture, TAIL } from './stream-fixture.js'
@@ -172,10 +172,15 @@ t.test('parked events are bounded, and a discard or a replay makes room', async 
   client.fail(0, 2)
   await t.rejects(fixture.streams.skip('s', 0, 2), /parked-max/)
   t.same(await fixture.positions(), [1])
+  const record = fixture.streams.records.get('s')!
+  const fullContext = { nowMs: 0, records: Array(5000).fill(record) }
+  t.match(parkEvent(record, { segment: 0, token: 2, parkedMax: 3 }, fullContext), { code: 'AXONIQ-2311' })
   await t.rejects(change(fixture, { $case: 'discard', value: 2 }), /no parked event 2/)
   await change(fixture, { $case: 'discard', value: 0 })
   await fixture.streams.skip('s', 0, 2)
   t.match(await statusOf(fixture), { parked: [{ token: 1 }, { token: 2 }] })
+  await fixture.streams.reset('s', { $case: 'position', value: 2 })
+  t.match(await statusOf(fixture), { parked: { length: 1, 0: { token: 1 } } })
   await fixture.streams.reset('s', TAIL)
   t.same((await statusOf(fixture)).parked, [])
 })
@@ -261,13 +266,48 @@ t.test('an error text that is under way during an erasure never reaches the log'
   }
 })
 
-t.test('an erasure keeps error texts while a member of release 0.4 would keep them', async t => {
-  const member = await Member.open(disk(new GroupHistory()))
-  member.machine.useFeatureVersion!(6)
-  const streams = member.store.feature(streamFeature)
-  await streams.create('s', streamProperties())
-  const progress = [{ generation: 1, segment: 0, position: -1, error: 'boom' }]
-  await streams.propose({ kind: 'progress', id: 's', progress })
-  await member.store.feature(transformationFeature).compact()
-  t.same(streams.records.get('s')!.errors, { 0: 'boom' })
+t.test('during an upgrade, a record changes only as it does on release 0.4', async t => {
+  const fixture = await StreamFixture.open({}, {}, 6)
+  await fixture.append(1)
+  await passSeconds(fixture, 30)
+  const client = await fixture.connect()
+  client.fail(0, 0)
+  await runPendingWork()
+  await fixture.member.store.feature(transformationFeature).compact()
+  const { errors, stalls, abandonedSinceMs } = fixture.streams.records.get('s')!
+  t.strictSame([errors, stalls, abandonedSinceMs], [{ 0: 'boom' }, undefined, undefined])
+})
+
+t.test(
+  'a batch that its client reports as slow is not recalled, and a pause restarts its timeout',
+  async t => {
+    const { fixture, client } = await withParked([])
+    const suspect = { token: 0, type: 'Slow', id: 'e0', isIsolated: false, attempts: 0 }
+    client.send({ $case: 'error', value: { segment: 0, error: '', suspect } })
+    await passSeconds(fixture, 70)
+    t.same(client.closed, [])
+    t.match(await findings(fixture), /^streamStalled/)
+    for (const value of [true, false]) await change(fixture, { $case: 'paused', value })
+    t.equal(await findings(fixture), '')
+  }
+)
+
+t.test('discarding an event interrupts its retry', async t => {
+  const { fixture, client } = await withParked([9])
+  await change(fixture, { $case: 'retry', value: 9 })
+  await change(fixture, { $case: 'discard', value: 9 })
+  t.same([client.tokens, client.closed], [[9], [0]])
+})
+
+t.test('a new policy skips no event because of the positions under the old one', async t => {
+  const fixture = await StreamFixture.open({ segments: 2 })
+  await fixture.append(10)
+  const first = await fixture.connect()
+  const handled = first.events.filter(({ segment }) => segment === 0).map(({ token }) => token)
+  first.acknowledge(0, handled.at(-1)!)
+  first.call.halfClose()
+  await fixture.streams.update('s', { name: '', segments: 1 })
+  await change(fixture, { $case: 'split', value: { segments: 2, policy: ['SequentialPolicy'] } })
+  const second = await fixture.connect()
+  t.same(new Set([...handled, ...second.tokens]).size, 10)
 })

@@ -30,7 +30,8 @@ export class StreamFixture {
 
   static async open(
     properties: Partial<InitializationProperties> = {},
-    options: Partial<StreamOptions> = {}
+    options: Partial<StreamOptions> = {},
+    featureVersion?: number
   ): Promise<StreamFixture> {
     const event = {
       streams: { ...DEFAULT_STREAM_OPTIONS, ...options },
@@ -39,7 +40,7 @@ export class StreamFixture {
     }
     const fixture = new StreamFixture(await Member.open(disk(new GroupHistory(), { event })))
     const { machine } = fixture.member
-    machine.useFeatureVersion!(machine.featureVersionMax!)
+    machine.useFeatureVersion!(featureVersion ?? machine.featureVersionMax!)
     await fixture.streams.create('s', streamProperties(properties))
     return fixture
   }
