@@ -27,7 +27,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'backup retention',
     with: ['backups', 'interruptedBackups', 'transformations'],
     isExclusive: true,
-    seed: 40
+    seed: 13
   },
   {
     name: 'keep-prunes-expired',

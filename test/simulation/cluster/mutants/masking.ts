@@ -28,6 +28,6 @@ export const MASKING_MUTANTS: readonly ClusterMutant[] = [
     ],
     invariant: 'erasure',
     with: ['transformations', 'earlyDeletion'],
-    seed: 1
+    seed: 12
   }
 ]
