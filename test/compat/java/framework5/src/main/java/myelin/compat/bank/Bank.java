@@ -21,11 +21,13 @@ import org.axonframework.messaging.commandhandling.configuration.CommandHandling
 import org.axonframework.messaging.core.GenericMessage;
 import org.axonframework.messaging.core.MessageType;
 import org.axonframework.messaging.eventhandling.annotation.EventHandler;
+import org.axonframework.messaging.eventhandling.annotation.SequencingPolicy;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.store.TokenStore;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.store.jdbc.GenericTokenTableFactory;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.store.jdbc.JdbcTokenStore;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.store.jdbc.JdbcTokenStoreConfiguration;
+import org.axonframework.messaging.eventhandling.sequencing.PropertySequencingPolicy;
 import org.axonframework.messaging.queryhandling.annotation.QueryHandler;
 import org.axonframework.messaging.queryhandling.configuration.QueryHandlingModule;
 import org.axonframework.messaging.queryhandling.gateway.QueryGateway;
@@ -59,6 +61,7 @@ public final class Bank {
 
     public record Deposits(String directory) {
         @EventHandler
+        @SequencingPolicy(type = PropertySequencingPolicy.class, parameters = "account")
         public void on(Deposited event) throws Exception {
             Thread.sleep(20);
             new File(directory, event.request()).createNewFile();
@@ -110,8 +113,7 @@ public final class Bank {
                 .componentRegistry(registry -> registry.registerComponent(TokenStore.class, c -> tokens))
                 .messaging(messaging -> messaging.eventProcessing(processing -> processing.pooledStreaming(pooled -> pooled
                         .defaults(processor -> processor.tokenStore(tokens)
-                                // With more segments, 5.0.0 itself drops events; see docs/concepts/classic-and-dcb.md.
-                                .initialSegmentCount(1).tokenClaimInterval(500).claimExtensionThreshold(1000))
+                                .initialSegmentCount(4).tokenClaimInterval(500).claimExtensionThreshold(1000))
                         .defaultProcessor("deposits", handlers -> handlers.autodetected(c -> deposits)))));
     }
 
