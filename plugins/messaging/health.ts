@@ -88,7 +88,7 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
   }
 }
 
-/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a processor fails or stalls, or a rule fits no consumer. */
+/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a processor fails or stalls. */
 export function processorHealth({
   processors,
   progress
@@ -115,25 +115,13 @@ export function processorHealth({
           context,
           isClusterWide: true,
           title: `An event processor of ${context} is stalled: ${name}`,
-          meaning: `It has work, but has not advanced for over a minute. ${lag === undefined ? 'No segment is claimed' : `It has not passed event ${nextToken}. Events behind: ${lag}`}`,
+          meaning: `It has work, but has not advanced for over a minute. ${lag === undefined ? 'Its segments are unclaimed, or hang in their first batch' : `It has not passed event ${nextToken}. Events behind: ${lag}`}`,
           remedy:
             "Look in the application's log and threads for a handler that fails or hangs. To find the segment and its instance",
           command: ['processors', 'segments', '-c', context]
         })
       )
-      const mismatches = progress.mismatches().map(
-        ({ context, rule, reason }): Problem => ({
-          kind: 'consumerMissing',
-          severity: 'degraded',
-          context,
-          isClusterWide: true,
-          title: `A consistency rule of ${context} matches no projection: ${rule.name}`,
-          meaning: `Its queries can time out, because ${reason}`,
-          remedy: `Start the application, or correct the context properties consistency.${rule.name}.*. To see what is running`,
-          command: [`${rule.consumer.kind}s`, '-c', context]
-        })
-      )
-      return healthOf([...problems, ...stalled, ...mismatches], { inError: problems.length })
+      return healthOf([...problems, ...stalled], { inError: problems.length })
     }
   }
 }

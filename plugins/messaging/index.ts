@@ -23,7 +23,6 @@ import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
 import { connectionMetrics, peerMetrics } from './connection-metrics.js'
 import { processorHealth, routerHealth } from './health.js'
-import { idempotencyHealth } from './idempotency-health.js'
 import { messagingNode, messagingOptions } from './options.js'
 import { platformService } from './platform-service.js'
 import { processorAdminService } from './processor-admin-service.js'
@@ -34,6 +33,7 @@ import { clientRoutes } from './routes/client-routes.js'
 import { handlerRoutes } from './routes/handler-routes.js'
 import { processorRoutes } from './routes/processor-routes.js'
 import { waitRoute } from './routes/wait-route.js'
+import { ruleHealth } from './rule-health.js'
 
 const MESSAGING = {
   scheduler: SchedulerToken,
@@ -72,7 +72,7 @@ export default definePlugin({
     contribute(
       HealthCheck,
       { messaging: MessagingToken, idempotent: IdempotentCommands },
-      ({ messaging, idempotent }) => idempotencyHealth(messaging, idempotent)
+      ({ messaging, idempotent }) => ruleHealth(messaging, idempotent)
     ),
     contribute(
       GrpcService,

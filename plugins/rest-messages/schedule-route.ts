@@ -50,7 +50,8 @@ export function scheduleRoute(clients: Clients): HttpRoute {
 
 /** Yields nothing before the first event, so that an early error determines the HTTP status. */
 async function* listAsJson(request: RouteRequest<unknown, typeof Query, unknown>, clients: Clients) {
-  const { all, prefix: keyPrefix, after, limit } = request.query
+  const { all, prefix, after, limit } = request.query
+  const tokenPrefix = prefix && `key:${prefix}`
   const status = await singleResponse(call(clients, request, GetStatus, [encode(GetStatus, {})]))
   const { mode, pending } = GetStatus.response.decode(status)
   const opening = `{"mode":"${MODES[mode]}","pending":${pending},"events":[`
@@ -62,7 +63,7 @@ async function* listAsJson(request: RouteRequest<unknown, typeof Query, unknown>
     next = scheduled.cursor
     return jsonChunks(toJson(scheduled), request.memory, count === 1 ? opening : ',')
   }
-  const messages = call(clients, request, List, [encode(List, { all, keyPrefix, after })])
+  const messages = call(clients, request, List, [encode(List, { all, tokenPrefix, after })])
   yield* chunksOfEach(messages, toChunks, limit + 1)
   yield `${count === 0 ? opening : ''}],"next":"${count > limit ? next : ''}"}`
 }

@@ -227,11 +227,11 @@ export const PROBLEM_KINDS = {
       "A port's updated certificate files are invalid or inconsistent. The node still serves the previous certificate, but could not restart.",
     remedy: 'Correct the files. The node loads them without a restart.'
   },
-  consumerMissing: {
+  ruleUnmatched: {
     meaning:
-      'For a minute, a consistency rule has matched no event processor or persistent stream, or has listed other events than its processor reads.',
+      'For a minute, a rule has named a command, query, event processor or persistent stream that no application has, or has not listed exactly the events that its processor reads.',
     remedy:
-      'Start the application, or correct the rule with `myelin update-context`. Until then, its queries can time out.'
+      'Start the application, or correct the rule with `myelin update-context`. Until then, its messages can be unprotected or time out.'
   },
   processorStalled: {
     meaning:

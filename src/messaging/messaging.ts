@@ -35,6 +35,7 @@ import { ProgressWaits } from './progress/progress-waits.js'
 import { ConsistencyGate } from './query/consistency-gate.js'
 import { QueryRouter } from './query/query-router.js'
 import type { QueryOptions } from './query/query-router-state.js'
+import { RuleMonitor } from './rule-monitor.js'
 import { ShutdownGate } from './shutdown-gate.js'
 
 /** The name and addresses of this node. Port numbers may not be known until the listeners have started. */
@@ -96,6 +97,7 @@ export class Messaging {
   readonly progressSources: ProgressSources
   readonly progress: ProgressMonitor
   readonly waits: ProgressWaits
+  readonly ruleMonitor: RuleMonitor
   readonly cutOff: CutOffMonitor
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
@@ -165,12 +167,8 @@ export class Messaging {
     const sources = new ProgressSources({ ...components, node: node.name, processors, rpc: this.peers?.rpc })
     this.progressSources = sources
     this.waits = new ProgressWaits(sources, components)
-    this.progress = new ProgressMonitor({
-      ...components,
-      processors: this.processors,
-      sources,
-      waits: this.waits
-    })
+    this.progress = new ProgressMonitor({ ...components, processors: this.processors, sources })
+    this.ruleMonitor = new RuleMonitor({ ...components, waits: this.waits })
     const placementDeps = { ...components, node: node.name, loads: this.peers?.loads }
     this.cutOff = new CutOffMonitor(options.peers.electionGraceMs, placementDeps)
     this.placement = new ClientPlacement({ ...placementDeps, cutOff: this.cutOff })
@@ -195,6 +193,7 @@ export class Messaging {
   followEvents(logs: EventLogs): void {
     this.progressSources.logs = logs
     this.progress.start()
+    this.ruleMonitor.start()
   }
 
   /** Asks a client to reconnect, in one context or in all. Searches every node, and returns false if no responding node has the client. */
@@ -229,6 +228,7 @@ export class Messaging {
     this.platform.stop()
     this.processorBalancer.stop()
     this.progress.stop()
+    this.ruleMonitor.stop()
     this.balancer.stop()
     this.cutOff.stop()
     this.#moves.stop()

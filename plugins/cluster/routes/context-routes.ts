@@ -19,7 +19,6 @@ import {
   RETENTION_TIME_PROPERTY
 } from '../../../src/cluster/index.js'
 import { STORAGE_QUOTA_PROPERTY } from '../../../src/eventstore/index.js'
-import { formatList } from '../../../src/kernel/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { getContextOrThrow, getGroupOrThrow } from '../lookups.js'
 import {
@@ -264,5 +263,5 @@ function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}
   const keys = ignoredProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only rules, ${formatList(EFFECTIVE_PROPERTIES)} have an effect`
+    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${EFFECTIVE_PROPERTIES.join(', ')}, consistency.* and idempotency.* have an effect`
 }

@@ -1,7 +1,6 @@
 import {
   type EventStore,
   isTagged,
-  KEY_PREFIX,
   pluginFeature,
   scheduleFeature,
   withoutFormatByte
@@ -62,11 +61,11 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
   }
 
   async function* list(request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
-    const { after, all, keyPrefix } = decodeListRequest(request)
+    const { after, all, tokenPrefix } = decodeListRequest(request)
     if (request.length > LIST_REQUEST_BYTES_MAX || !/^([0-9a-f]{2})*$/.test(after))
       throw new ServerError('AXONIQ-2311', 'The cursor is not from an earlier list, or the key is too long')
     await eventStore.get(call.context).caughtUp()
-    const prefix = keyPrefix !== '' ? KEY_PREFIX + keyPrefix : all ? '' : undefined
+    const prefix = all || tokenPrefix !== '' ? tokenPrefix : undefined
     for await (const found of schedules(call).list(after, prefix)) {
       yield found.splice(0).map(({ event, ...rest }) => {
         const content = {

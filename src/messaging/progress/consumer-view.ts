@@ -1,4 +1,3 @@
-import { formatList } from '../../kernel/index.js'
 import type { ConsistencyRule } from '../rules.js'
 import { mayHaveHandledOnlyEvent } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
@@ -117,11 +116,16 @@ async function readProcessors(
     copies.push({ ...unknown(`${id} does not report on ${subject}`), clientIds: [id] })
   for (const node of silentNodes)
     copies.push({ ...unknown(`${node}, whose clients may run ${subject}, does not respond`), clientIds: [] })
+  // A processor that streams all events needs no list.
+  const needsNames = (i: number) =>
+    events.length > 0 ||
+    !statuses[i]!.instances.some(({ client }) => streams.dcbOf(client)?.namesDigests.has(undefined))
+  const lacksNames = positions.map((one, i) => one.isFiltered && !one.readsExpectedEvents && needsNames(i))
   let mismatch: string | undefined
   if (copies.length === 0)
-    mismatch = `no application reports a streaming ${subject} (with access control, it needs the role USE_CONTEXT or CONTEXT_ADMIN)`
-  else if (events.length > 0 && positions.every(one => one.isFiltered && !one.readsExpectedEvents))
-    mismatch = `${subject} does not read exactly the events ${formatList(events)}`
+    mismatch = `no application reports a streaming ${subject} in context ${context} (check the name, whether it is a persistent stream instead, and, with access control, that its application has USE_CONTEXT or CONTEXT_ADMIN)`
+  else if (lacksNames.length > 0 && lacksNames.every(Boolean))
+    mismatch = `"events" does not list exactly the events that ${subject} handles`
   const components = new Set(
     statuses.flatMap(({ instances }) => instances.map(({ client }) => client.componentName))
   )
@@ -134,5 +138,6 @@ function unknown(reason: string): Reached {
 
 function describeLag(position: number, head: number): string {
   const lag = Math.max(0, head - position)
+  if (lag === 0) return `has handled all events, but the requested position is beyond the head, ${head}`
   return `is ${lag} ${lag === 1 ? 'event' : 'events'} behind, at position ${position}`
 }

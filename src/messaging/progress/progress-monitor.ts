@@ -9,16 +9,14 @@ import {
   processorKey,
   type SegmentStatus
 } from '../processor/processor-status.js'
-import { type ConsistencyRule, eventNamesFor } from '../rules.js'
+import { eventNamesFor } from '../rules.js'
 import type { OpenStreams } from './open-streams.js'
 import { mayHaveHandledOnlyEvent, segmentPosition } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
-import type { ProgressWaits } from './progress-waits.js'
 
 export interface ProgressMonitorDeps extends MessagingComponents {
   readonly processors: EventProcessors
   readonly sources: ProgressSources
-  readonly waits: ProgressWaits
 }
 
 /** The latest measurement of a streaming event processor. */
@@ -33,20 +31,12 @@ export interface ProcessorSample extends ProcessorIdentity {
   readonly takenAtMs: number
 }
 
-/** A consistency rule that does not fit any consumer. */
-interface Mismatch {
-  readonly context: string
-  readonly rule: ConsistencyRule
-  readonly reason: string
-  readonly sinceMs: number
-}
-
 type Gathered = Awaited<ReturnType<EventProcessors['gather']>>
 
-const INTERVAL_MS = 5000
+export const INTERVAL_MS = 5000
 const MEASURE_WAIT_MS = 500
 /** How long a stall or a mismatch must last to be reported. Deployments and rebalancing cause shorter ones. */
-const GRACE_MS = 60_000
+export const GRACE_MS = 60_000
 /** A processor that disappears keeps its sample for this long, because reconnecting does not cure a stall. */
 const SAMPLE_AGE_MS_MAX = 15_000
 /** Beyond this many samples, those of vanished processors are dropped at once, so that clients cannot pile them up by changing names. */
@@ -55,7 +45,6 @@ const SAMPLES_MAX = 10_000
 /** Measures the progress of all event processors in the cluster. Every node does so, so that a failover does not restart the clock of a stall. */
 export class ProgressMonitor {
   readonly #samples = new Map<string, ProcessorSample>()
-  #mismatches = new Map<string, Mismatch>()
   #timer: Timer | undefined
   #latest: Gathered | undefined
   readonly #measureLatest = batched(new Mutex(), () => this.#measureAll(this.#latest!))
@@ -63,11 +52,8 @@ export class ProgressMonitor {
   constructor(private readonly deps: ProgressMonitorDeps) {}
 
   start(): void {
-    const [measuring, checking] = [new SingleFlight<unknown>(), new SingleFlight()]
-    this.#timer = this.deps.clock.every(INTERVAL_MS, () => {
-      void measuring.run(() => this.measure())
-      void checking.run(() => this.#checkRules())
-    })
+    const measuring = new SingleFlight<unknown>()
+    this.#timer = this.deps.clock.every(INTERVAL_MS, () => void measuring.run(() => this.measure()))
   }
 
   stop(): void {
@@ -80,10 +66,6 @@ export class ProgressMonitor {
 
   stalled(): ProcessorSample[] {
     return [...this.#samples.values()].filter(({ progress }) => progress.isStalled)
-  }
-
-  mismatches(): Mismatch[] {
-    return [...this.#mismatches.values()].filter(({ sinceMs }) => this.#hasLasted(sinceMs))
   }
 
   /** Like `EventProcessors.gather`, and also renews the samples. If that takes long, it returns while they are still the previous ones. */
@@ -146,7 +128,7 @@ export class ProgressMonitor {
             nextToken: lag === 0 ? undefined : next.position
           }),
         advancedAtMs: hasMoved ? clock.now() : previous?.progress.advancedAtMs,
-        isStalled: waitingSinceMs !== undefined && this.#hasLasted(waitingSinceMs)
+        isStalled: waitingSinceMs !== undefined && takenAtMs - waitingSinceMs >= GRACE_MS
       }
       this.#samples.set(processorKey(status), {
         context,
@@ -189,26 +171,6 @@ export class ProgressMonitor {
     const current = this.#samples.size > SAMPLES_MAX ? new Set(statuses.map(processorKey)) : undefined
     for (const [key, { takenAtMs }] of this.#samples)
       if (takenAtMs < cutoffMs || current?.has(key) === false) this.#samples.delete(key)
-  }
-
-  async #checkRules(): Promise<void> {
-    const { served, waits, clock } = this.deps
-    const mismatches = new Map<string, Mismatch>()
-    await Promise.allSettled(
-      [...served.peers.keys()].map(async context => {
-        for (const rule of served.rules(context).consistency) {
-          const { mismatch: reason } = await waits.view(context, rule)
-          const key = `${context}/${rule.name}`
-          const sinceMs = this.#mismatches.get(key)?.sinceMs ?? clock.monotonicMs()
-          if (reason !== undefined) mismatches.set(key, { context, rule, reason, sinceMs })
-        }
-      })
-    )
-    this.#mismatches = mismatches
-  }
-
-  #hasLasted(sinceMs: number): boolean {
-    return this.deps.clock.monotonicMs() - sinceMs >= GRACE_MS
   }
 }
 

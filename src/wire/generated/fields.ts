@@ -210,7 +210,7 @@ export const messageFields = {
   'myelin.FindReceiptRequest': '1 key string',
   'myelin.Receipt': '1 first_token varint64, 2 count varint32, 3 is_repeat varint32',
   'myelin.ScheduledEvent': '1 event bytes, 2 tagged_event bytes, 3 token string, 4 due_ms fixed64, 5 is_relative varint32, 6 failure string, 7 cursor string',
-  'myelin.ListSchedulesRequest': '1 after string, 2 all varint32, 3 key_prefix string',
+  'myelin.ListSchedulesRequest': '1 after string, 2 all varint32, 3 token_prefix string',
   'myelin.SchedulerStatusRequest': '',
   'myelin.SchedulerStatus': '1 mode varint32, 2 pending varint64, 3 interceptors myelin.SchedulerStatus.InterceptorsEntry repeated, 4 encrypted_fields string repeated',
   'myelin.SchedulerStatus.InterceptorsEntry': '1 key string, 2 value varint32',

@@ -43,12 +43,12 @@ export interface ScheduledEvent {
 }
 
 export interface ListSchedulesRequest {
-  /** A cursor from a list with the same `all` and `key_prefix`. */
+  /** A cursor from a list with the same `all` and `token_prefix`. */
   after: string;
   /** Also returns the events that have failed, and sorts by token. */
   all: boolean;
-  /** Like `all`, for the events whose key starts with this text. */
-  keyPrefix: string;
+  /** Like `all`, for the events whose token starts with this text. */
+  tokenPrefix: string;
 }
 
 export interface SchedulerStatusRequest {
@@ -193,7 +193,7 @@ export const ScheduledEvent: MessageFns<ScheduledEvent> = {
 };
 
 function createBaseListSchedulesRequest(): ListSchedulesRequest {
-  return { after: "", all: false, keyPrefix: "" };
+  return { after: "", all: false, tokenPrefix: "" };
 }
 
 export const ListSchedulesRequest: MessageFns<ListSchedulesRequest> = {
@@ -204,8 +204,8 @@ export const ListSchedulesRequest: MessageFns<ListSchedulesRequest> = {
     if (message.all !== false) {
       writer.uint32(16).bool(message.all);
     }
-    if (message.keyPrefix !== "") {
-      writer.uint32(26).string(message.keyPrefix);
+    if (message.tokenPrefix !== "") {
+      writer.uint32(26).string(message.tokenPrefix);
     }
     return writer;
   },
@@ -244,7 +244,7 @@ export const ListSchedulesRequest: MessageFns<ListSchedulesRequest> = {
               break;
             }
 
-            message.keyPrefix = reader.string();
+            message.tokenPrefix = reader.string();
             continue;
           }
         }

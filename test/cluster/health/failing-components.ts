@@ -6,7 +6,7 @@ import { retentionHealth } from '../../../plugins/cluster/retention-status.js'
 import { eventStoreHealth } from '../../../plugins/eventstore/health.js'
 import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.js'
 import { processorHealth, routerHealth } from '../../../plugins/messaging/health.js'
-import { idempotencyHealth } from '../../../plugins/messaging/idempotency-health.js'
+import { ruleHealth } from '../../../plugins/messaging/rule-health.js'
 import { peersHealth } from '../../../plugins/peers/health.js'
 import { stateStoreHealth } from '../../../plugins/rocksdb/health.js'
 import { tlsHealth } from '../../../plugins/tls/expiry.js'
@@ -63,10 +63,6 @@ export async function failingComponents(
     ].map(problem => ({ id: 'mail', positions: [0], errors: {}, ...problem }))
   }
   const rules = rulesOf({
-    'consistency.orders.queries': 'FindOrder',
-    'consistency.orders.processor': 'orders',
-    'consistency.mail.queries': 'FindMail',
-    'consistency.mail.stream': 'mail',
     'idempotency.payments.commands': 'Pay'
   })
   const admission = smallAdmission()
@@ -87,13 +83,16 @@ export async function failingComponents(
     tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
     processorHealth({
       progress: {
-        stalled: () => [{ context: 'x', name: 'invoices', progress: { lag: 1, nextToken: 0 } }],
-        mismatches: () => rules.consistency.map(rule => ({ context: 'x', rule, reason: 'it is missing' }))
+        stalled: () => [{ context: 'x', name: 'invoices', progress: { lag: 1, nextToken: 0 } }]
       },
       processors: { failing: () => [{ context: 'x', name: 'orders', clientId: '1@shop' }] }
     } as never),
-    idempotencyHealth(
-      { commands: { allHandlers: () => [handler] }, served: { rules: () => rules } } as never,
+    ruleHealth(
+      {
+        commands: { allHandlers: () => [handler] },
+        served: { rules: () => rules },
+        ruleMonitor: { mismatches: () => [{ context: 'x', rule: 'consistency.r', meaning: 'It is missing' }] }
+      } as never,
       { monitor: { unprotected: () => [{ name: 'Pay', lacks: 'receipt' }] } } as never
     ),
     streamHealth({ stores: () => [{ name: 'x', feature: () => streams }] } as never),

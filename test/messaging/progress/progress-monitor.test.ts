@@ -84,18 +84,6 @@ t.test('no stall is claimed for the only event of a context, or for a reader of 
   t.same(await findingsAfter(cluster), [])
 })
 
-t.test('a rule without its processor, or with the wrong events, is a finding', async t => {
-  const cluster = new ProgressCluster({ events: 'Misspelt' })
-  cluster.isDcb = true
-  t.same(await findingsAfter(cluster, 50), [])
-  t.match(await findingsAfter(cluster, 20), [/consumerMissing.*no application reports/])
-  cluster.processor('one', at(10))
-  cluster.streams = [dcbStream('one', 10)]
-  t.match(await findingsAfter(cluster, 5), [/does not read exactly the events Misspelt/])
-  cluster.setRule('r', { events: 'Wanted' })
-  t.same(await findingsAfter(cluster, 5), [])
-})
-
 t.test("another client's idle stream does not hide a stall", async t => {
   const cluster = new ProgressCluster()
   cluster.isDcb = true

@@ -90,6 +90,8 @@ t.test('one node', async t => {
     )
     await server.clock.advance(0)
     t.match((await list('-c', 'classic', '--all')).events, [{ failure: /sequence/i }])
+    for (const token of [EMAIL, `key:${EMAIL.slice(0, -1)}`])
+      await t.rejects(server.run('schedules', 'cancel', token, '-c', 'classic'), /has no scheduled event/)
     await server.run('schedules', 'cancel', `key:${EMAIL}`, '-c', 'classic')
     t.same((await list('-c', 'classic', '--all')).events, [])
     t.notMatch(JSON.stringify(server.log), EMAIL)

@@ -71,7 +71,7 @@ export const contextCommands: readonly AdminCommand[] = [
     name: 'update-context',
     summary: 'change the properties of a context',
     description:
-      'Properties that you do not specify are left unchanged. Only consistency and idempotency rules, receipts.window, receipts.max, storage.quota, event.retention-time, event.retention-deletes-last-copy, event.deleted-events and replication.failure-tolerance have an effect; see docs/how-to/read-your-writes.md, docs/how-to/make-retries-safe.md, docs/how-to/isolate-tenants.md, docs/concepts/retention.md and docs/concepts/node-roles.md.',
+      'Properties that you do not specify are left unchanged. Only storage.quota, event.retention-time, event.retention-deletes-last-copy, event.deleted-events, replication.failure-tolerance, consistency.*, idempotency.* and receipts.* have an effect; see docs/how-to/isolate-tenants.md, docs/concepts/retention.md, docs/concepts/node-roles.md, docs/how-to/read-your-writes.md and docs/how-to/make-retries-safe.md.',
     options: [
       CONTEXT_OPTION,
       { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }

@@ -1,4 +1,5 @@
 import type { SchedulesJson } from '../../../api/index.js'
+import type { Client } from '../../../client/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import { counted } from '../../progress.js'
@@ -52,16 +53,27 @@ export const schedules: AdminCommand = {
         const { mode, warning } = MODES[action]
         await confirmName(args, context, warning)
         await responsesOf(client.call((await loadRpcs()).Schedules.SetMode, [{ mode }]))
-      } else await client.events.cancelSchedule({ token: tokens[0]! })
+      } else await cancel(client, tokens[0]!, context)
     } finally {
       await client.close()
     }
     const message =
       action === 'cancel'
-        ? `No event with the token ${tokens[0]} is scheduled now.`
+        ? `Cancelled ${tokens[0]}, unless it was just being published.`
         : `The scheduled events of context ${context} are ${action}ed.`
     return `${server.isJson ? JSON.stringify({ success: true, message }) : message}\n`
   }
+}
+
+/** The server ignores an unknown token, but an operator who has mistyped one must be told. */
+async function cancel(client: Client, token: string, context: string): Promise<void> {
+  for await (const first of client.call((await loadRpcs()).Schedules.List, [{ tokenPrefix: token }])) {
+    if (first.token === token) return client.events.cancelSchedule({ token })
+    break
+  }
+  throw new Error(
+    `context ${context} has no scheduled event with the token ${token}; see "myelin schedules -c ${context}"`
+  )
 }
 
 async function list(args: ParsedArguments, server: AdminClient, context: string): Promise<string> {

@@ -89,6 +89,7 @@ export function switchOver(
     canHandOver &&
       !isSwitchOver &&
       'If the applications schedule events, run this command again with --switch-over. Until then, the source publishes them, and the target may refuse new ones.',
+    canHandOver && "Give the target the source's consistency and idempotency rules, if it has any.",
     'Point the applications to the target (axon.axonserver.servers), and start them. Their tracking tokens remain valid.',
     !canHandOver && 'Schedule the cancelled events and deadlines again, in the target.',
     "Back up the target, and keep the source's data."

@@ -13,13 +13,13 @@ const CAUSES = {
   }
 }
 
-/** Creates the `idempotency` component of /actuator/health. It names one command per context that a rule fails to protect. */
-export function idempotencyHealth(
-  { commands, served }: Messaging,
-  { monitor }: IdempotentCommands
+/** Creates the `rules` component of /actuator/health. It names the rules that match nothing, and one unprotected command per context. */
+export function ruleHealth(
+  { commands, served, ruleMonitor }: Messaging,
+  { monitor }: Pick<IdempotentCommands, 'monitor'>
 ): HealthCheck {
   return {
-    name: 'idempotency',
+    name: 'rules',
     check: () => {
       const problems = new Map<string, Problem>()
       for (const handler of commands.allHandlers()) {
@@ -39,7 +39,18 @@ export function idempotencyHealth(
           })
         }
       }
-      return healthOf([...problems.values()], {})
+      const mismatches = ruleMonitor.mismatches().map(
+        ({ context, rule, meaning }): Problem => ({
+          kind: 'ruleUnmatched',
+          severity: 'degraded',
+          context,
+          isClusterWide: true,
+          title: `A rule of ${context} does not match its application: ${rule}`,
+          meaning,
+          remedy: `Start the application, or correct the context properties ${rule}.* with the names that the dashboard shows. Those of Java messages include their package`
+        })
+      )
+      return healthOf([...problems.values(), ...mismatches], {})
     }
   }
 }
