@@ -94,6 +94,8 @@ async function createOrDeleteContext(console: Console, metadata: ClusterMetadata
     )
   ).find(name)
   world.ledger.erasing = undefined
+  if (after !== undefined)
+    world.ledger.purges.set(name, { beforeId: before.contextId, afterId: after.contextId })
   await provokePowerLoss(console)
   if (after !== undefined)
     Object.assign(world.ledger.historyOf(after), { isErasureOrdered: false, retentionMs })

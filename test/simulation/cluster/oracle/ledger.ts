@@ -14,6 +14,8 @@ export class Ledger {
   readonly preserved = new Map<string, History>()
   /** The context that is currently being deleted or purged. The command may be executed more than once. */
   erasing: string | undefined
+  /** The latest purge of each context. If it was repeated, it has also erased the ids in between, which a lagging node may serve later. */
+  readonly purges = new Map<string, { readonly beforeId: number; readonly afterId: number }>()
   /** The cluster that acknowledged the first write, or its successor after quorum-loss recovery. */
   #cluster: string | undefined
 
@@ -23,7 +25,8 @@ export class Ledger {
     let history = this.histories.get(contextId)
     if (history === undefined) {
       history = this.preserved.get(name) ?? new History(name, dcb, this.world.clock)
-      history.isErasureOrdered ||= this.erasing === name
+      const { beforeId = 0, afterId = 0 } = this.purges.get(name) ?? {}
+      history.isErasureOrdered ||= this.erasing === name || (beforeId < contextId && contextId < afterId)
       this.preserved.delete(name)
       this.histories.set(contextId, history)
     }
