@@ -160,7 +160,7 @@ function skip(args: ParsedArguments, wanted: number | undefined): Change {
     const stuck = segments.filter(({ suspect }) => suspect && suspect.token === (wanted ?? suspect.token))
     if (stuck.length === 0)
       throw new Error(
-        `${streamId} is not known to be stuck at ${wanted === undefined ? 'any event' : `event ${wanted}`}; see "myelin streams list ${streamId}"`
+        `${streamId} is not known to be stuck at ${wanted === undefined ? 'any event' : `event ${wanted}`}; see "myelin streams list ${streamId} -c ${args.nonEmpty('context', 'default')}"`
       )
     if (stuck.length > 1 && wanted === undefined)
       throw new Error(
