@@ -198,7 +198,9 @@ export class RemedyFollower {
   #eventsOfSoleMember({ name, metadata, machine }: Server, context: string): ReadonlySet<number> {
     const record = metadata.find(context)
     const members = record && metadata.membersOf(record).filter(({ role }) => role !== 'MESSAGING_ONLY')
-    if (members?.length !== 1 || members[0]!.node !== name) return new Set()
+    // The primaries offload their old events to the secondaries.
+    const secondaries = members?.filter(({ role }) => role === 'SECONDARY')
+    if (![members, secondaries].some(all => all?.length === 1 && all[0]!.node === name)) return new Set()
     return machine.world.durability.readableOn(
       machine.disks.events,
       `${EVENTS_DIRECTORY}/${record!.directory}`
