@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { DelayedTask } from '../../../kernel/index.js'
+import { DelayedTask, Mutex } from '../../../kernel/index.js'
 import { type CommandLookup, type CommandStatus, ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
 import type { ReceiptLimits } from '../../core/event-store-options.js'
@@ -16,7 +16,7 @@ import { encodeSortable } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type Claim, KEY_BYTES } from './claim.js'
 import { issueMark, verifyMark } from './marks.js'
-import { type ClaimedEntry, encodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
+import { encodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
 import { ReceiptKeyKind, ReceiptState, RepeatedAppend, type SavedReceipts } from './receipt-state.js'
 
 export const DEFAULT_RECEIPT_LIMITS: ReceiptLimits = { windowMs: 24 * 3_600_000, countMax: 1_000_000 }
@@ -49,11 +49,8 @@ type Write<Result> = (propose: Propose) => Promise<Result>
 
 /** Makes appends and commands idempotent (ADR 61). */
 export class ReceiptApi {
-  /**
-   * The keys with a running attempt, each with the attempts that wait for it. They would otherwise conflict with it before it has a receipt.
-   * A `Mutex` per key would cost every append several promises.
-   */
-  readonly #running = new Map<string, (() => void)[]>()
+  /** Serializes the attempts of each key, because one would otherwise conflict with another that has no receipt yet. */
+  readonly #running = new Map<string, Mutex>()
 
   constructor(
     private readonly store: ApiServices,
@@ -168,40 +165,43 @@ export class ReceiptApi {
     onApplied?: (result: unknown) => void
   ): Promise<Result> {
     const { countMax } = this.limits
-    const propose: Propose = inner => this.#propose({ claims, countMax, inner }, onApplied)
+    const propose: Propose = async inner => {
+      const { proposed } = this.state.current
+      const body = { claims, countMax, inner }
+      const entry = claims.length === 0 ? inner : encodeClaimedEntry(body)
+      proposed.set(entry, body)
+      try {
+        const result = await this.store.propose(entry)
+        throwIfServerError(result)
+        onApplied?.(result)
+        return result
+      } finally {
+        proposed.delete(entry)
+      }
+    }
     const key = claims.at(-1)?.key
     if (key === undefined) return write(propose)
-    const waiting = this.#running.get(key)
-    if (waiting === undefined) this.#running.set(key, [])
-    else await new Promise<void>(resolve => waiting.push(resolve))
+    const mutex = this.#running.get(key) ?? new Mutex()
+    this.#running.set(key, mutex)
     try {
-      const outcome = this.state.current.checkClaims(claims, this.store.options.clock.now(), countMax)
-      throwIfServerError(outcome instanceof Promise ? await outcome : outcome)
-      return await write(propose)
+      return await mutex.run(() => this.#attempt(claims, () => write(propose)))
+    } finally {
+      if (mutex.pending === 0) this.#running.delete(key)
+    }
+  }
+
+  async #attempt<Result>(claims: readonly Claim[], write: () => Promise<Result>): Promise<Result> {
+    try {
+      throwIfServerError(
+        await this.state.current.checkClaims(claims, this.store.options.clock.now(), this.limits.countMax)
+      )
+      return await write()
     } catch (error) {
       if (error instanceof RepeatedAppend || !isRefusal(error)) throw error
       // The cause may be an earlier attempt which this node, as a new leader, had not applied when it looked for the receipt.
       await this.store.caughtUp()
       const refusal = await this.#refusalOf(claims)
       throw refusal instanceof RepeatedAppend ? refusal : error
-    } finally {
-      const next = this.#running.get(key)!.shift()
-      if (next === undefined) this.#running.delete(key)
-      else next()
-    }
-  }
-
-  async #propose(body: ClaimedEntry, onApplied?: (result: unknown) => void): Promise<unknown> {
-    const { proposed } = this.state.current
-    const entry = body.claims.length === 0 ? body.inner : encodeClaimedEntry(body)
-    proposed.set(entry, body)
-    try {
-      const result = await this.store.propose(entry)
-      throwIfServerError(result)
-      onApplied?.(result)
-      return result
-    } finally {
-      proposed.delete(entry)
     }
   }
 

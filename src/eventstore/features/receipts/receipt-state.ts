@@ -76,8 +76,7 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
     if (outer.kind !== ReceiptEntry.claimed) return undefined
     const body = this.proposed.get(data) ?? decodeClaimedEntry(data)
     // A context that adopts a preserved log writes its id only into the outer header.
-    const inner = decodeEntryHeader(body.inner)
-    const header = inner.contextId === outer.contextId ? inner : { ...inner, contextId: outer.contextId }
+    const header = { ...decodeEntryHeader(body.inner), contextId: outer.contextId }
     const prepareInner = (outcome: ClaimOutcome) => {
       this.#prepared = { body, header, outcome }
       return outcome instanceof Error ? undefined : this.context.prepare(body.inner, header)

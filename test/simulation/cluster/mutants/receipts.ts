@@ -77,13 +77,7 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'attempts-overlap',
     description: 'an attempt conflicts with another that is not committed yet',
-    patches: [
-      {
-        file: `${DIRECTORY}/receipt-feature`,
-        find: 'await new Promise(resolve => waiting',
-        replace: 'new Promise(resolve => waiting'
-      }
-    ],
+    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, mutex)', replace: '' }],
     invariant: 'one transaction per key',
     with: ['receipts', 'slowDisk'],
     isExclusive: true,
