@@ -7,9 +7,9 @@ import { matchesName } from './rules.js'
 /** A rule that names a message or a consumer which no application has. */
 interface Mismatch {
   readonly context: string
-  /** `KIND.RULE`, with which its properties start. */
+  /** The prefix of its properties, such as `consistency.orders`. */
   readonly rule: string
-  /** The consequence and its cause, as a sentence. */
+  /** The finding's explanation of what does not match, and what that puts at risk. */
   readonly meaning: string
   readonly sinceMs: number
 }
@@ -30,7 +30,7 @@ export class RuleMonitor {
     this.#timer?.cancel()
   }
 
-  /** Returns one mismatch for each rule that has had any for a minute. */
+  /** Returns the rules that have not matched for at least a minute, each with its first mismatch. */
   mismatches(): Mismatch[] {
     const cutoffMs = this.deps.clock.monotonicMs() - GRACE_MS
     return [...this.#mismatches.values()].filter(({ sinceMs }) => sinceMs <= cutoffMs)

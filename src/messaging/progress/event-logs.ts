@@ -47,7 +47,7 @@ export interface EventLogs {
    * blacklist also sends that event now, because its processor could not report having passed it otherwise.
    */
   pollStreams(context?: string): OpenStream[]
-  /** Returns a short text that is equal for equal sets of event names. */
+  /** Hashes a set of event names, ignoring order and duplicates. */
   namesDigest(events: readonly string[]): string
   /** Reads this node's replica. */
   read(request: LogRequest): Promise<LogResponse>

@@ -39,7 +39,7 @@ const MEASURE_WAIT_MS = 500
 export const GRACE_MS = 60_000
 /** A processor that disappears keeps its sample for this long, because reconnecting does not cure a stall. */
 const SAMPLE_AGE_MS_MAX = 15_000
-/** Beyond this many samples, those of vanished processors are dropped at once, so that clients cannot pile them up by changing names. */
+/** Above this count, a processor's sample is dropped as soon as it stops reporting. That bounds the memory if clients keep changing names. */
 const SAMPLES_MAX = 10_000
 
 /** Measures the progress of all event processors in the cluster. Every node does so, so that a failover does not restart the clock of a stall. */

@@ -202,7 +202,7 @@ export class DcbReads {
   }
 }
 
-/** Returns a short text that is equal for equal sets of event names. */
+/** Hashes a set of event names, ignoring order and duplicates. */
 export function namesDigest(events: readonly string[]): string {
   return digestOf(events.map(nameTerm))
 }
