@@ -2,7 +2,8 @@
 // Bundles the server's TypeScript sources and libraries into dist/bundle, which `bin/myelin.cjs` runs (ADR 7). Does not type-check, and
 // does nothing if no input has changed.
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
@@ -16,7 +17,13 @@ const target = join(root, 'dist/bundle')
 const fingerprintFile = join(target, 'inputs.sha256')
 
 const INPUT_DIRECTORIES = ['src', 'plugins', 'scripts', 'examples/university']
-const INPUT_FILES = ['tsconfig.json', 'package-lock.json', 'node_modules/.package-lock.json']
+const INPUT_FILES = [
+  'tsconfig.json',
+  'package.json',
+  'packages/client/package.json',
+  'package-lock.json',
+  'node_modules/.package-lock.json'
+]
 
 /** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
 const dropUnusedModules = {
@@ -84,19 +91,20 @@ async function bundle() {
     minifyWhitespace: true,
     // The package's main file is UMD, whose `require` calls esbuild cannot follow.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
+    // The client traces only if the application has installed this.
+    external: ['@opentelemetry/api'],
     banner: {
       js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
     },
     logLevel: 'warning'
   })
-  // `myelin/client` is built separately, so that it shares no chunk with the server. It imports its libraries as ordinary dependencies.
-  // The demo's application imports it by that name, as any application does.
+  cpSync(join(root, 'scripts/packaging/testing.cjs'), join(target, 'src/testing.cjs'))
+  await bundleClient()
   await build({
     absWorkingDir: root,
-    entryPoints: {
-      'src/client': join(root, 'src/client/entry.ts'),
-      'examples/university': join(root, 'examples/university/index.ts')
-    },
+    entryPoints: { 'examples/university': join(root, 'examples/university/index.ts') },
+    // The demo must run where only the server's package is installed.
+    alias: { 'myelin-client': 'myelin/client' },
     outdir: target,
     bundle: true,
     packages: 'external',
@@ -127,4 +135,26 @@ async function bundle() {
     join(target, 'THIRD-PARTY-LICENSES.txt'),
     licenseTexts([...libraries, ...pageLibraries, copySwaggerUi(target)])
   )
+}
+
+/**
+ * Builds `myelin/client` and `myelin-client`, which share no chunk with the server, and load their libraries as ordinary dependencies. The
+ * ES module re-exports the CommonJS one, so that a process that uses both has one copy of the client's state.
+ */
+async function bundleClient() {
+  const outfile = join(target, 'src/client.cjs')
+  await build({
+    absWorkingDir: root,
+    entryPoints: ['src/client/entry.ts'],
+    outfile,
+    bundle: true,
+    packages: 'external',
+    format: 'cjs',
+    platform: 'node',
+    target: 'node20',
+    logLevel: 'warning',
+    logOverride: { 'empty-import-meta': 'error' }
+  })
+  const names = Object.keys(createRequire(import.meta.url)(outfile))
+  writeFileSync(join(target, 'src/client.js'), `export {\n  ${names.join(',\n  ')}\n} from './client.cjs'\n`)
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Builds the server and its type declarations before `npm pack` and `npm publish`. In a fresh clone, installs the build tools first.
+// Builds both packages and their type declarations before `npm pack` and `npm publish`. In a fresh clone, installs the build tools first.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,6 +12,7 @@ if (!existsSync(join(root, 'node_modules/typescript'))) run('npm ci --include=de
 run('tsc -b --noCheck')
 run('node scripts/remove-stale.mjs')
 run('node scripts/bundle.mjs')
+run('node scripts/assemble-packages.mjs')
 
 /** Runs a command with its output on standard error, because scripts read the package's file name from standard output. */
 function run(command) {

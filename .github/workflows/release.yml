@@ -36,8 +36,10 @@ jobs:
           fi
           echo "VERSION=$version" >> "$GITHUB_ENV"
 
-      - name: Build the package
-        run: npm pack --pack-destination deploy/docker
+      - name: Build the packages
+        run: |
+          npm pack --pack-destination deploy/docker
+          npm pack ./packages/client
 
       - name: Build the image
         run: docker build --tag "myelin:$VERSION" deploy/docker
@@ -56,7 +58,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           mkdir artifacts
-          mv "deploy/docker/myelin-$VERSION.tgz" artifacts
+          mv "deploy/docker/myelin-$VERSION.tgz" "myelin-client-$VERSION.tgz" artifacts
           docker save --output "artifacts/myelin-$VERSION-image.tar" "myelin:$VERSION"
           gzip "artifacts/myelin-$VERSION-image.tar"
           (cd artifacts && sha256sum myelin-* > SHA256SUMS)

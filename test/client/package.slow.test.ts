@@ -1,20 +1,8 @@
-import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync
-} from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import * as sources from '../../src/client/index.js'
@@ -23,43 +11,23 @@ import { ClientProgram } from '../support/client-program.js'
 import { allSettled } from '../support/cluster-processes.js'
 import { DemoProcess } from '../support/demo-process.js'
 import { freePorts } from '../support/free-ports.js'
+import { createPackedProject } from '../support/packed-project.js'
 import { repository } from '../support/repository.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { Walkthrough } from '../support/walkthrough.js'
 import { addDcbContext } from './support/servers.js'
 
-/** Installs the packed package in a project outside the repository. Its libraries are linked, so that the test needs no registry. */
-function install(directory: string): void {
-  const modules = join(directory, 'node_modules')
-  const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', directory]
-  const tarball = execFileSync('npm', pack, { cwd: repository, encoding: 'utf8' }).trim()
-  mkdirSync(join(modules, '.bin'), { recursive: true })
-  execFileSync('tar', ['-xzf', tarball], { cwd: directory })
-  renameSync(join(directory, 'package'), join(modules, 'myelin'))
-  const manifest = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'))
-  for (const name of [
-    ...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }),
-    '@types/node'
-  ]) {
-    mkdirSync(dirname(join(modules, name)), { recursive: true })
-    symlinkSync(join(repository, 'node_modules', name), join(modules, name))
-  }
-  symlinkSync(join(repository, 'node_modules/typescript/bin/tsc'), join(modules, '.bin/tsc'))
-  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }')
-}
-
 t.test('the packed package', { timeout: 300_000 }, async t => {
   const [port] = await freePorts(1)
   const properties = { 'axoniq.axonserver.port': `${port}` }
   let server = await ServerProcess.start({ properties })
-  const directory = mkdtempSync(join(tmpdir(), 'myelin-application-'))
+  const directory = await createPackedProject()
   t.teardown(async () => {
     await server.remove()
     rmSync(directory, { recursive: true })
   })
-  install(directory)
-  const bundle = join(directory, 'node_modules/myelin/dist/bundle/src/client.js')
+  const bundle = join(directory, 'node_modules/myelin-client/dist/client.cjs')
   const env = { PATH: `${join(directory, 'node_modules/.bin')}:${process.env.PATH}`, SERVER: server.address }
   const shell = (command: string) =>
     run(['bash', '-c', command], { cwd: directory, env, deadlineMs: 120_000 })
