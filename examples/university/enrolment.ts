@@ -1,4 +1,4 @@
-import { type Client, HandlerError } from 'myelin/client'
+import { type Client, HandlerError, type StoredEvent } from 'myelin/client'
 import type { Courses } from './messages.js'
 
 /** Handles the commands. Several instances may run at once: an append fails if another one has changed what its decision was based on. */
@@ -12,24 +12,29 @@ export async function startEnrolment({ commands, events }: Client<Courses>): Pro
   })
 
   await commands.handle('Enrol', async ({ data: { course, student, email } }) => {
-    await events.decide({
-      criteria: [{ tags: { course } }],
-      initial: { freeSeats: 0, feeCents: 0, isEnrolled: false },
-      evolve(state, { type, data }) {
-        if (type === 'CourseOpened') return { ...state, freeSeats: data.seats, feeCents: data.feeCents }
-        return {
-          ...state,
-          freeSeats: state.freeSeats - 1,
-          isEnrolled: state.isEnrolled || data.student === student
+    await events.decide(
+      {
+        state: {
+          criteria: [{ tags: { course } }],
+          initial: { freeSeats: 0, feeCents: 0, isEnrolled: false },
+          evolve(state, event) {
+            const { type, data } = event as StoredEvent<Courses>
+            if (type === 'CourseOpened') return { ...state, freeSeats: data.seats, feeCents: data.feeCents }
+            return {
+              ...state,
+              freeSeats: state.freeSeats - 1,
+              isEnrolled: state.isEnrolled || data.student === student
+            }
+          }
         }
       },
-      decide({ freeSeats, feeCents, isEnrolled }) {
+      ({ state: { freeSeats, feeCents, isEnrolled } }) => {
         if (isEnrolled) return []
         if (freeSeats === 0) throw new HandlerError(`${course} has no free seat`)
         return [
           { type: 'StudentEnrolled', tags: { course, student }, data: { course, student, email, feeCents } }
         ]
       }
-    })
+    )
   })
 }

@@ -1,13 +1,17 @@
 import type { Rpc } from '../wire/generated/rpcs.js'
+import type { DefinedEvent } from './model/event.js'
+import type { States } from './model/state.js'
 import type {
   Abortable,
   AggregateEvent,
   AggregatePosition,
+  Awaitable,
   CommandTypes,
   Condition,
   Criteria,
   DataOf,
   Duration,
+  EventType,
   Message,
   NewEvent,
   QueryTypes,
@@ -17,6 +21,7 @@ import type {
   Schema,
   Snapshot,
   StoredEvent,
+  TypedCriterion,
   TypeIn,
   Update
 } from './types.js'
@@ -42,23 +47,42 @@ export interface Client<S = Schema> {
 }
 
 export type Requests<Request> = readonly Request[] | AsyncIterable<Request>
-type Awaitable<T> = T | PromiseLike<T>
 /** Like a function that returns `void`, the handler of a command without a result may return anything. */
 type AnyIfVoid<Result> = [Result] extends [Awaited<ReturnType<() => void>>] ? unknown : Result
 
-export interface Events<S = Schema> {
+/** An event that a definition has created, or a plain one. */
+type Appendable<S> = DefinedEvent | NewEvent<S>
+
+/** What the rules of an application need from `Events`. In a test, `given` provides it without a server. */
+export interface Decider<S = Schema> {
+  /**
+   * Reads the states, and appends the events that `decide` returns, unless an event that any of the states selects was stored meanwhile.
+   * Then it starts over, so `decide` should have no side effects. It may return no events, or throw, usually a `Rejection`.
+   */
+  decide<Values>(
+    states: States<Values>,
+    decide: (values: Values) => Awaitable<readonly Appendable<S>[]>,
+    options?: DecideOptions
+  ): Promise<Appended & { readonly marker: number }>
+  /** Returns the values of the states at one position, which includes all events that were acknowledged before the call. */
+  load<Values>(states: States<Values>, options?: Abortable): Promise<Values>
+}
+
+export interface Events<S = Schema> extends Decider<S> {
   /**
    * Appends events atomically. Throws `ConflictError` if the condition or a sequence number fails. If the response is lost, the append is
    * settled without being stored twice. It throws `OutcomeUnknownError` if that is not possible within the retry timeout.
    */
   append(
-    events: readonly NewEvent<S>[],
+    events: readonly Appendable<S>[],
     options: AppendOptions<S> & { readonly condition: Condition<S> }
   ): Promise<Appended & { readonly marker: number }>
-  append(events: readonly NewEvent<S>[], options?: AppendOptions<S>): Promise<Appended>
-  /** Reads the matching events, decides on new ones, and appends them if no other matching event was stored meanwhile. Otherwise repeats. */
-  decide<State>(decision: Decision<State, S>): Promise<Appended & { readonly marker: number }>
+  append(events: readonly Appendable<S>[], options?: AppendOptions<S>): Promise<Appended>
   /** Yields the matching events of a DCB context, including all that were acknowledged before the read started. */
+  source<Type extends EventType<S>>(
+    criteria: readonly TypedCriterion<S, Type>[],
+    options?: ReadOptions
+  ): Sourced<S, Type>
   source(criteria: Criteria<S>, options?: ReadOptions): Sourced<S>
   /** Yields an aggregate's events in order. `from` is a sequence number. */
   aggregate(
@@ -79,7 +103,7 @@ export interface Events<S = Schema> {
    * Has the server append an event later, and returns its schedule token. A pending event with the same key is replaced atomically. If the
    * response is lost, an event that has a key and is not due within a minute is sent again. Any other throws `OutcomeUnknownError`.
    */
-  schedule(event: NewEvent<S>, options: ScheduleOptions): Promise<{ readonly token: string }>
+  schedule(event: Appendable<S>, options: ScheduleOptions): Promise<{ readonly token: string }>
   /** Cancels a scheduled event. Does nothing if it has been published, or does not exist. */
   cancelSchedule(
     which: { readonly key: string } | { readonly token: string },
@@ -88,6 +112,9 @@ export interface Events<S = Schema> {
   /** Returns the position that the next event will have. */
   head(options?: Abortable): Promise<number>
   /** Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates. */
+  stream<Type extends EventType<S>>(
+    options: Omit<StreamOptions<S>, 'criteria'> & { readonly criteria: readonly TypedCriterion<S, Type>[] }
+  ): AsyncIterable<StoredEvent<S, Type>>
   stream(options?: StreamOptions<S>): AsyncIterable<StoredEvent<S>>
   /**
    * Handles the events of a persistent stream, at least once each, and creates the stream if it does not exist. A batch is acknowledged
@@ -117,13 +144,7 @@ export interface Appended {
   readonly isRepeat?: true
 }
 
-export interface Decision<State, S = Schema> extends Abortable {
-  readonly criteria: Criteria<S>
-  /** The state before the first event. Each attempt gets a `structuredClone` of it, or calls it if it is a function. */
-  readonly initial: State | (() => State)
-  readonly evolve: (state: State, event: StoredEvent<S>) => State
-  /** Returns the events to append, which may be none, or throws. It runs once per attempt, so it should have no side effects. */
-  readonly decide: (state: State) => Awaitable<readonly NewEvent<S>[]>
+export interface DecideOptions extends Abortable {
   /** The number of conflicts after which `ConflictError` is thrown. Defaults to 10. */
   readonly attempts?: number | undefined
   /** Identifies the request. Once it has stored events, a repeat gets the first result instead of deciding again. */
@@ -135,14 +156,15 @@ export interface ReadOptions extends Abortable {
   readonly from?: number | undefined
 }
 
-export interface Sourced<S = Schema> extends AsyncIterable<StoredEvent<S>> {
+export interface Sourced<S = Schema, Type extends EventType<S> = EventType<S>>
+  extends AsyncIterable<StoredEvent<S, Type>> {
   /** The marker for an append condition. Throws until all events have been read. */
   readonly marker: number
 }
 
 export interface StreamOptions<S = Schema> extends ReadOptions {
   /** Selects events. Needs a DCB context. */
-  readonly criteria?: Criteria<S> | undefined
+  readonly criteria?: Criteria<S>
 }
 
 /**

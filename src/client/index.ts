@@ -12,4 +12,19 @@ export {
   MyelinError,
   OutcomeUnknownError
 } from './errors.js'
+export {
+  type DefinedEvent,
+  defineEvent,
+  type EventDefinition,
+  type EventOptions,
+  type EventReader
+} from './model/event.js'
+export type { StandardSchema } from './model/schema.js'
+export {
+  defineState,
+  type State,
+  type StateDefinition,
+  type StateOptions,
+  type States
+} from './model/state.js'
 export type * from './types.js'

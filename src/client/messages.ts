@@ -5,7 +5,7 @@ import { asBuffer } from './calls/call.js'
 import type { Session } from './calls/session.js'
 import type { HeldMemory } from './channel.js'
 import { checkInteger, checkName, checkObject, checkString, invalid } from './check.js'
-import { reasonOf } from './errors.js'
+import { checkJson, stringify } from './json.js'
 import type { Message, Metadata, ReceivedMessage, Reply } from './types.js'
 
 export const MESSAGE_MEMBERS = ['type', 'version', 'data', 'metadata', 'id', 'timestamp']
@@ -63,16 +63,8 @@ export function toEnvelope(
 export function encodeData(name: string, data: unknown): Buffer {
   if (data === undefined) return EMPTY
   if (data instanceof Uint8Array) return asBuffer(data)
-  let json: string | undefined
-  try {
-    json = JSON.stringify(data)
-  } catch (cause) {
-    throw new TypeError(`${name} cannot be converted to JSON: ${reasonOf(cause)}`, { cause })
-  }
-  // JSON.stringify silently turns these into an empty object.
-  const isOpaque =
-    data instanceof Map || data instanceof Set || data instanceof Promise || data instanceof ArrayBuffer
-  if (json === undefined || isOpaque) throw invalid(name, 'a JSON value or a Uint8Array', data)
+  const json = stringify(name, data)
+  checkJson(name, data)
   return Buffer.from(json)
 }
 
@@ -157,7 +149,7 @@ export function toReceived(
 }
 
 export function toValue(name: string, value: unknown): MetaDataValue {
-  if (typeof value === 'string') return { data: { $case: 'textValue', value } }
+  if (typeof value === 'string') return { data: { $case: 'textValue', value: checkString(name, value) } }
   if (typeof value === 'boolean') return { data: { $case: 'booleanValue', value } }
   if (typeof value === 'number')
     return { data: { $case: Number.isSafeInteger(value) ? 'numberValue' : 'doubleValue', value } }

@@ -4,6 +4,7 @@
  * ```ts
  * interface Courses {
  *   events: { Enrolled: { student: string } }
+ *   tags: 'course' | 'student'
  *   commands: { Enrol(data: { student: string }): void }
  *   queries: { CountStudents(data: { course: string }): number }
  * }
@@ -12,28 +13,62 @@
 export interface Schema {
   /** The data of each event type. */
   readonly events?: object
+  /** The union of the tag keys. */
+  readonly tags?: string
   /** The data and the result of each command type, as a function signature. */
   readonly commands?: object
   /** The data and the result of each query type, as a function signature. Updates have the type of the result. */
   readonly queries?: object
 }
 
+export type Awaitable<T> = T | PromiseLike<T>
+
+type JsonValue =
+  | string
+  | number
+  | boolean
+  | null
+  | undefined
+  | readonly JsonValue[]
+  | { readonly [key: string]: JsonValue }
+type LostInJson =
+  | ReadonlyMap<unknown, unknown>
+  | ReadonlySet<unknown>
+  | PromiseLike<unknown>
+  | bigint
+  | symbol
+  | ((...args: never) => unknown)
+/** What JSON makes of a type: a `Date` is a string, and a `Map` is impossible. */
+type Json<T> = T extends JsonValue
+  ? T
+  : T extends { toJSON(): infer Converted }
+    ? Converted
+    : T extends LostInJson
+      ? never
+      : T extends object
+        ? { [Key in keyof T]: Json<T[Key]> }
+        : T
+type Payload<T> = T extends Uint8Array ? T : Json<T>
+
 type Section<S, Name extends string, Untyped> = S extends Record<Name, infer T> ? T : Record<string, Untyped>
 export type EventTypes<S> = Section<S, 'events', unknown>
 export type CommandTypes<S> = Section<S, 'commands', (data: unknown) => unknown>
 export type QueryTypes<S> = Section<S, 'queries', (data: unknown) => unknown>
+export type EventType<S> = TypeIn<EventTypes<S>>
 export type TypeIn<T> = keyof T & string
 export type DataOf<F> = F extends (...data: infer Data) => unknown
   ? Data extends []
     ? undefined
-    : Data[0]
+    : Payload<Data[0]>
   : never
-export type ResultOf<F> = F extends (...data: never) => infer Result ? Result : never
+export type ResultOf<F> = F extends (...data: never) => infer Result ? Payload<Awaited<Result>> : never
 
 /** Metadata of a message. An append with tags or a condition accepts only strings. */
 export type Metadata = Readonly<Record<string, string | number | boolean | Uint8Array>>
 /** Tags, such as `{ course: 'logic' }`. An array gives a key several values. */
-export type Tags = Readonly<Record<string, string | readonly string[]>>
+export type Tags<S = Schema> = S extends { readonly tags: infer Key extends string }
+  ? { readonly [Each in Key]?: string | readonly string[] }
+  : Readonly<Record<string, string | readonly string[]>>
 
 /** An event, a snapshot, a command or a query to send. `data` is sent unchanged if it is a `Uint8Array`, and otherwise as JSON. */
 export type Message<Type extends string = string, Data = unknown> = {
@@ -78,17 +113,22 @@ export interface AggregatePosition {
   readonly sequence: number
 }
 
-type Sent<T> = { [Type in TypeIn<T>]: Message<Type, T[Type]> }[TypeIn<T>]
-type Received<T> = { [Type in TypeIn<T>]: ReceivedMessage<Type, T[Type]> }[TypeIn<T>]
+type Sent<T> = { [Type in TypeIn<T>]: Message<Type, Payload<T[Type]>> }[TypeIn<T>]
+type Received<T, Types extends TypeIn<T> = TypeIn<T>> = {
+  [Type in Types]: ReceivedMessage<Type, Payload<T[Type]>>
+}[Types]
 
 /** An event to append. It may have tags, which need a DCB context, or belong to an aggregate, but not both. */
 export type NewEvent<S = Schema> = Sent<EventTypes<S>> & {
-  readonly tags?: Tags | undefined
+  readonly tags?: Tags<S> | undefined
   readonly aggregate?: AggregatePosition | undefined
 }
 
 /** An event that was read by position. The protocol returns no tags, and no aggregate if the read has criteria. */
-export type StoredEvent<S = Schema> = Received<EventTypes<S>> & {
+export type StoredEvent<S = Schema, Type extends EventType<S> = EventType<S>> = Received<
+  EventTypes<S>,
+  Type
+> & {
   readonly position: number
   readonly aggregate?: AggregatePosition
 }
@@ -105,14 +145,16 @@ export interface Snapshot extends ReceivedMessage {
   readonly isSnapshot: true
 }
 
-/** Matches the events that have all of the tags and any of the types. */
-export interface Criterion<S = Schema> {
-  readonly types?: readonly TypeIn<EventTypes<S>>[] | undefined
-  readonly tags?: Tags | undefined
+/** Matches the events that have all of the tags and any of the types. Either may be omitted, but neither may be empty or undefined. */
+export type Criterion<S = Schema> = TypedCriterion<S> | { readonly types?: never; readonly tags: Tags<S> }
+
+export interface TypedCriterion<S = Schema, Type = EventType<S>> {
+  readonly types: readonly Type[]
+  readonly tags?: Tags<S>
 }
 
-/** Matches the events that match any criterion. An empty list matches every event. */
-export type Criteria<S = Schema> = readonly Criterion<S>[]
+/** Matches the events that match any criterion. The list must not be empty: only `'all'` matches every event. */
+export type Criteria<S = Schema> = readonly Criterion<S>[] | 'all'
 
 /** Lets an append succeed only if no event at or after the position `marker` matches the criteria. */
 export interface Condition<S = Schema> {

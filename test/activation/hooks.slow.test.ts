@@ -94,7 +94,9 @@ t.test('a failure after the commit is reported, and the events are stored exactl
   hooks = { afterCommit: () => Promise.reject(new Error('too late')) }
   const criteria = [{ tags: { type: 'Late' } }]
   const decide = () => [{ type: 'Late', tags: { type: 'Late' }, data: 'plain' }]
-  await t.rejects(events.decide({ criteria, initial: 0, evolve: () => 0, decide }), { code: 'AXONIQ-6101' })
+  await t.rejects(events.decide({ late: { criteria, initial: 0, evolve: () => 0 } }, decide), {
+    code: 'AXONIQ-6101'
+  })
   t.same(await stored('Late'), ['plain'])
 })
 

@@ -10,7 +10,7 @@ import {
 } from '../../src/client/index.js'
 import { ManualClock } from '../../src/kernel/manual-clock.js'
 import { until } from '../support/cluster-processes.js'
-import { collect, failure, range } from './support/helpers.js'
+import { collect, countOf, failure, range } from './support/helpers.js'
 import { ScriptedChannel } from './support/scripted-channel.js'
 
 const { Append, Source } = rpcs.DcbEventStore
@@ -82,15 +82,18 @@ t.test('bad input is a TypeError that names the argument, and nothing is sent', 
       /^events\[1\].aggregate.sequence must be 1/
     ],
     [() => events.append(range(2).map(() => ({ type: 'E', id: 'same' }))), /its own id/],
-    [append({}, { criteria: [], marker: 0 }), /^options has the unknown member "criteria"/],
-    [append({}, { condition: { criteria: [] } }), /^condition.marker must be an integer/],
+    [append({}, { criteria: 'all', marker: 0 }), /^options has the unknown member "criteria"/],
+    [append({}, { condition: { criteria: 'all' } }), /^condition.marker must be an integer/],
     [append({}, new AbortController().signal), /^options must be an object such as \{ signal \}/],
     [() => events.source(bad([{ type: 'E' }])), /^criteria\[0\] has the unknown member "type"/],
     [() => events.source([{ types: [] }]), /^criteria\[0\].types must be omitted or not empty/],
     [() => events.stream({ from: 1.5 }), /^from must be an integer/],
     [() => events.aggregate(''), /^id must be/],
     [() => events.saveSnapshot(bad({ type: 'S' })), /^snapshot.aggregate must be an object/],
-    [() => events.decide(bad({ criteria: [], initial: 0 })), /^evolve must be a function/],
+    [
+      () => events.decide(bad({ criteria: 'all', initial: 0 }), () => []),
+      /^states must be an object of named states/
+    ],
     [() => events.subscribe('s', () => {}, { batchSize: 0 }), /^batchSize must be an integer from 1/],
     [() => commands.dispatch(bad('Pay')), /^command must be an object/],
     [() => commands.handle('Pay', bad(undefined)), /^handler must be a function/],
@@ -168,7 +171,7 @@ t.test('a replica that does not show the events yet does not make them a conflic
   for (const _ of range(3)) channel.respond(Source, marker(5)).fail(Append, 'AXONIQ-0001', CONDITION_NOT_MET)
   channel.respond(Source, sourced(7, 'mine'), sourced(8, 'other'), marker(9))
   const appended = client.events.append([{ type: 'E', id: 'mine' }], {
-    condition: { criteria: [], marker: 5 }
+    condition: { criteria: 'all', marker: 5 }
   })
   t.strictSame(await appended, { ids: ['mine'], marker: 8 })
   t.equal(
@@ -191,9 +194,11 @@ t.test('a conflict with an attempt that is never committed leaves the outcome un
 t.test('a refusal while an append is being settled does not hide the first attempt', async t => {
   const { client, channel } = setUp()
   channel.fail(Append, 'AXONIQ-3001').respond(Source, marker(0)).fail(Append, 'AXONIQ-1900')
-  const decision = { criteria: [], initial: 0, evolve: () => 0, decide: () => [{ type: 'E' }] }
   channel.script.unshift(channel.script[1]!)
-  t.has(await failure(client.events.decide(decision)), { name: 'OutcomeUnknownError', code: 'AXONIQ-1900' })
+  t.has(await failure(client.events.decide({ count: countOf('all') }, () => [{ type: 'E' }])), {
+    name: 'OutcomeUnknownError',
+    code: 'AXONIQ-1900'
+  })
 })
 
 t.test('a call is paused while its reader is behind', async t => {

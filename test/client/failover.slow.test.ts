@@ -115,7 +115,7 @@ t.test('enrolments, subscriptions, streams and handlers survive the loss of each
       code === 0 ? 'a program settled every enrolment, and exited by itself' : output.slice(-3000)
     )
   }
-  const stored = (await collect(observer.events.source([]))).map(({ data }) => data)
+  const stored = (await collect(observer.events.source('all'))).map(({ data }) => data)
   const students = stored.map(({ student }) => student)
   t.strictSame(students.toSorted(), enrollers.flatMap(enrolledBy).sort(), 'no enrolment is lost or doubled')
   const taken = new Map<string, number>()

@@ -7,7 +7,7 @@ import {
   OutcomeUnknownError
 } from '../../src/client/entry.js'
 import { FaultyProxy } from './support/faulty-proxy.js'
-import { collect, failure, unique } from './support/helpers.js'
+import { collect, countOf, failure, unique } from './support/helpers.js'
 import { addDcbContext, CONTEXTS, startServer } from './support/servers.js'
 
 t.test('after a lost call', async t => {
@@ -212,12 +212,9 @@ t.test('after a lost call', async t => {
     const { proxy, client, storedIds } = await setUp(t, CONTEXTS.dcb)
     const tags = { account: unique('account') }
     let decisions = 0
-    const decided = client.events.decide({
-      criteria: [{ tags }],
-      initial: 0,
-      evolve: count => count + 1,
-      decide: () => [{ type: 'Withdrawn', tags, data: `decision ${++decisions}` }]
-    })
+    const decided = client.events.decide({ count: countOf([{ tags }]) }, () => [
+      { type: 'Withdrawn', tags, data: `decision ${++decisions}` }
+    ])
     const first = await proxy.capture('decision 1')
     first.cut()
     const second = await proxy.capture('decision 1')

@@ -61,16 +61,14 @@ t.test('a key is refused for other tags', async t => {
 t.test('a repeated decision is not rejected because of its own events', async t => {
   const tags = { seat: '1' }
   const sell = (idempotencyKey: string) =>
-    events.decide({
-      criteria: [{ tags }],
-      initial: false,
-      evolve: () => true,
-      idempotencyKey,
-      decide(isSold) {
+    events.decide(
+      { isSold: { criteria: [{ tags }], initial: false, evolve: () => true } },
+      ({ isSold }) => {
         if (isSold) throw new Error('sold out')
         return [{ type: 'Sold', tags, data: unique('ticket') }]
-      }
-    })
+      },
+      { idempotencyKey }
+    )
   const [one, two] = await Promise.all([sell('sale'), sell('sale')])
   t.strictSame(one.ids, two.ids)
   t.strictSame(await sell('sale'), { ...one, isRepeat: true })

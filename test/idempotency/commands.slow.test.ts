@@ -105,12 +105,10 @@ t.test('an attempt that a retry has overtaken stores nothing, and succeeds too',
       started.open()
       await overtaken.opened
     }
-    await near.events.decide({
-      criteria: [{ types: [type] }],
-      initial: 0,
-      evolve: () => 0,
-      decide: () => [{ type }]
-    })
+    await near.events.decide(
+      { earlier: { criteria: [{ types: [type] }], initial: 0, evolve: () => 0 } },
+      () => [{ type }]
+    )
   })
   const slow = near.commands.dispatch({ type, id: 'one' })
   await started.opened

@@ -3,7 +3,7 @@ import type {
   Appended,
   AppendOptions,
   BatchHandler,
-  Decision,
+  DecideOptions,
   ReadOptions,
   ScheduleOptions,
   Sourced,
@@ -24,14 +24,29 @@ import {
 } from '../check.js'
 import { ConflictError, OutcomeUnknownError } from '../errors.js'
 import { MESSAGE_MEMBERS } from '../messages.js'
-import type { Abortable, AggregateEvent, Criteria, NewEvent, Snapshot, StoredEvent } from '../types.js'
+import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
+import { listStates, type State } from '../model/state.js'
+import type {
+  Abortable,
+  AggregateEvent,
+  Awaitable,
+  Criteria,
+  NewEvent,
+  Snapshot,
+  StoredEvent
+} from '../types.js'
 import { Append } from './append.js'
-import { encodeCriteria } from './criteria.js'
+import { encodeCriteria, unionOf } from './criteria.js'
+import { loadStates } from './load.js'
 import { Reader } from './reader.js'
 import { type Key, Receipts } from './receipts.js'
 import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
 import { toClassicEvent, toTransaction } from './transaction.js'
+
+type Appendable = NewEvent | DefinedEvent
+type NamedStates = Readonly<Record<string, State>>
+type Decide = (values: unknown) => Awaitable<readonly Appendable[]>
 
 /** Implements `Events`, which documents the methods. It checks the arguments, and leaves the calls to the other files here. */
 export class EventsClient {
@@ -43,9 +58,19 @@ export class EventsClient {
     this.#receipts = new Receipts(session, this.#reader)
   }
 
-  async append(events: readonly NewEvent[], options: AppendOptions = {}): Promise<Appended> {
+  async append(events: readonly Appendable[], options: AppendOptions = {}): Promise<Appended> {
     const { idempotencyKey } = checkOptions(options, 'condition', 'idempotencyKey')
-    return this.#append(events, options, explicitKey(idempotencyKey, false))
+    const key = explicitKey(idempotencyKey, false)
+    return this.#resolving(events, resolved => this.#append(resolved, options, key))
+  }
+
+  /** Resolves the events that definitions have created. Plain events are passed on at once, before the caller can change them. */
+  #resolving<T>(
+    events: readonly Appendable[],
+    send: (events: readonly NewEvent[]) => Promise<T>
+  ): Promise<T> {
+    if (!checkArray('events', events).some(isDefined)) return send(events as readonly NewEvent[])
+    return this.session.track(Promise.all(events.map(resolveEvent)).then(send))
   }
 
   #append(
@@ -57,35 +82,42 @@ export class EventsClient {
     return this.session.track(new Append(this.session, this.#receipts, transaction, { key, signal }).run())
   }
 
-  async decide<State>(decision: Decision<State>): Promise<Appended> {
-    checkOptions(decision, 'criteria', 'initial', 'evolve', 'decide', 'attempts', 'idempotencyKey')
-    checkFunction('evolve', decision.evolve)
-    checkFunction('decide', decision.decide)
-    return this.session.track(this.#decide(decision, checkInteger('attempts', decision.attempts ?? 10, 1)))
+  async decide(states: NamedStates, decide: Decide, options: DecideOptions = {}): Promise<Appended> {
+    return this.session.track(
+      this.#decide(states, decide, checkOptions(options, 'attempts', 'idempotencyKey'))
+    )
   }
 
-  async #decide<State>(decision: Decision<State>, attempts: number): Promise<Appended> {
-    const { criteria, initial, evolve, decide, signal } = decision
-    const key = explicitKey(decision.idempotencyKey, true)
+  async #decide(states: NamedStates, decide: Decide, options: DecideOptions): Promise<Appended> {
+    const { list, byName } = listStates(states)
+    checkFunction('decide', decide)
+    const { signal } = options
+    const attempts = checkInteger('attempts', options.attempts ?? 10, 1)
+    const key = explicitKey(options.idempotencyKey, true)
+    const criteria = unionOf(list.map(state => state.criteria))
     const backoff = new Backoff(this.session, signal)
     for (let attempt = 1; ; attempt++) {
-      let state = typeof initial === 'function' ? (initial as () => State)() : structuredClone(initial)
-      const history = this.source(criteria, { signal })
-      for await (const event of history) state = evolve(state, event)
-      const { marker } = history
+      const { values, marker } = await loadStates(this.session, this.#reader, list, signal)
       // Looked up after the read, so that `decide` never sees the events of its own request.
       const earlier = key && (await this.#receipts.find(key.key, signal))
       if (earlier !== undefined) return earlier
-      const events = checkArray('The result of decide', await decide(state))
+      const events = checkArray('The result of decide', await decide(byName(values)))
       if (events.length === 0) return { ids: [], marker }
       try {
-        return await this.#append(events, { condition: { criteria, marker }, signal }, key)
+        return await this.#resolving(events, resolved =>
+          this.#append(resolved, { condition: { criteria, marker }, signal }, key)
+        )
       } catch (error) {
         // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
         if (!(error instanceof ConflictError) || attempt === attempts) throw error
       }
       await backoff.wait()
     }
+  }
+
+  async load(states: NamedStates, options: Abortable = {}): Promise<unknown> {
+    const { list, byName } = listStates(states)
+    return byName((await loadStates(this.session, this.#reader, list, checkOptions(options).signal)).values)
   }
 
   source(criteria: Criteria, options: ReadOptions = {}): Sourced {
@@ -120,8 +152,10 @@ export class EventsClient {
     )
   }
 
-  schedule(event: NewEvent, options: ScheduleOptions): Promise<{ token: string }> {
-    return this.session.track(schedule(this.session, event, options))
+  schedule(event: Appendable, options: ScheduleOptions): Promise<{ token: string }> {
+    return this.#resolving([event], ([resolved]) =>
+      this.session.track(schedule(this.session, resolved!, options))
+    )
   }
 
   cancelSchedule(which: { key?: string; token?: string }, options: Abortable = {}): Promise<void> {
@@ -134,7 +168,7 @@ export class EventsClient {
 
   stream(options: StreamOptions = {}): AsyncIterable<StoredEvent> {
     const { from = 0, criteria, signal } = checkOptions(options, 'from', 'criteria')
-    const encoded = criteria === undefined ? undefined : encodeCriteria(criteria)
+    const encoded = 'criteria' in options ? encodeCriteria(criteria!) : undefined
     checkInteger('from', from)
     return {
       [Symbol.asyncIterator]: () =>

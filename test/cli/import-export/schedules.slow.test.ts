@@ -33,7 +33,7 @@ await t.test('each event is published once if they keep falling due during the s
   const head = await original.head()
   for (const server of [source, target]) await server.clock.advance('1h')
   t.equal(await original.head(), head)
-  const published = (await collect(copy.source([]))).map(({ data }) => data as number)
+  const published = (await collect(copy.source('all'))).map(({ data }) => data as number)
   t.same(
     published.sort((a, b) => a - b),
     range(600)
@@ -72,7 +72,7 @@ await t.test('the copies follow the source, are armed by the switch-over, and ca
   await back('--switch-over')
   for (const server of [source, target]) await server.clock.advance('10d')
   t.same(
-    (await collect(original.source([]))).map(({ data }) => data),
+    (await collect(original.source('all'))).map(({ data }) => data),
     ['published', 'earlier']
   )
   t.equal(await copy.head(), 1)

@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
-import { ConflictError, MyelinError, type NewEvent } from '../../../src/client/index.js'
-import { collect, failure, range, unique } from '../support/helpers.js'
+import { ConflictError, MyelinError, type NewEvent, type State } from '../../../src/client/index.js'
+import { collect, countOf, failure, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
 
 export async function testEvents(t: Test, open: OpenClient): Promise<void> {
@@ -94,16 +94,15 @@ export async function testEvents(t: Test, open: OpenClient): Promise<void> {
 
   await t.test('concurrent decisions never exceed their limit', async t => {
     const tags = { course: unique('course') }
+    const students: State<Set<unknown>> = {
+      criteria: [{ tags }],
+      initial: new Set(),
+      evolve: (all, { data }) => all.add(data)
+    }
     const enrol = (student: number) =>
-      dcb.decide({
-        criteria: [{ tags }],
-        initial: [] as unknown[],
-        evolve: (students, { data }) => {
-          students.push(data)
-          return students
-        },
-        decide: students => (students.length < 5 ? [{ type: 'Enrolled', tags, data: student }] : [])
-      })
+      dcb.decide({ students }, ({ students }) =>
+        students.size < 5 ? [{ type: 'Enrolled', tags, data: student }] : []
+      )
     const results = await Promise.all(range(12).map(enrol))
     const stored = await collect(dcb.source([{ tags }]))
     t.equal(stored.length, 5)
@@ -115,24 +114,22 @@ export async function testEvents(t: Test, open: OpenClient): Promise<void> {
     async t => {
       const tags = { course: unique('course') }
       const seen: number[] = []
-      const decision = {
-        criteria: [{ tags }],
-        initial: () => 0,
-        evolve: (count: number) => count + 1,
-        attempts: 3
-      }
+      const states = { count: countOf([{ tags }]) }
       const interfere = async (count: number) => {
         seen.push(count)
         await dcb.append([{ type: 'Interfered', tags }])
         return [{ type: 'Lost', tags }]
       }
-      t.ok((await failure(dcb.decide({ ...decision, decide: interfere }))) instanceof ConflictError)
+      t.ok(
+        (await failure(dcb.decide(states, ({ count }) => interfere(count), { attempts: 3 }))) instanceof
+          ConflictError
+      )
       const own = new ConflictError('from the application')
       const refuse = (count: number) => {
         seen.push(count)
         throw own
       }
-      t.equal(await failure(dcb.decide({ ...decision, decide: refuse })), own)
+      t.equal(await failure(dcb.decide(states, ({ count }) => refuse(count), { attempts: 3 })), own)
       t.strictSame(seen, [0, 1, 2, 3])
     }
   )
@@ -174,8 +171,8 @@ export async function testEvents(t: Test, open: OpenClient): Promise<void> {
   })
 
   await t.test("the server's refusals have their codes", async t => {
-    t.match(await failure(collect(classic.source([]))), { name: 'MyelinError', code: 'AXONIQ-2311' })
-    t.match(await failure(collect(classic.stream({ criteria: [] }))), { code: 'AXONIQ-2311' })
+    t.match(await failure(collect(classic.source('all'))), { name: 'MyelinError', code: 'AXONIQ-2311' })
+    t.match(await failure(collect(classic.stream({ criteria: 'all' }))), { code: 'AXONIQ-2311' })
     const large = classic.append([{ type: 'Large', data: Buffer.alloc(5 * 1024 * 1024) }])
     t.match(await failure(large), { name: 'MyelinError', code: 'AXONIQ-2001' })
   })

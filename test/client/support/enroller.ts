@@ -1,6 +1,8 @@
 /** Enrols students until standard input ends, and prints each enrolment. Arguments: a name, the seats per course, and the servers. */
+
 import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../../src/client/entry.js'
+import { countOf } from './helpers.js'
 
 interface Courses {
   events: { Enrolled: { course: string; student: string } }
@@ -22,13 +24,11 @@ const enrol = async () => {
     const data = { course: `course-${index}`, student: `${name}-${students++}` }
     const tags = { course: data.course }
     // The decision ignores whether the student is enrolled, so only the client prevents a second enrolment.
-    const { ids } = await client.events.decide({
-      criteria: [{ tags }],
-      initial: 0,
-      evolve: taken => taken + 1,
-      decide: taken => (taken < Number(seats) ? [{ type: 'Enrolled', tags, data }] : []),
-      attempts: 100
-    })
+    const { ids } = await client.events.decide(
+      { taken: countOf([{ tags }]) },
+      ({ taken }) => (taken < Number(seats) ? [{ type: 'Enrolled', tags, data }] : []),
+      { attempts: 100 }
+    )
     if (ids.length === 0) firstOpen = Math.max(firstOpen, index + 1)
     else console.log(`enrolled ${data.student}`)
     await setTimeout(Math.random() * REST_MS_MAX)

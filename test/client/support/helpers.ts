@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import type { Criteria, State } from '../../../src/client/index.js'
 
 /** Returns a name that no other test uses, so that tests can share a context. */
 export function unique(prefix: string): string {
@@ -33,4 +34,8 @@ export function gate(): { readonly opened: Promise<void>; open(): void } {
 
 export function range(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i)
+}
+
+export function countOf(criteria: Criteria): State<number> {
+  return { criteria, initial: 0, evolve: count => count + 1 }
 }

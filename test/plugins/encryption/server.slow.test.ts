@@ -48,7 +48,7 @@ t.test('every write and read of a DCB context', async t => {
 
   await checkPaths(t, server, {
     source: () => collect(events.source([{ tags }])),
-    stream: () => collect(events.stream({ criteria: [] }), 4),
+    stream: () => collect(events.stream({ criteria: 'all' }), 4),
     'classic stream': () => server.read(4),
     aggregate: () => collect(events.aggregate('7')),
     'persistent stream': () => subscribed(client),

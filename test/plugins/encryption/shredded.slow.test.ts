@@ -56,7 +56,7 @@ t.test('replacements, and events that are written back', async t => {
     return read(from)
   }
   const read = async (from: number) => {
-    const { data, metadata } = (await collect(events.stream({ from, criteria: [] }), 1))[0]!
+    const { data, metadata } = (await collect(events.stream({ from, criteria: 'all' }), 1))[0]!
     return { data, metadata: { ...metadata } }
   }
   const person = { name: 'Plaintext', age: 36, address: { city: 'Plaintextville' } }
@@ -157,10 +157,9 @@ t.test('shredded events can be masked, exported and imported', async t => {
     '--yes'
   )
   const read = async (context: string) =>
-    (await collect(server.open({ context }).events.stream({ criteria: [] }), 2)).map(({ data, metadata }) => [
-      data,
-      metadata[FLAG]
-    ])
+    (await collect(server.open({ context }).events.stream({ criteria: 'all' }), 2)).map(
+      ({ data, metadata }) => [data, metadata[FLAG]]
+    )
   const expected = (flag?: string) => [
     [{ name: 'unknown', age: null, address: NOWHERE, note: '' }, flag],
     [{ email: null }, flag]
