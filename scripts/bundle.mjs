@@ -91,8 +91,6 @@ async function bundle() {
     minifyWhitespace: true,
     // The package's main file is UMD, whose `require` calls esbuild cannot follow.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-    // The client traces only if the application has installed this.
-    external: ['@opentelemetry/api'],
     banner: {
       js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
     },

@@ -30,8 +30,10 @@ export {
   HandlerError,
   MyelinError,
   OutcomeUnknownError,
+  Rejection,
   type Rpc,
-  rpcs
+  rpcs,
+  UnavailableError
 } from './client/index.js'
 export type { Message, NewEvent, ReceivedMessage, Reply, Schema, StoredEvent } from './client/types.js'
 export type { Reservation } from './kernel/admission/reservation.js'

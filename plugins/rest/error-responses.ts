@@ -1,5 +1,5 @@
 import { EpochMs, type Infer, Type } from '../../src/api/index.js'
-import { ConnectionError, MyelinError } from '../../src/client/index.js'
+import { ConnectionError, HandlerError, MyelinError, Rejection } from '../../src/client/index.js'
 import type { Logger } from '../../src/kernel/index.js'
 import {
   ERROR_CODES,
@@ -33,7 +33,7 @@ export const SpringErrorJson = Type.Object({
   product: Type.String({ examples: ['Myelin'] })
 })
 
-/** Builds error responses. An error with an error code becomes plain text. Any other error becomes JSON, or HTML for a browser. */
+/** Builds error responses. A rejection becomes JSON. An error with an error code becomes plain text. Any other error becomes JSON, or HTML for a browser. */
 export class ErrorResponses {
   #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 
@@ -44,10 +44,14 @@ export class ErrorResponses {
 
   /** Returns the response for an error. An error that has neither an error code nor a 4xx `statusCode` is logged and gets status 500. */
   forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
+    if (error instanceof Rejection) {
+      const { statusCode, code, message, data } = error
+      return { status: statusCode, json: { code, message, data } }
+    }
     const code = errorCodeOf(error)
     if (code !== undefined) {
       return {
-        status: ERROR_CODES[code].httpStatus,
+        status: statusOf(error, code),
         headers: { 'AxonIQ-ErrorCode': code },
         body: `[${code}] ${error.message}`
       }
@@ -99,6 +103,13 @@ export class ErrorResponses {
 function toPattern(path: string): RegExp {
   const escaped = path.replace(/[.+*^${}()|[\]\\]/g, '\\$&')
   return new RegExp(`^${escaped.replace(/:[^/]+/g, '[^/]+').replace(/\\\*$/, '.*')}$`)
+}
+
+function statusOf(error: Error, code: ErrorCode): number {
+  // The table has what the server means by a code. From a handler, AXONIQ-4002 is no timeout, and AXONIQ-5002 is an outage.
+  const isFromHandler =
+    error instanceof HandlerError || (error instanceof MyelinError && code === 'AXONIQ-5002')
+  return isFromHandler ? error.statusCode : ERROR_CODES[code].httpStatus
 }
 
 function errorCodeOf(error: unknown): ErrorCode | undefined {

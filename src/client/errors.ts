@@ -1,13 +1,18 @@
 import type { CallFailure } from './channel.js'
+import { checkInteger, checkName, checkObject } from './check.js'
 
 /** The code of a failed or lost connection, as in the Java connector. No server sends it. */
 export const CONNECTION_FAILED = 'AXONIQ-3001'
 /** A failed append condition has only the generic code, so it is recognized by this text, which is fixed by the protocol. */
 const CONDITION_NOT_MET = 'ConsistencyConditionException: Consistency condition is not met.'
+/** The codes which say that a node or a handler is missing, overloaded or too slow, or that storage is failing. */
+const OUTAGE_CODE = /^AXONIQ-(1100|1400|1500|1900|2011|2100|400[0-3]|500[026]|6000|9100)$/
 
 /** A failure with an error code, such as `AXONIQ-1001`. All errors of the client extend it, except `TypeError` and an abort's reason. */
 export class MyelinError extends Error {
   override readonly name: string = 'MyelinError'
+  /** The HTTP status for a request that fails with this error. Fastify, Express and Koa respond with it. */
+  readonly statusCode: number
 
   constructor(
     readonly code: string,
@@ -15,12 +20,45 @@ export class MyelinError extends Error {
     options?: { readonly cause?: unknown }
   ) {
     super(message, options)
+    // An idempotency key usually comes from the HTTP request.
+    this.statusCode = code === 'AXONIQ-2010' ? 422 : 500
+  }
+}
+
+/**
+ * A refusal for a reason of the domain, such as `new Rejection('OUT_OF_STOCK', { left })`. If a handler throws it, its caller gets an equal
+ * one. `data` is a JSON value. `message` defaults to the code, and `statusCode`, from 400 to 499, to 422.
+ */
+export class Rejection extends MyelinError {
+  override readonly name = 'Rejection'
+  override readonly statusCode: number
+  /** Lets Koa send the message, and keeps it from logging the error. */
+  readonly expose = true
+
+  constructor(
+    code: string,
+    readonly data?: unknown,
+    options: { readonly message?: string | undefined; readonly statusCode?: number | undefined } = {}
+  ) {
+    super(checkName('code', code), checkObject('options', options, ['message', 'statusCode']).message ?? code)
+    this.statusCode = checkInteger('statusCode', options.statusCode ?? 422, 400, 499)
+  }
+}
+
+/** An outage: a node or a handler is missing, overloaded or too slow. The call had no effect, unless this is an `OutcomeUnknownError`. */
+export class UnavailableError extends MyelinError {
+  override readonly name: string = 'UnavailableError'
+  override readonly statusCode = 503
+
+  constructor(message: string, options: { readonly code?: string; readonly cause?: unknown } = {}) {
+    super(options.code ?? 'AXONIQ-0001', message, options)
   }
 }
 
 /** An append's condition was not met, or its sequence number was not the next one. Nothing was stored. */
 export class ConflictError extends MyelinError {
   override readonly name = 'ConflictError'
+  override readonly statusCode = 409
 
   constructor(message: string, options?: { readonly cause?: unknown }) {
     super('AXONIQ-2000', message, options)
@@ -28,33 +66,40 @@ export class ConflictError extends MyelinError {
 }
 
 /** An append or a command was sent, and may or may not take effect. `cause` is what interrupted it. */
-export class OutcomeUnknownError extends MyelinError {
+export class OutcomeUnknownError extends UnavailableError {
   override readonly name = 'OutcomeUnknownError'
   /** The ids of the events, or the id of the command. */
   readonly ids: readonly string[]
 
   constructor(message: string, options: { readonly ids?: readonly string[]; readonly cause?: unknown } = {}) {
-    super(options.cause instanceof MyelinError ? options.cause.code : 'AXONIQ-10003', message, options)
+    super(message, {
+      ...options,
+      code: options.cause instanceof MyelinError ? options.cause.code : 'AXONIQ-10003'
+    })
     this.ids = options.ids ?? []
   }
 }
 
 /** No node could be reached, or the connection was lost. If `append` or `dispatch` throws this, it had no effect. */
-export class ConnectionError extends MyelinError {
+export class ConnectionError extends UnavailableError {
   override readonly name = 'ConnectionError'
 
   constructor(message: string, options?: { readonly cause?: unknown }) {
-    super(CONNECTION_FAILED, message, options)
+    super(message, { ...options, code: CONNECTION_FAILED })
   }
 }
 
-/** The handler of a command or a query has failed. A handler may throw this itself, to give its caller `data`. */
+/** A handler has thrown something other than a rejection or an outage, which usually is a bug. `data` has the details of a Java exception. */
 export class HandlerError extends MyelinError {
   override readonly name = 'HandlerError'
+  override readonly statusCode = this.code === 'AXONIQ-4004' ? 409 : 500
   readonly data: unknown
 
-  constructor(message: string, options: { readonly data?: unknown; readonly code?: string } = {}) {
-    super(options.code ?? 'AXONIQ-4002', message)
+  constructor(
+    message: string,
+    options: { readonly data?: unknown; readonly code?: string; readonly cause?: unknown } = {}
+  ) {
+    super(options.code ?? 'AXONIQ-4002', message, options)
     this.data = options.data
   }
 }
@@ -62,6 +107,7 @@ export class HandlerError extends MyelinError {
 /** The client has been closed. */
 export class ClosedError extends MyelinError {
   override readonly name = 'ClosedError'
+  override readonly statusCode = 503
 
   constructor() {
     super('AXONIQ-9500', 'The client has been closed. Create a new one')
@@ -71,6 +117,8 @@ export class ClosedError extends MyelinError {
 // Make `instanceof` match other copies of these classes, because a library or a plugin may bundle its own copy of the package.
 for (const [name, type] of Object.entries({
   MyelinError,
+  Rejection,
+  UnavailableError,
   ConflictError,
   OutcomeUnknownError,
   ConnectionError,
@@ -92,11 +140,15 @@ export function toError({ errorCode, description }: CallFailure): MyelinError {
   const message = description.replace(`[${errorCode}] `, '')
   if (errorCode === 'AXONIQ-0001' && message.endsWith(CONDITION_NOT_MET)) return conditionError()
   // For a subscription query, the Java connector requires this description.
-  if (message === 'AXONIQ-5000') return new MyelinError(errorCode, 'No handler for the subscription query')
+  if (message === 'AXONIQ-5000') return serverError(errorCode, 'No handler for the subscription query')
   if (errorCode === 'AXONIQ-2000') return new ConflictError(message)
   if (errorCode === 'AXONIQ-10003') return new OutcomeUnknownError(message)
   if (errorCode === CONNECTION_FAILED) return new ConnectionError(message)
-  return new MyelinError(errorCode, message)
+  return serverError(errorCode, message)
+}
+
+export function serverError(code: string, message: string): MyelinError {
+  return OUTAGE_CODE.test(code) ? new UnavailableError(message, { code }) : new MyelinError(code, message)
 }
 
 export function conditionError(): ConflictError {
@@ -106,7 +158,7 @@ export function conditionError(): ConflictError {
 }
 
 export function hasCode(error: unknown, ...codes: readonly string[]): error is MyelinError {
-  return error instanceof MyelinError && codes.includes(error.code)
+  return error instanceof MyelinError && codes.includes(error.code) && !(error instanceof Rejection)
 }
 
 export function reasonOf(error: unknown): string {

@@ -10,8 +10,11 @@ export {
   ConnectionError,
   HandlerError,
   MyelinError,
-  OutcomeUnknownError
+  OutcomeUnknownError,
+  Rejection,
+  UnavailableError
 } from './errors.js'
+export { withCorrelationId } from './middleware/causation.js'
 export {
   type DefinedEvent,
   defineEvent,

@@ -45,7 +45,6 @@ export function toEnvelope(
     id,
     timestamp
   } = checkObject(name, message, members)
-  const entries = Object.entries(checkObject(`${name}.metadata`, metadata))
   return {
     messageIdentifier: id === undefined ? options.randomId() : checkName(`${name}.id`, id),
     timestamp: timestamp === undefined ? options.clock.now() : checkInteger(`${name}.timestamp`, timestamp),
@@ -54,9 +53,7 @@ export function toEnvelope(
       revision: checkString(`${name}.version`, version),
       data: encodeData(`${name}.data`, data)
     },
-    metaData: Object.fromEntries(
-      entries.map(([key, value]) => [key, toValue(`${name}.metadata.${key}`, value)])
-    )
+    metaData: toMetaData(name, metadata)
   }
 }
 
@@ -146,6 +143,11 @@ export function toReceived(
   memory?: HeldMemory
 ): ReceivedMessage {
   return Object.assign(toReply(envelope, memory), { type, timestamp: envelope.timestamp })
+}
+
+export function toMetaData(name: string, metadata: Metadata): Envelope['metaData'] {
+  const entries = Object.entries(checkObject(`${name}.metadata`, metadata))
+  return Object.fromEntries(entries.map(([key, value]) => [key, toValue(`${name}.metadata.${key}`, value)]))
 }
 
 export function toValue(name: string, value: unknown): MetaDataValue {

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
-import { checkFunction, checkInteger, checkName, checkObject } from './check.js'
-import { reasonOf } from './errors.js'
+import { inspect } from 'node:util'
+import { checkArray, checkFunction, checkInteger, checkName, checkObject } from './check.js'
+import { HandlerError, reasonOf } from './errors.js'
 import type { ClientOptions, Clock } from './types.js'
 
 export type ResolvedOptions = { readonly [Name in keyof ClientOptions]-?: NonNullable<ClientOptions[Name]> }
@@ -12,6 +13,9 @@ const MEMBERS = [
   'concurrency',
   'onError',
   'describeError',
+  'middleware',
+  'causation',
+  'tracing',
   'clock',
   'random',
   'randomId'
@@ -42,6 +46,12 @@ export function resolveOptions(
     concurrency: checkInteger('concurrency', options.concurrency ?? 256, 1, 100_000),
     onError: checkFunction('onError', options.onError ?? warn),
     describeError: checkFunction('describeError', options.describeError ?? reasonOf),
+    middleware: checkArray('middleware', options.middleware ?? []).map((link, i) => {
+      checkFunction(`middleware[${i}].send or .handle`, link?.send ?? link?.handle)
+      return link
+    }),
+    causation: options.causation ?? true,
+    tracing: options.tracing ?? true,
     clock: checkObject('clock', options.clock ?? systemClock),
     random: checkFunction('random', options.random ?? Math.random),
     randomId
@@ -49,5 +59,7 @@ export function resolveOptions(
 }
 
 function warn(error: unknown): void {
-  process.emitWarning(`Retrying after an error: ${reasonOf(error)}`, 'MyelinWarning')
+  if (error instanceof HandlerError && 'cause' in error)
+    process.emitWarning(error.message, { type: 'MyelinWarning', detail: inspect(error.cause) })
+  else process.emitWarning(`Retrying after an error: ${reasonOf(error)}`, 'MyelinWarning')
 }

@@ -178,6 +178,30 @@ export interface Clock {
   after(delayMs: number, task: () => void): { cancel(): void }
 }
 
+/** Messages that are about to be checked and sent. Only an append has more than one. */
+export interface Sending {
+  readonly kind: 'append' | 'schedule' | 'command' | 'query'
+  readonly messages: readonly Message[]
+}
+
+/** A message that is about to be handled. */
+export interface Handling {
+  readonly kind: 'command' | 'query' | 'event'
+  readonly message: ReceivedMessage
+  /** For an event, the name of the projection or the subscription. */
+  readonly consumer?: string
+}
+
+/** Wraps what a client sends and handles. Each method returns the result of `next`, or throws. A query is wrapped until its first result. */
+export interface Middleware {
+  /** `next` adds `metadata` to each message. It overrides the entries of earlier middleware, but not the message's own. */
+  send?<Result>(
+    sending: Sending,
+    next: (metadata?: Readonly<Record<string, string>>) => Promise<Result>
+  ): Promise<Result>
+  handle?<Result>(handling: Handling, next: () => Promise<Result>): Promise<Result>
+}
+
 export interface ClientOptions {
   /** The name of the application, which all its instances share. A query goes to one instance of each. Defaults to `node`. */
   readonly name?: string | undefined
@@ -187,10 +211,16 @@ export interface ClientOptions {
   readonly retryTimeoutMs?: number | undefined
   /** How many commands, and how many queries, this client handles at a time. Defaults to 256. */
   readonly concurrency?: number | undefined
-  /** Receives the errors that streams, subscriptions and handlers recover from by retrying. Defaults to `process.emitWarning`. */
+  /** Receives the errors that the client recovers from by retrying, and the bugs of its handlers. Defaults to `process.emitWarning`. */
   readonly onError?: ((error: unknown) => void) | undefined
   /** Returns the text that the server receives for an error that a handler has thrown. Defaults to the error's message. */
   readonly describeError?: ((error: unknown) => string) | undefined
+  /** Wraps what the client sends and handles, inside tracing and causation. The first is the outermost. */
+  readonly middleware?: readonly Middleware[] | undefined
+  /** Whether the messages that a handler sends get the metadata `causationId` and `correlationId`. Defaults to true. */
+  readonly causation?: boolean | undefined
+  /** Whether the client creates spans if an OpenTelemetry SDK is registered. Defaults to true. */
+  readonly tracing?: boolean | undefined
   readonly clock?: Clock | undefined
   /** Returns a number from 0 up to but excluding 1, for jitter. */
   readonly random?: (() => number) | undefined

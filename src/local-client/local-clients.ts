@@ -1,5 +1,5 @@
 import { rightsOfRoles } from '../access/index.js'
-import { type Channel, createClient, type Schema } from '../client/index.js'
+import { type Channel, createClient, HandlerError, type Schema } from '../client/index.js'
 import { type AdmissionControl, type Clock, type Logger, reasonOf } from '../kernel/index.js'
 import { ownerOf, pluginId } from '../wire/index.js'
 import type { Caller, Client, Clients, PluginClientOptions } from './clients.js'
@@ -31,6 +31,8 @@ export class LocalClients implements Clients {
       name: HTTP_CLIENT,
       clientId: HTTP_CLIENT,
       retryTimeoutMs: 0,
+      causation: false,
+      tracing: false,
       clock
     })
     closeOnAbort(client, signal)
@@ -57,6 +59,8 @@ export class LocalClients implements Clients {
       name: caller,
       clock,
       describeError,
+      causation: options.causation ?? false,
+      tracing: false,
       // A stopping node ends all streams, which is no reason for a warning.
       onError: error => transport.isStopping || report(error)
     })
@@ -80,14 +84,16 @@ function localChannel(transport: LocalTransport, origin: CallOrigin, onClose = (
   }
 }
 
-/** Returns a function that logs the errors after which a client retries, without repeating itself. */
+/** Returns a function that logs a client's retried errors and the bugs of its handlers, without repeating itself. */
 export function retryLogger(log: Logger, clock: Clock): (error: unknown) => void {
   let last = { reason: '', loggedMs: 0 }
   return error => {
     const reason = reasonOf(error)
     if (reason === last.reason && clock.monotonicMs() - last.loggedMs < REPEAT_MS) return
     last = { reason, loggedMs: clock.monotonicMs() }
-    log.warn({ reason }, "plugin's stream or handler failed; retrying")
+    if (error instanceof HandlerError && 'cause' in error)
+      log.error({ reason, error: error.cause }, "plugin's handler failed")
+    else log.warn({ reason }, "plugin's stream or handler failed; retrying")
   }
 }
 

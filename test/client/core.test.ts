@@ -114,7 +114,10 @@ t.test('bad input is a TypeError that names the argument, and nothing is sent', 
 t.test('retries back off, and end with the last error after the timeout', async t => {
   const { client, channel, delaysMs } = setUp()
   for (const _ of range(100)) channel.fail(KeyedAppend, 'AXONIQ-2100')
-  t.has(await failure(client.events.append([{ type: 'E' }])), { name: 'MyelinError', code: 'AXONIQ-2100' })
+  t.has(await failure(client.events.append([{ type: 'E' }])), {
+    name: 'UnavailableError',
+    code: 'AXONIQ-2100'
+  })
   t.strictSame(delaysMs, [10, 20, 40, 80, 160, 320, 640, ...range(19).map(() => 1000)])
 })
 

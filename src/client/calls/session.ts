@@ -1,7 +1,10 @@
 import type { Rpc } from '../../wire/generated/rpcs.js'
 import type { Channel, HeldMemory } from '../channel.js'
-import { ClosedError, MyelinError } from '../errors.js'
+import { ClosedError, serverError } from '../errors.js'
+import { causation } from '../middleware/causation.js'
+import { tracing } from '../middleware/tracing.js'
 import type { ResolvedOptions } from '../options.js'
+import type { Middleware } from '../types.js'
 import { Call } from './call.js'
 import { Monitor, within } from './waiting.js'
 
@@ -10,6 +13,7 @@ const CLOSE_TIMEOUT_MS = 5_000
 
 /** What all operations of one client share: its channel, its options and its lifetime. */
 export class Session {
+  readonly middleware: readonly Middleware[]
   readonly #closing = new AbortController()
   readonly #closed = new AbortController()
   readonly #monitor = new Monitor()
@@ -19,7 +23,13 @@ export class Session {
   constructor(
     private readonly channel: Channel,
     readonly options: ResolvedOptions
-  ) {}
+  ) {
+    this.middleware = [
+      options.tracing && tracing,
+      options.causation && causation,
+      ...options.middleware
+    ].filter(link => !!link)
+  }
 
   /** Aborted when handlers and subscriptions must stop taking work. The work that they have taken may still make calls. */
   get closing(): AbortSignal {
@@ -52,7 +62,7 @@ export class Session {
     if (memory === undefined || memory.tryCharge(bytes)) return memory
     const reason = memory.refuse(bytes)
     memory.close()
-    throw new MyelinError('AXONIQ-1900', reason)
+    throw serverError('AXONIQ-1900', reason)
   }
 
   /** Makes `close` wait for a task. */

@@ -1,10 +1,10 @@
 /** Sends an append, and settles it if its outcome is unknown (ADRs 41 and 61). */
 import { type Rpc, rpcs } from '../../wire/generated/rpcs.js'
 import type { Appended } from '../api.js'
-import { currentCommandId } from '../calls/current-command.js'
 import { isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { ConflictError, hasCode, MyelinError, OutcomeUnknownError, reasonOf } from '../errors.js'
+import { currentCommandId } from '../middleware/causation.js'
 import { type Finding, inspect } from './inspect.js'
 import type { Key, Receipts } from './receipts.js'
 import { keyedRequests, type Transaction } from './transaction.js'

@@ -10,7 +10,6 @@ import type {
   StreamOptions,
   SubscribeOptions
 } from '../api.js'
-import { outsideCommand } from '../calls/current-command.js'
 import { Backoff, isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import {
@@ -24,6 +23,7 @@ import {
 } from '../check.js'
 import { ConflictError, OutcomeUnknownError } from '../errors.js'
 import { MESSAGE_MEMBERS } from '../messages.js'
+import { detached, sending } from '../middleware/chain.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
 import { listStates, type State } from '../model/state.js'
 import type {
@@ -78,8 +78,10 @@ export class EventsClient {
     { condition, signal }: AppendOptions,
     key: Key | undefined
   ): Promise<Appended> {
-    const transaction = toTransaction(this.session, events, condition)
-    return this.session.track(new Append(this.session, this.#receipts, transaction, { key, signal }).run())
+    const { session } = this
+    const append = (sent: readonly NewEvent[]) =>
+      new Append(session, this.#receipts, toTransaction(session, sent, condition), { key, signal }).run()
+    return session.track(sending(session, 'append', events, append))
   }
 
   async decide(states: NamedStates, decide: Decide, options: DecideOptions = {}): Promise<Appended> {
@@ -153,8 +155,9 @@ export class EventsClient {
   }
 
   schedule(event: Appendable, options: ScheduleOptions): Promise<{ token: string }> {
-    return this.#resolving([event], ([resolved]) =>
-      this.session.track(schedule(this.session, resolved!, options))
+    const { session } = this
+    return this.#resolving([event], resolved =>
+      session.track(sending(session, 'schedule', resolved, ([sent]) => schedule(session, sent!, options)))
     )
   }
 
@@ -179,9 +182,7 @@ export class EventsClient {
   }
 
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {
-    return this.session.track(
-      outsideCommand(() => new Subscription(this.session, name, handle, options).run())
-    )
+    return this.session.track(detached(() => new Subscription(this.session, name, handle, options).run()))
   }
 }
 

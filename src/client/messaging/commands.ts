@@ -6,24 +6,18 @@ import type {
 import { ProcessingKey } from '../../wire/generated/common.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import type { DispatchOptions, HandleOptions, Handler, Registration } from '../api.js'
-import { handling } from '../calls/current-command.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import type { HeldMemory } from '../channel.js'
 import { checkInteger, checkName, checkOptions } from '../check.js'
-import {
-  ConflictError,
-  HandlerError,
-  hasCode,
-  MyelinError,
-  OutcomeUnknownError,
-  reasonOf
-} from '../errors.js'
+import { HandlerError, hasCode, MyelinError, OutcomeUnknownError, reasonOf } from '../errors.js'
 import { toEnvelope, toReceived, toReply, toValue } from '../messages.js'
+import { inCommand } from '../middleware/causation.js'
+import { handling, sending } from '../middleware/chain.js'
 import type { Message, Reply } from '../types.js'
 import { HandlerRegistry } from './handler-registry.js'
 import type { HandlerStream } from './handler-stream.js'
-import { errorIn, type Response, toErrorResponse, toPayload, toResponse } from './replies.js'
+import { errorIn, type Response, toErrorResponse, toFailure, toPayload, toResponse } from './replies.js'
 
 type Out = NonNullable<CommandProviderOutbound['request']>
 type In = NonNullable<CommandProviderInbound['request']>
@@ -35,7 +29,8 @@ const INCONCLUSIVE_CODES = [
   'AXONIQ-3001',
   'AXONIQ-4001',
   'AXONIQ-4002',
-  'AXONIQ-9500'
+  'AXONIQ-9500',
+  'AXONIQ-10003'
 ]
 
 /** Implements `Commands`, which documents the methods. */
@@ -57,6 +52,11 @@ export class CommandsClient {
   }
 
   async dispatch(message: Message, options: DispatchOptions = {}): Promise<Reply> {
+    const { session } = this
+    return session.track(sending(session, 'command', [message], ([sent]) => this.#dispatch(sent!, options)))
+  }
+
+  #dispatch(message: Message, options: DispatchOptions): Promise<Reply> {
     const { clientId, name: componentName } = this.session.options
     const envelope = toEnvelope(this.session, 'command', message)
     const {
@@ -77,7 +77,7 @@ export class CommandsClient {
       clientId,
       componentName
     })
-    return this.session.track(this.#send(command, signal))
+    return this.#send(command, signal)
   }
 
   async handle(type: string, handler: Handler, options: HandleOptions = {}): Promise<Registration> {
@@ -127,25 +127,21 @@ export class CommandsClient {
       const { handler, resultType } = registered
       memory = session.hold(bytes)
       isStarted = true
-      const result = await handling(id, id =>
-        handler(Object.assign(toReceived(command, name, memory), { id }), { signal })
-      )
+      const result = await inCommand(id, id => {
+        const message = Object.assign(toReceived(command, name, memory), { id })
+        return handling(session, { kind: 'command', message }, () => handler(message, { signal }))
+      })
       return toResponse(session, id, result === undefined ? undefined : toPayload(resultType, result))
     } catch (error) {
-      return toErrorResponse(session, id, isStarted ? codeOf(error) : 'AXONIQ-1900', error)
+      if (!isStarted) return toErrorResponse(session, id, 'AXONIQ-1900', error)
+      return toFailure(session, { kind: 'command', id, type: name }, error)
     } finally {
       memory?.close()
     }
   }
 }
 
-/** Returns the code for a handler's error. Axon Framework reads AXONIQ-4004 as a concurrency exception. */
-function codeOf(error: unknown): string {
-  if (error instanceof OutcomeUnknownError) return 'AXONIQ-10003'
-  return error instanceof ConflictError ? 'AXONIQ-4004' : 'AXONIQ-4002'
-}
-
 function isInconclusive(error: unknown): boolean {
-  if (!(error instanceof MyelinError) || error.code === 'AXONIQ-10003') return true
-  return !(error instanceof HandlerError) && hasCode(error, ...INCONCLUSIVE_CODES)
+  if (error instanceof HandlerError) return error.code === 'AXONIQ-10003'
+  return !(error instanceof MyelinError) || hasCode(error, ...INCONCLUSIVE_CODES)
 }

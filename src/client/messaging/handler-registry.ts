@@ -3,6 +3,7 @@ import { EndlessRetry, MovedError, retrying, TimedRetry } from '../calls/retry.j
 import type { Session } from '../calls/session.js'
 import { abortable, onAbort } from '../calls/waiting.js'
 import { checkFunction, checkName, checkOptions } from '../check.js'
+import { detached } from '../middleware/chain.js'
 import { type HandlerProtocol, HandlerStream } from './handler-stream.js'
 import { DEFAULT_RESULT_TYPE } from './replies.js'
 
@@ -53,7 +54,7 @@ export class HandlerRegistry<Out, In> {
       void this.#unregister(type, registered)
       throw error
     }
-    if (!this.#isSupervised) void this.#supervise()
+    if (!this.#isSupervised) void detached(() => this.#supervise())
     let closure: Promise<void> | undefined
     const close = (): Promise<void> => {
       closure ??= this.#unregister(type, registered).then(() => stopListening())
@@ -97,7 +98,7 @@ export class HandlerRegistry<Out, In> {
 
   async #activeStream(): Promise<HandlerStream<Out, In>> {
     if (this.#opening === undefined && this.#stream?.isActive) return this.#stream
-    this.#opening ??= this.#open().finally(() => {
+    this.#opening ??= detached(() => this.#open()).finally(() => {
       this.#opening = undefined
     })
     return this.#opening

@@ -8,8 +8,9 @@ import type { Session } from '../calls/session.js'
 import type { HeldMemory } from '../channel.js'
 import { checkInteger, checkName, checkOptions } from '../check.js'
 import { ConnectionError, HandlerError, hasCode, MyelinError } from '../errors.js'
-import { encodeData, heldBytesOf, toEnvelope, toReply, toValue } from '../messages.js'
-import type { Message, Reply, Update } from '../types.js'
+import { encodeData, heldBytesOf, toEnvelope, toMetaData, toReply, toValue } from '../messages.js'
+import { sending } from '../middleware/chain.js'
+import type { Message, Metadata, Reply, Update } from '../types.js'
 import { QUERY_TIMEOUT_MS, QueryHandlers } from './query-handlers.js'
 import { errorIn } from './replies.js'
 
@@ -34,24 +35,22 @@ export class QueriesClient {
     const { session } = this
     const { signal, streaming = false } = checkOptions(options, 'resultType', 'position', 'streaming')
     const nextRequest = this.#prepare(message, options, streaming)
-    return {
-      [Symbol.asyncIterator]() {
-        let hasResult = false
-        // A query changes nothing, so it can be repeated, but only until that would repeat a result.
-        const isRetryable = (error: unknown) => !hasResult && isInterruption(error)
-        return resuming(new TimedRetry(session, signal, isRetryable), async function* () {
-          const call = await session.open(rpcs.QueryService.Query, signal)
-          call.write(nextRequest())
-          call.end()
-          for await (const response of call) {
-            const error = errorIn(response)
-            if (error !== undefined) throw error
-            hasResult = true
-            yield toReply(response)
-          }
-        })
-      }
-    }
+    return this.#results(message, metadata => {
+      let hasResult = false
+      // A query changes nothing, so it can be repeated, but only until that would repeat a result.
+      const isRetryable = (error: unknown) => !hasResult && isInterruption(error)
+      return resuming(new TimedRetry(session, signal, isRetryable), async function* () {
+        const call = await session.open(rpcs.QueryService.Query, signal)
+        call.write(nextRequest(metadata))
+        call.end()
+        for await (const response of call) {
+          const error = errorIn(response)
+          if (error !== undefined) throw error
+          hasResult = true
+          yield toReply(response)
+        }
+      })
+    })
   }
 
   async first(message: Message, options: QueryOptions = {}): Promise<Reply> {
@@ -66,24 +65,45 @@ export class QueriesClient {
   subscribe(message: Message, options: QueryOptions = {}): AsyncIterable<Update> {
     const { signal } = checkOptions(options, 'resultType', 'position')
     const nextRequest = this.#prepare(message, options, false)
-    return {
-      [Symbol.asyncIterator]: () => {
-        let hasResult = false
-        // After a failover, the subscriber may be back before the handler.
-        const isRetryable = (error: unknown) =>
-          isInterruption(error) || (hasResult && hasCode(error, 'AXONIQ-5000'))
-        const onResult = () => {
-          hasResult = true
-        }
-        return resuming(new EndlessRetry(this.session, signal, isRetryable), () =>
-          this.#follow(nextRequest(), signal, onResult)
-        )
+    return this.#results(message, metadata => {
+      let hasResult = false
+      // After a failover, the subscriber may be back before the handler.
+      const isRetryable = (error: unknown) =>
+        isInterruption(error) || (hasResult && hasCode(error, 'AXONIQ-5000'))
+      const onResult = () => {
+        hasResult = true
       }
-    }
+      return resuming(new EndlessRetry(this.session, signal, isRetryable), () =>
+        this.#follow(nextRequest(metadata), signal, onResult)
+      )
+    })
   }
 
   handle(type: string, handler: Handler, options: HandleOptions = {}): Promise<QueryRegistration> {
     return this.#handlers.register(type, handler, options)
+  }
+
+  /** Sends the query for each iteration. The middleware ends with the first result, because the others may take for ever. */
+  #results<Result>(
+    message: Message,
+    send: (metadata?: Metadata) => AsyncGenerator<Result>
+  ): AsyncIterable<Result> {
+    const { session } = this
+    return {
+      async *[Symbol.asyncIterator]() {
+        let results: AsyncGenerator<Result> | undefined
+        try {
+          const first = await sending(session, 'query', [message], async ([sent]) => {
+            results = send(sent!.metadata)
+            return (await results.next()).value
+          })
+          if (first !== undefined) yield first
+          yield* results ?? []
+        } finally {
+          await results?.return(undefined)
+        }
+      }
+    }
   }
 
   /** Runs one Subscription call. It subscribes before it asks for the initial result, so that no update falls between the two. */
@@ -159,7 +179,7 @@ export class QueriesClient {
     message: Message,
     { resultType, position }: QueryOptions,
     isStreaming: boolean
-  ): () => QueryRequest {
+  ): (metadata?: Metadata) => QueryRequest {
     const { clientId, name: componentName, randomId } = this.session.options
     const instruction = (key: ProcessingKey, value: unknown) => ({ key, value: toValue('streaming', value) })
     const request: QueryRequest = {
@@ -184,8 +204,12 @@ export class QueriesClient {
     if (position !== undefined)
       request.metaData['myelin-position'] = toValue('position', checkInteger('position', position))
     let attempts = 0
-    // The server may not have noticed yet that the previous attempt has ended, and would refuse its id as a duplicate.
-    return () => (attempts++ === 0 ? request : { ...request, messageIdentifier: randomId() })
+    return (metadata = {}) => ({
+      ...request,
+      metaData: { ...toMetaData('query', metadata), ...request.metaData },
+      // The server may not have noticed yet that the previous attempt has ended, and would refuse its id as a duplicate.
+      messageIdentifier: attempts++ === 0 ? request.messageIdentifier : randomId()
+    })
   }
 }
 

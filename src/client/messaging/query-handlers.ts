@@ -7,9 +7,10 @@ import { abortable, Monitor, onAbort } from '../calls/waiting.js'
 import type { HeldMemory } from '../channel.js'
 import { MyelinError } from '../errors.js'
 import { toReceived } from '../messages.js'
+import { handling } from '../middleware/chain.js'
 import { HandlerRegistry } from './handler-registry.js'
 import type { HandlerStream } from './handler-stream.js'
-import { type Response, toErrorResponse, toPayload, toResponse } from './replies.js'
+import { type Response, toErrorResponse, toFailure, toPayload, toResponse } from './replies.js'
 import { Subscribers } from './subscribers.js'
 
 type Out = NonNullable<QueryProviderOutbound['request']>
@@ -143,23 +144,32 @@ export class QueryHandlers {
     let results: AsyncIterator<unknown> | undefined
     let memory: HeldMemory | undefined
     let running: Promise<unknown> | undefined
-    let errorCode = 'AXONIQ-1900'
+    let isDone = false
+    const nextResult = async () => {
+      signal.throwIfAborted()
+      const { done = false, value } = await results!.next()
+      isDone = done
+      return value
+    }
     try {
       memory = session.hold(bytes)
-      errorCode = 'AXONIQ-5001'
-      running = Promise.resolve(handler(toReceived(request, type, memory), { signal }))
-      const result = await abortable(running, [signal])
-      results = (result as Partial<AsyncIterable<unknown>> | undefined)?.[Symbol.asyncIterator]?.()
-      if (results === undefined) return yield toResponse(session, id, toPayload(resultType, result))
-      for (;;) {
+      const message = toReceived(request, type, memory)
+      running = handling(session, { kind: 'query', message }, async () => {
+        const result = await handler(message, { signal })
+        results = (result as Partial<AsyncIterable<unknown>> | undefined)?.[Symbol.asyncIterator]?.()
+        return results === undefined ? result : nextResult()
+      })
+      let result = await abortable(running, [signal])
+      while (!isDone) {
+        yield toResponse(session, id, toPayload(resultType, result))
+        if (results === undefined) return
         await demanded?.()
-        signal.throwIfAborted()
-        const { done, value } = await abortable(results.next(), [signal])
-        if (done) return
-        yield toResponse(session, id, toPayload(resultType, value))
+        result = await abortable(nextResult(), [signal])
       }
     } catch (error) {
-      yield toErrorResponse(session, id, errorCode, error)
+      if (running === undefined) yield toErrorResponse(session, id, 'AXONIQ-1900', error)
+      else if (signal.aborted) yield toErrorResponse(session, id, 'AXONIQ-5002', error)
+      else yield toFailure(session, { kind: 'query', id, type }, error)
     } finally {
       // A handler that ignores a cancellation still holds its query.
       if (memory !== undefined) void Promise.allSettled([running]).then(() => memory?.close())

@@ -2,7 +2,17 @@
 import type { ErrorMessage, SerializedObject } from '../../wire/generated/common.js'
 import type { QueryResponse } from '../../wire/generated/query.js'
 import type { Session } from '../calls/session.js'
-import { HandlerError, MyelinError } from '../errors.js'
+import {
+  ClosedError,
+  ConflictError,
+  HandlerError,
+  hasCode,
+  type MyelinError,
+  Rejection,
+  reasonOf,
+  serverError,
+  UnavailableError
+} from '../errors.js'
 import { DEFAULT_VERSION, decodeData, encodeData } from '../messages.js'
 
 /** The `location` of the errors that the server generates. It has some codes in common with handlers. */
@@ -12,6 +22,14 @@ export const DEFAULT_RESULT_TYPE = 'java.lang.Object'
 /** The type by which Axon Framework recognizes a null result. */
 const EMPTY_TYPE = 'empty'
 const ERROR_CHARACTERS_MAX = 4000
+/** Axon Framework reads the code of a rejection as non-transient, and AXONIQ-4004 as a concurrency exception. */
+const CODES = {
+  // A command's handler may have had an effect before it ran into the outage.
+  command: { rejection: 'AXONIQ-4005', outage: 'AXONIQ-10003', conflict: 'AXONIQ-4004', bug: 'AXONIQ-4002' },
+  query: { rejection: 'AXONIQ-5003', outage: 'AXONIQ-5002', conflict: 'AXONIQ-5001', bug: 'AXONIQ-5001' }
+}
+/** The codes with which a client says that it is overloaded, has no such handler, has reconnected, or ran into an outage. */
+const OUTAGE_CODES = ['AXONIQ-1900', 'AXONIQ-4000', 'AXONIQ-4001', 'AXONIQ-5000', 'AXONIQ-5002']
 
 /** A `CommandResponse` has the same fields as a `QueryResponse`. */
 export type Response = QueryResponse
@@ -39,22 +57,40 @@ export function toResponse(
   }
 }
 
-/** Describes what a handler has thrown. The stack trace stays in this process. */
-export function toErrorResponse(
+/** Describes what a handler has thrown, and passes a bug to `onError`, because the stack trace stays in this process. */
+export function toFailure(
   session: Session,
-  requestId: string,
-  errorCode: string,
+  request: { readonly kind: 'command' | 'query'; readonly id: string; readonly type: string },
   error: unknown
 ): Response {
-  let payload: SerializedObject | undefined
+  const { kind, id, type } = request
+  const outcome = outcomeOf(error)
+  let details = error instanceof HandlerError ? error.data : undefined
+  if (error instanceof Rejection)
+    details = { code: error.code, data: error.data, statusCode: error.statusCode }
+  // A `HandlerError` was reported where it arose. With AXONIQ-4005, another attempt of the command has won.
+  if (outcome === 'bug' && !(error instanceof HandlerError || hasCode(error, 'AXONIQ-4005')))
+    session.report(
+      new HandlerError(`The handler of the ${kind} ${type} failed: ${reasonOf(error)}`, { cause: error })
+    )
   try {
-    if (error instanceof HandlerError && error.data !== undefined)
-      payload = toPayload(DEFAULT_RESULT_TYPE, error.data)
+    const payload = details === undefined ? undefined : toPayload(DEFAULT_RESULT_TYPE, details)
+    return { ...toErrorResponse(session, id, CODES[kind][outcome], error), payload }
   } catch (invalidData) {
-    return toErrorResponse(session, requestId, errorCode, invalidData)
+    return toFailure(session, request, invalidData)
   }
+}
+
+function outcomeOf(error: unknown): keyof typeof CODES.command {
+  if (error instanceof Rejection) return 'rejection'
+  if (error instanceof UnavailableError || error instanceof ClosedError) return 'outage'
+  const isNestedConflict = error instanceof HandlerError && error.code === CODES.command.conflict
+  return error instanceof ConflictError || isNestedConflict ? 'conflict' : 'bug'
+}
+
+export function toErrorResponse(session: Session, id: string, errorCode: string, error: unknown): Response {
   const errorMessage = toErrorMessage(session, errorCode, session.describe(error))
-  return { ...toResponse(session, requestId, payload), errorCode, errorMessage }
+  return { ...toResponse(session, id), errorCode, errorMessage }
 }
 
 export function toErrorMessage(session: Session, errorCode: string, text: string): ErrorMessage {
@@ -62,7 +98,7 @@ export function toErrorMessage(session: Session, errorCode: string, text: string
   return { message, location: session.options.clientId, details: [message], errorCode }
 }
 
-/** Returns the error in a response, if it has one: a `HandlerError` if it comes from a handler, and otherwise a `MyelinError`. */
+/** Returns the error in a response, if it has one. */
 export function errorIn(
   response: Pick<Response, 'errorCode' | 'errorMessage'> & { readonly payload?: SerializedObject | undefined }
 ): MyelinError | undefined {
@@ -70,6 +106,20 @@ export function errorIn(
   if (errorCode === '' && errorMessage === undefined) return undefined
   const code = errorCode || 'AXONIQ-0001'
   const message = errorMessage?.message || `The message failed with ${code}`
-  if (errorMessage?.location === SERVER_LOCATION) return new MyelinError(code, message)
-  return new HandlerError(message, { code, data: payload && decodeData(payload.data) })
+  if (errorMessage?.location === SERVER_LOCATION || OUTAGE_CODES.includes(code))
+    return serverError(code, message)
+  const details = payload && decodeData(payload.data)
+  return rejectionIn(details, message) ?? new HandlerError(message, { code, data: details })
+}
+
+/** Only details with a `code` make a rejection. Axon Framework's error codes do not tell a business exception from a bug. */
+function rejectionIn(details: unknown, message: string): Rejection | undefined {
+  if (typeof Object(details).code !== 'string') return undefined
+  const { code, statusCode, ...rest } = details as { code: string; statusCode?: unknown; data?: unknown }
+  if (code === '') return undefined
+  const data = Object.keys(rest).every(key => key === 'data') ? rest.data : rest
+  return new Rejection(code, data, {
+    message,
+    statusCode: /^4\d\d$/.test(`${statusCode}`) ? Number(statusCode) : undefined
+  })
 }

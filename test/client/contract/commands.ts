@@ -22,13 +22,13 @@ export async function testCommands(t: Test, open: OpenClient): Promise<void> {
     t.has(await caller.dispatch(command), { type: 'Echoed', data: command })
     t.type(await failure(commands.handle(command.type, () => {})), TypeError)
     await registration.close()
-    t.match(await failure(caller.dispatch(command)), { name: 'MyelinError', code: 'AXONIQ-4000' })
+    t.match(await failure(caller.dispatch(command)), { name: 'UnavailableError', code: 'AXONIQ-4000' })
     await commands.handle(command.type, () => {})
     t.equal((await caller.dispatch(command)).data, undefined)
   })
 
   await t.test("a handler's errors reach the caller", async t => {
-    const { commands } = await open(t)
+    const { commands } = await open(t, 'classic', { onError() {} })
     const type = unique('Fail')
     const outcomes: Record<string, () => unknown> = {
       plain: () => Promise.reject(new Error('The course is full')),

@@ -23,11 +23,11 @@ export async function testQueries(t: Test, open: OpenClient): Promise<void> {
   await t.test(
     'a query fails without a handler, without a result, or with the error of its handler',
     async t => {
-      const { queries } = await open(t)
+      const { queries } = await open(t, 'classic', { onError() {} })
       const type = unique('Count')
-      t.match(await failure(caller.first({ type })), { name: 'MyelinError', code: 'AXONIQ-5000' })
+      t.match(await failure(caller.first({ type })), { name: 'UnavailableError', code: 'AXONIQ-5000' })
       t.match(await failure(collect(caller.subscribe({ type }))), {
-        name: 'MyelinError',
+        name: 'UnavailableError',
         code: 'AXONIQ-5000'
       })
       await queries.handle(type, async function* ({ data }) {

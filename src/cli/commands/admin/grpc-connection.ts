@@ -26,7 +26,7 @@ export interface GrpcEndpoint {
 export async function connectGrpc(endpoint: GrpcEndpoint, context: string): Promise<Client> {
   const { connect } = await import('../../../client/entry.js')
   const proxy = endpoint.proxy?.href ?? false
-  return connect({ ...endpoint, proxy, context, name: 'myelin-cli', onError: () => {} })
+  return connect({ ...endpoint, proxy, context, name: 'myelin-cli', tracing: false, onError: () => {} })
 }
 
 /** Returns the proxy for a gRPC address, from the variable for this protocol. An invalid address is left for the client to report. */

@@ -1,0 +1,69 @@
+/** Tells a message which other message it is sent for, without the handler passing anything on. */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { checkName } from '../check.js'
+import type { Middleware, ReceivedMessage } from '../types.js'
+
+/** What the server adds to the id of a command that an idempotency rule names (ADR 61). */
+const MARK = /~myelin~[\w-]{60}$/
+const STORAGE = Symbol.for('myelin:client:cause')
+
+/** Emptied when its handler returns. Timers that the handler has started inherit its context, but do not work for its message. */
+interface Cause {
+  markedId?: string | undefined
+  metadata?: Record<string, string> | undefined
+}
+
+const shared = globalThis as { [STORAGE]?: AsyncLocalStorage<{ cause?: Cause; correlationId?: string }> }
+shared[STORAGE] ??= new AsyncLocalStorage()
+/**
+ * Shared by all clients and all copies of the package, because a handler may send through another one. Before Node.js 24, its first `run`
+ * slows down every promise of the process, so it is not entered without need.
+ */
+const current = shared[STORAGE]
+
+/** Records `causationId` and `correlationId`, like the `MessageOriginProvider` of Axon Framework 5. */
+export const causation: Middleware = {
+  send(_sending, next) {
+    const { cause, correlationId } = current.getStore() ?? {}
+    return next(correlationId === undefined ? cause?.metadata : { ...cause?.metadata, correlationId })
+  },
+  handle: ({ message }, next) => causedBy({ markedId: currentCommandId(), metadata: originOf(message) }, next)
+}
+
+/** Runs `task`, and gives the messages that it sends this `correlationId`, such as the id of an HTTP request. Their handlers pass it on. */
+export function withCorrelationId<Result>(id: string, task: () => Result): Result {
+  return current.run({ ...current.getStore(), correlationId: checkName('id', id) }, task)
+}
+
+/** Runs the handler of the command that was delivered under `id`. It receives the id that the caller has chosen. */
+export function inCommand(id: string, handler: (originalId: string) => Promise<unknown>): Promise<unknown> {
+  return MARK.test(id) ? causedBy({ markedId: id }, () => handler(id.replace(MARK, ''))) : handler(id)
+}
+
+/** Returns the marked id of the command whose handler is running, if there is one. */
+export function currentCommandId(): string | undefined {
+  return current.getStore()?.cause?.markedId
+}
+
+export function withoutCause<Result>(task: () => Result): Result {
+  return current.getStore() === undefined ? task() : current.run({}, task)
+}
+
+async function causedBy<Result>(cause: Cause, handler: () => Promise<Result>): Promise<Result> {
+  try {
+    return await current.run({ cause }, handler)
+  } finally {
+    cause.markedId = undefined
+    cause.metadata = undefined
+  }
+}
+
+function originOf({ id, metadata }: ReceivedMessage): Record<string, string> {
+  // Axon Framework 4 calls the cause `correlationId`, and the first message `traceId`.
+  const isVersion4 = 'traceId' in metadata && 'correlationId' in metadata && !('causationId' in metadata)
+  const first = isVersion4 ? metadata.traceId : metadata.correlationId
+  const correlationId = typeof first === 'string' || typeof first === 'number' ? String(first) : id
+  // The server would give the receipt of a command to any event that names its mark as the cause.
+  const origin = { causationId: id.split('~myelin~')[0]!, correlationId }
+  return metadata.traceId === correlationId ? { ...origin, traceId: correlationId } : origin
+}
