@@ -6,6 +6,7 @@ import { backup, dashboards, scrub, search, transformation } from './limits/back
 import { forwarding, joining, leaderShutdown } from './limits/cluster.js'
 import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
+import { decisions } from './limits/decisions.js'
 import { encryption } from './limits/encryption.js'
 import { importRate } from './limits/import.js'
 import { javaClients } from './limits/java-clients.js'
@@ -37,6 +38,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run.hasFailed = spawnSync(process.execPath, [program], { stdio: 'inherit' }).status !== 0
   },
   'typescript-client': typescriptClient,
+  decisions,
   forwarding,
   joining,
   import: importRate,

@@ -10,6 +10,7 @@ import {
   contribute,
   type Measurement,
   MetricsSource,
+  type Resolved,
   Settings
 } from '../../src/kernel/index.js'
 import {
@@ -43,26 +44,34 @@ export interface EventServiceOptions {
   readonly interception: Interception
 }
 
+export const SERVICE_DEPS = {
+  eventStore: EventStoreToken,
+  interception: InterceptionToken,
+  settings: Settings,
+  clock: Clock
+}
+
 /** Contributes a gRPC service of the event store. */
 export function contributeService(
   create: (eventStore: EventStore, options: EventServiceOptions, settings: Settings) => GrpcService
 ): Binding {
-  const dependencies = {
-    eventStore: EventStoreToken,
-    interception: InterceptionToken,
-    settings: Settings,
-    clock: Clock
+  return contribute(GrpcService, SERVICE_DEPS, deps =>
+    create(deps.eventStore, serviceOptionsOf(deps), deps.settings)
+  )
+}
+
+export function serviceOptionsOf({
+  interception,
+  settings,
+  clock
+}: Resolved<typeof SERVICE_DEPS>): EventServiceOptions {
+  return {
+    clock,
+    stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
+    limits: readAppendLimits(settings),
+    interception,
+    messageBytesMax: messageBytesMax(settings)
   }
-  return contribute(GrpcService, dependencies, ({ eventStore, interception, settings, clock }) => {
-    const options = {
-      clock,
-      stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
-      limits: readAppendLimits(settings),
-      interception,
-      messageBytesMax: messageBytesMax(settings)
-    }
-    return create(eventStore, options, settings)
-  })
 }
 
 /** Contributes metrics that are collected for each open context. */

@@ -174,6 +174,7 @@ t.test('a DCB context', async () => {
   await read(client, rpcs.DcbEventStore.Source, [{}], 4)
   await read(client, rpcs.DcbEventStore.Stream, [{}], 4, 4)
   await read(client, rpcs.SnapshottedDcbEventStore.Source, [{ snapshotKey: key }], 3)
+  await read(client, rpcs.States.Load, [{ state: [{ criterion: [], snapshotKey: 'key' }] }], 4)
   await read(client, rpcs.Erasure.ListCopies, [{ withDcbSnapshots: true }], 1)
   await read(client, rpcs.DcbSnapshotStore.GetLast, [{ key }], 1)
   await read(client, rpcs.DcbSnapshotStore.List, [{ key, toSequence: 10 }], 1)
@@ -189,7 +190,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /StreamControl|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

@@ -3,6 +3,7 @@ import type { EventServiceOptions } from '../../plugins/eventstore/methods.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { AdmissionControl, systemClock } from '../../src/kernel/index.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
+import { ALL_RIGHTS } from '../../src/wire/index.js'
 import { Caller } from '../peers/caller.js'
 import { testOwner } from './admission.js'
 import { until } from './cluster-processes.js'
@@ -24,6 +25,9 @@ export function dcbServiceOf(
 
 /** Calls the methods of a service directly, without a network. A method is identified by the suffix of its path. */
 export class DcbPort {
+  /** The caller of the next calls. */
+  rights = ALL_RIGHTS
+
   constructor(
     private readonly service: GrpcService,
     /** The memory of the calls, which all belong to one client. */
@@ -34,11 +38,11 @@ export class DcbPort {
   open(name: string, ...messages: Buffer[]): Caller {
     const method = this.service.methods.find(({ path }) => path.endsWith(name))!
     const memory = this.memory.reserve(testOwner())
-    let caller = Object.assign(new Caller(method.path), { memory })
+    let caller = Object.assign(new Caller(method.path, undefined, this.rights), { memory })
     try {
       if (method.kind === 'unary') method.handle(messages[0]!, caller)
       else {
-        caller = new Caller(method.path, call => method.open(Object.assign(call, { memory })))
+        caller = new Caller(method.path, call => method.open(Object.assign(call, { memory })), this.rights)
         for (const message of messages) caller.send(message)
         caller.halfClose()
       }

@@ -244,6 +244,28 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /^keyed: AXONIQ-(1002|2311)$/
   },
   {
+    // It is never refused, because the client falls back to plain reads.
+    name: 'loading several states, also from a replica on the last node to be upgraded',
+    since: '0.3.0',
+    async attempt(server, round) {
+      const context = `states-${round}`
+      const roles = ['node-1', 'node-2', 'node-3'].map(node => ({
+        node,
+        role: node === 'node-3' ? 'PRIMARY' : 'MESSAGING_ONLY'
+      }))
+      await createContext(server, context, { dcbContext: true, roles })
+      const state = { criteria: [{ types: ['Opened'] }], initial: false, evolve: () => true }
+      return withClient(server, context, async ({ events }) => {
+        await events.append([{ type: 'Opened', tags: { round } }])
+        return JSON.stringify(
+          await events.load({ a: state, b: { ...state, snapshot: { key: 'b', every: 1 } } })
+        )
+      }).catch(String)
+    },
+    accepted: /^{"a":true,"b":true}$/,
+    refused: /^$/
+  },
+  {
     name: 'importing events',
     since: '0.4.0',
     async attempt(server, round) {

@@ -47,7 +47,7 @@ const decodeGetSequenceAtRequest = requestDecoder('event.dcb.GetSequenceAtReques
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
 const SERVICE = `${PACKAGE}.DcbEventStore`
 /** Field numbers of the responses in dcb.proto. `StreamEventsResponse` and `SourceEventsResponse` use the same field for the event. */
-const SourceField = { event: 1, marker: 2 } as const
+export const SourceField = { event: 1, marker: 2 } as const
 const SnapshottedField = { snapshot: 1, event: 2, marker: 3 } as const
 const TAG_FIELD = 1
 /** The protobuf tag of `SnapshottedSourceRequest.snapshot_key`. */
@@ -193,7 +193,7 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
 }
 
 /** Returns the format of a response that has a `SequencedEvent` in this field. */
-function sequencedIn(field: number): BatchFormat {
+export function sequencedIn(field: number): BatchFormat {
   return { view: 'dcb', withToken: true, field }
 }
 

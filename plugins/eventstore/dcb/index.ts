@@ -4,15 +4,44 @@ import {
   dcbFeature,
   type EventStore
 } from '../../../src/eventstore/index.js'
-import { counter, gauge, type Measurement, type Settings } from '../../../src/kernel/index.js'
-import type { GrpcService } from '../../../src/wire/grpc/index.js'
-import { contributeContextMetrics, contributeService, type EventServiceOptions } from '../methods.js'
+import {
+  contribute,
+  counter,
+  gauge,
+  type Measurement,
+  MetricsSource,
+  provide,
+  type Settings
+} from '../../../src/kernel/index.js'
+import { GrpcService } from '../../../src/wire/grpc/index.js'
+import {
+  contributeContextMetrics,
+  contributeService,
+  type EventServiceOptions,
+  SERVICE_DEPS,
+  serviceOptionsOf
+} from '../methods.js'
 import { dcbEventMethods } from './dcb-event-service.js'
 import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
+import { StateCache } from './state-cache.js'
+import { stateService } from './state-service.js'
 
 /** The gRPC services and metrics for DCB contexts. */
 export const DCB_BINDINGS = [
   contributeService(dcbService),
+  provide(
+    StateCache,
+    SERVICE_DEPS,
+    deps => new StateCache(deps.settings.number('myelin.dcb.state-cache-size'), deps)
+  ),
+  contribute(GrpcService, { ...SERVICE_DEPS, cache: StateCache }, deps =>
+    stateService(deps.eventStore, serviceOptionsOf(deps), deps.cache)
+  ),
+  contribute(MetricsSource, StateCache, cache => ({
+    measurements: () => [
+      gauge('myelin.dcb.state.cache', 'Memory used by the snapshots of states', cache.bytes, {}, 'bytes')
+    ]
+  })),
   contributeContextMetrics(store => (store.options.dcb ? dcbMetrics(store) : []))
 ]
 

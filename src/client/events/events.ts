@@ -37,7 +37,7 @@ import type {
 } from '../types.js'
 import { Append } from './append.js'
 import { encodeCriteria, unionOf } from './criteria.js'
-import { loadStates } from './load.js'
+import { StateLoader } from './load.js'
 import { Reader } from './reader.js'
 import { type Key, Receipts } from './receipts.js'
 import { cancelSchedule, schedule } from './schedules.js'
@@ -52,10 +52,12 @@ type Decide = (values: unknown) => Awaitable<readonly Appendable[]>
 export class EventsClient {
   readonly #reader: Reader
   readonly #receipts: Receipts
+  readonly #states: StateLoader
 
   constructor(private readonly session: Session) {
     this.#reader = new Reader(session)
     this.#receipts = new Receipts(session, this.#reader)
+    this.#states = new StateLoader(session, this.#reader)
   }
 
   async append(events: readonly Appendable[], options: AppendOptions = {}): Promise<Appended> {
@@ -99,7 +101,7 @@ export class EventsClient {
     const criteria = unionOf(list.map(state => state.criteria))
     const backoff = new Backoff(this.session, signal)
     for (let attempt = 1; ; attempt++) {
-      const { values, marker } = await loadStates(this.session, this.#reader, list, signal)
+      const { values, marker } = await this.#states.load(list, signal)
       // Looked up after the read, so that `decide` never sees the events of its own request.
       const earlier = key && (await this.#receipts.find(key.key, signal))
       if (earlier !== undefined) return earlier
@@ -119,7 +121,7 @@ export class EventsClient {
 
   async load(states: NamedStates, options: Abortable = {}): Promise<unknown> {
     const { list, byName } = listStates(states)
-    return byName((await loadStates(this.session, this.#reader, list, checkOptions(options).signal)).values)
+    return byName((await this.#states.load(list, checkOptions(options).signal)).values)
   }
 
   source(criteria: Criteria, options: ReadOptions = {}): Sourced {

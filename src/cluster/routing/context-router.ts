@@ -45,7 +45,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     const isUsable = isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)
     const isLeftBehind = this.options.cutOff?.(this.node, context)?.isCertain === true
     if (isUsable && !isLeftBehind && !this.#lacksPlugins(this.node, record)) return this.node
-    return this.#otherReplica(record, isHere) ?? (isHere ? this.node : leader)
+    return this.#otherReplica(record, isHere, route) ?? (isHere ? this.node : leader)
   }
 
   isCutOff(context: string, node: string): boolean {
@@ -128,13 +128,14 @@ export class ContextRouter implements RouteResolver, ContextGate {
   }
 
   /** Picks another primary, round-robin. One that is stuck or cut off is chosen only if all are, and this node has no replica. */
-  #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
+  #otherReplica(record: ContextRecord, isHere: boolean, route: CallRoute): string | undefined {
     const { reports, connected } = this.options
     const primaries = reports
       .primariesOf(record.group)
       .filter(({ node }) => connected().includes(node) && !this.#lacksPlugins(node, record))
     const following = primaries.filter(({ node, isStuck }) => !isStuck && !this.isCutOff(record.name, node))
     const choice = following.length > 0 || isHere ? following : primaries
+    if (route === 'sameStore') return choice.map(({ node }) => node).sort()[0]
     return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node
   }
 

@@ -19,6 +19,7 @@ const NODE_COSTS: Costs = {
   'myelin.admission.memory-max': 2.5,
   'myelin.event.read-cache-size': 1,
   'myelin.event.index-cache-size': 1,
+  'myelin.dcb.state-cache-size': 1,
   'myelin.event.aggregate-filter-size': 1,
   'myelin.event.tail-cache-size': 16,
   'myelin.event.unwritten-bytes-max': 1

@@ -107,7 +107,9 @@ class RoutedStream implements StreamListener {
   #proxy(node: string, call: StreamCall): StreamProxy {
     const proxy: StreamProxy = new StreamProxy(this.search, call, node, (failure, isUnprocessed) => {
       // The protocol gives some writes a stream as their response. They must not be repeated like reads.
-      const error = isWrite(this.method) ? toWriteError(`node ${node}`, failure, isUnprocessed) : failure
+      // A read that was not processed is converted too, so that its client can tell that an older peer lacks the method.
+      const error =
+        isUnprocessed || isWrite(this.method) ? toWriteError(`node ${node}`, failure, isUnprocessed) : failure
       const mayRetry = this.method.kind === 'serverStream' && !proxy.hasResponded
       if (mayRetry && (isConnectionFailure(error) || isSafeToRetry(error, isUnprocessed)))
         this.#scheduleRetry(node, error)

@@ -14,6 +14,7 @@ import * as persistentStreams from './persistent-streams.js'
 import * as query from './query.js'
 import * as receipts from './receipts.js'
 import * as schedules from './schedules.js'
+import * as states from './states.js'
 import * as streamControl from './stream-control.js'
 
 export interface Codec<T> {
@@ -180,6 +181,10 @@ export const rpcs = {
     GetStatus: rpc('/myelin.Schedules/GetStatus', false, schedules.SchedulerStatusRequest, schedules.SchedulerStatus),
     SetMode: rpc('/myelin.Schedules/SetMode', false, schedules.SetSchedulerModeRequest, schedules.SchedulesResponse),
     Import: rpc('/myelin.Schedules/Import', false, schedules.ScheduledEvent, schedules.SchedulesResponse)
+  },
+  States: {
+    Load: rpc('/myelin.States/Load', false, states.LoadStatesRequest, states.LoadStatesResponse),
+    SaveSnapshot: rpc('/myelin.States/SaveSnapshot', false, states.SaveStateSnapshotRequest, states.SaveStateSnapshotResponse)
   },
   StreamControl: {
     SkipEvent: rpc('/myelin.StreamControl/SkipEvent', false, streamControl.SkipEventRequest, streamControl.StreamControlResponse),

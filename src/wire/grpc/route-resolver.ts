@@ -1,7 +1,10 @@
 import { token } from '../../kernel/index.js'
 
-/** Where a call is served: on the leader of its context, or on any node that stores the context. */
-export type CallRoute = 'leader' | 'store'
+/**
+ * Where a call is served: on the leader of its context, or on any node that stores the context. `sameStore` is like `store`, but keeps
+ * choosing the same node, for calls that use its cache.
+ */
+export type CallRoute = 'leader' | 'store' | 'sameStore'
 
 /** Resolves the node that serves a context. If no plugin provides it, every call is served locally. */
 export interface RouteResolver {

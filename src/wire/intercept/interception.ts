@@ -105,6 +105,11 @@ export class Interception {
     )
   }
 
+  /** Returns an object that is replaced whenever the context's interceptors or their configuration change. */
+  chainIdentity(context: string): object {
+    return this.#chainOf(context)
+  }
+
   begin(origin: MessageOrigin): InterceptedCall {
     return new InterceptedCall(origin, this.#options)
   }

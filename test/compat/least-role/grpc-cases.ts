@@ -48,6 +48,8 @@ PUBLISH_EVENTS|WRITE event.dcb.DcbSnapshotStore/Add {"key":"YQ==","snapshot":{"n
 READ_EVENTS|READ event.dcb.DcbSnapshotStore/List {"key":"YQ==","toSequence":9}
 READ_EVENTS|READ event.dcb.DcbSnapshotStore/GetLast {"key":"YQ=="}
 READ_EVENTS|READ event.dcb.SnapshottedDcbEventStore/Source {"snapshotKey":"YQ=="}
+READ_EVENTS|READ myelin.States/Load {"state":[{"snapshotKey":"k"}]}
+READ_EVENTS|READ myelin.States/SaveSnapshot {"state":{"snapshotKey":"k"},"data":"YQ=="}
 PUBLISH_EVENTS|WRITE event.dcb.DcbSnapshotStore/Delete {"key":"YQ==","toSequence":9}
 PUBLISH_EVENTS|WRITE event.dcb.DcbEventScheduler/ScheduleEvent {"instant":9e12,"event":{"identifier":"2","name":"T"}}
 PUBLISH_EVENTS event.dcb.DcbEventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"identifier":"2","name":"T"}}

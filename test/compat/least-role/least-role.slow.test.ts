@@ -183,7 +183,7 @@ const latest: Record<string, unknown> = {}
 /** Makes one call, and resolves with its error, or with an empty string if it succeeds. */
 async function callMethod(role: string, name: string, json: string, staysOpen: boolean): Promise<string> {
   const method = methodOf(name)
-  const call = open(role, pathOf(name), /\.dcb\.|Dcb/.test(name) ? 'tagged' : 'orders')
+  const call = open(role, pathOf(name), /\.dcb\.|Dcb|States/.test(name) ? 'tagged' : 'orders')
   call.write(encode(name, json))
   if (!staysOpen || method.methodKind !== 'bidi_streaming') call.end()
   let result: string | undefined

@@ -65,6 +65,10 @@ const BUILDERS: Readonly<Record<string, typeof CLASSIC>> = {
   'event.dcb.DcbEventStore/Append': TAGGED,
   'myelin.Receipts/Append': keyed(CLASSIC, event => [field(3, event)]),
   'myelin.Receipts/Append on DCB': keyed(TAGGED, splitEvents),
+  'myelin.States/Load': {
+    'most states': () => [Buffer.concat(Array(1000).fill(field(1, field(3, 'key'))))],
+    'most hashed criteria': () => [field(1, criteria(HASHED_LENGTH))]
+  },
   'event.dcb.DcbEventStore/Source': { 'most hashed criteria': () => [criteria(HASHED_LENGTH)] }
 }
 

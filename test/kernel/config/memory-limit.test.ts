@@ -42,7 +42,7 @@ t.test('a value that is set stays, the others make room for it, and both are rep
 t.test('a limit that is too small is reported, but does not prevent startup', async t => {
   t.match(load(256, '--myelin.config.strict=true').memory, {
     isTooSmall: true,
-    report: /may need 501 MB.*too small.*Raise it\.$/
+    report: /may need 505 MB.*too small.*Raise it\.$/
   })
   t.match(checkConfiguration(inputs(1024, [`--${MEMORY_MAX}=1GB`])), {
     exitCode: 1,

@@ -3,6 +3,8 @@ import {
   encodeKeyValuePair,
   FieldReader,
   type MessageSchema,
+  messageSchema,
+  readRepeated,
   ServerError,
   validateMessageWithLists,
   wrapMessage
@@ -61,6 +63,8 @@ const CriterionField = { name: 10, tag: 18 } as const
 /** Parsed criteria take up to 40 times their encoded size on the heap, and 10,000 criteria take 4 MB. */
 const OBJECT_BYTES_PER_BYTE = 40
 const OBJECT_BYTES_MAX = 4 * 1024 * 1024
+const LOAD_REQUEST = messageSchema('myelin.LoadStatesRequest')
+const STATES_MAX = 1000
 
 /**
  * Parses a `ConsistencyCondition`, `SourceEventsRequest`, `StreamEventsRequest` or `SnapshottedSourceRequest`. A negative position is
@@ -77,6 +81,18 @@ export function readClientQuery(message: Buffer, schema: MessageSchema, termsMax
   // Each term is an entry, and may have a criterion of its own.
   validateMessageWithLists(message, schema, { entriesMax: 2 * termsMax, error: () => tooManyTerms(termsMax) })
   return readEventQuery(message, termsMax)
+}
+
+/** Like `readClientQuery`, for each `StateQuery` of a `LoadStatesRequest`. They share `termsMax`, as they do in the append's condition. */
+export function readStateQueries(request: Buffer, termsMax: number): { query: Buffer; criteria: Criteria }[] {
+  const error = () => tooManyTerms(termsMax)
+  validateMessageWithLists(request, LOAD_REQUEST, { entriesMax: 2 * termsMax + STATES_MAX, error })
+  const queries = readRepeated(request, 1)
+  if (queries.length > STATES_MAX)
+    throw new ServerError('AXONIQ-2001', `A call may load at most ${STATES_MAX} states; use fewer`)
+  const states = queries.map(query => ({ query, criteria: readEventQuery(query, termsMax).criteria }))
+  if (termCount(states.flatMap(({ criteria }) => criteria)) > termsMax) throw error()
+  return states
 }
 
 /** Like `readEventQuery` without a limit, but in time slices. The condition of an aggregate append may be as large as a transaction. */

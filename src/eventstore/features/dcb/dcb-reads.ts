@@ -5,7 +5,12 @@ import type { ApiServices } from '../../core/feature.js'
 import { type Cancellable, NEVER_CANCELLED } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type Criteria, type EventQuery, readClientQuery } from '../../core/tags/criteria.js'
+import {
+  type Criteria,
+  type EventQuery,
+  readClientQuery,
+  readStateQueries
+} from '../../core/tags/criteria.js'
 import { encodeTerm } from '../../core/tags/terms.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './index/match-reader.js'
@@ -52,6 +57,22 @@ export class DcbReads {
     return this.#streams.values()
   }
 
+  /** Everything that can change the result of `source` below a given head. Compare the values by identity. */
+  get inputs(): unknown[] {
+    const { contentGeneration, fence } = this.store
+    const state = this.state.current
+    const { changes, segments, tombstones, losses } = state
+    return [
+      state,
+      contentGeneration,
+      fence.epoch,
+      changes.count,
+      segments.firstToken,
+      tombstones.areRelevant,
+      losses
+    ]
+  }
+
   /** Returns the first token with `from` ≤ token < `to` whose event has one of these names. */
   firstNamed(
     events: readonly string[],
@@ -69,6 +90,11 @@ export class DcbReads {
   decodeSelection(request: Buffer, kind: keyof typeof REQUESTS = 'fromSequence'): EventQuery {
     this.state.current.requireActive()
     return readClientQuery(request, REQUESTS[kind], this.options.criteriaTermsMax)
+  }
+
+  /** See `readStateQueries`. */
+  decodeStates(request: Buffer) {
+    return readStateQueries(request, this.options.criteriaTermsMax)
   }
 
   /** Returns the position of the next event (GetHead). Every acknowledged event has a lower position, whichever node acknowledged it. */

@@ -70,6 +70,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly changes: TagChanges
   /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
   readonly proposed = new Map<Buffer, EventQuery>()
+  /** Counts the calls of `eventsLost`. */
+  losses = 0
   /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */
   #prepared: Prepared | undefined
   readonly #cancellation = { cancelled: false }
@@ -218,6 +220,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   eventsLost(fromToken: number): Promise<void> {
+    this.losses++
     return this.indexes.discardFrom(fromToken)
   }
 

@@ -221,6 +221,12 @@ export const MYELIN_PROPERTIES = [
       'Maximum number of tags and event names in the criteria of one call.',
       { min: 1 }
     ),
+    dataSize(
+      '.dcb.state-cache-size',
+      '32MB',
+      "Size of the cache for the snapshots of the TypeScript client's states, shared by all contexts. `0` disables the cache.",
+      { min: 0 }
+    ),
     dataSize('.event.max-transaction-size', '16MB', 'Maximum total size of the events in one append.', {
       min: 1
     }),

@@ -1,0 +1,108 @@
+import { createHash } from 'node:crypto'
+import {
+  type ContextStore,
+  dcbFeature,
+  type EventStore,
+  estimateQueryMemoryBytes
+} from '../../../src/eventstore/index.js'
+import { LoadStatesResponse } from '../../../src/wire/generated/states.js'
+import { type GrpcService, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
+import {
+  encodeInt64Fields,
+  encodeMessage,
+  LastFields,
+  READ,
+  shallowSchema,
+  validateMessage
+} from '../../../src/wire/index.js'
+import type { Messages } from '../flow-controlled-stream.js'
+import { type EventServiceOptions, flowControlledMethod, withReadHooks } from '../methods.js'
+import { SourceField, sequencedIn } from './dcb-event-service.js'
+import type { StateCache, StateSnapshot } from './state-cache.js'
+
+/** Protobuf tags of states.proto. */
+const LoadTag = { ignoresSnapshots: 16, snapshotKey: 26 } as const
+const SaveTag = { state: 10, generation: 18, marker: 24, data: 34 } as const
+const SAVE_REQUEST = shallowSchema('myelin.SaveStateSnapshotRequest')
+/** Room for everything in `StateSnapshots` but the data. */
+const ENVELOPE_BYTES = 8192
+/** Each search has a time slice of its own, so many short ones would never pause. */
+const STATES_PER_TURN = 8
+const EMPTY = Buffer.alloc(0)
+const NONE: StateSnapshot = { marker: 0, data: EMPTY }
+
+/** Creates the gRPC service `myelin.States` (ADR 64). */
+export function stateService(
+  eventStore: EventStore,
+  options: EventServiceOptions,
+  cache: StateCache
+): GrpcService {
+  const bytesMax = Math.floor(Math.min(options.messageBytesMax / 2, cache.bytesMax / 4))
+
+  async function* load(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
+    const { reads } = store.feature(dcbFeature)
+    const states = reads.decodeStates(request)
+    const usesSnapshots = new LastFields(request).int64(LoadTag.ignoresSnapshots) === 0
+    const keys = states.map(({ query }) =>
+      usesSnapshots && new LastFields(query).bytes(LoadTag.snapshotKey).length > 0
+        ? keyOf(call, query)
+        : undefined
+    )
+    const head = await reads.head()
+    const { batch, markers } = findSnapshots(store, keys, head)
+    yield batch
+    for (const [i, { criteria }] of states.entries()) {
+      yield* reads.source({ from: markers[i]!, criteria }, sequencedIn(SourceField.event), head, call)
+      yield [encodeInt64Fields([head], SourceField.marker)]
+      if ((i + 1) % STATES_PER_TURN === 0) await new Promise<void>(resolve => options.clock.defer(resolve))
+    }
+  }
+
+  /** Only the returned batch refers to the data, so that a slow reader retains none of it. */
+  function findSnapshots(store: ContextStore, keys: readonly (string | undefined)[], head: number) {
+    const { id: generation, snapshots } = cache.open(store)
+    let bytesLeft = options.messageBytesMax - ENVELOPE_BYTES
+    const found = keys.map(key => {
+      const snapshot = key === undefined ? undefined : snapshots.get(key)
+      if (snapshot === undefined || snapshot.marker > head || snapshot.data.length > bytesLeft) return NONE
+      bytesLeft -= snapshot.data.length
+      return snapshot
+    })
+    const value = { data: found.map(({ data }) => data), generation, bytesMax }
+    return {
+      batch: [encodeMessage(LoadStatesResponse, { result: { $case: 'snapshots', value } })],
+      markers: found.map(({ marker }) => marker)
+    }
+  }
+
+  function save(request: Buffer, call: ServerCall): Buffer {
+    validateMessage(request, SAVE_REQUEST)
+    const store = eventStore.get(call.context)
+    const fields = new LastFields(request)
+    const [marker, data] = [fields.int64(SaveTag.marker), fields.bytes(SaveTag.data)]
+    const key = keyOf(call, fields.bytes(SaveTag.state))
+    if (data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
+      cache.save(store, fields.text(SaveTag.generation), key, { marker, data })
+    return EMPTY
+  }
+
+  const flow = { ...options, heldBytes: estimateQueryMemoryBytes, snapshotsIn: 'firstBatch' } as const
+  const loading = flowControlledMethod('/myelin.States/Load', 'LIST_EVENTS', flow, (request, call) => {
+    const store = eventStore.get(call.context)
+    return store.stats.aggregateReads.measureStream(load(store, request, call))
+  })
+  return {
+    methods: [
+      // The hooks see only the events. A snapshot was built from events that have passed them.
+      withReadHooks(options.interception, READ.sequencedEvent, { ...loading, route: 'sameStore' }),
+      // A reader may save, because that affects only its own reads.
+      unaryMethod('/myelin.States/SaveSnapshot', save, { route: 'sameStore', operation: 'LIST_EVENTS' })
+    ]
+  }
+}
+
+/** Includes the caller and its roles, because hooks may show callers different data, and one caller must not mislead another. */
+function keyOf({ rights }: ServerCall, query: Buffer): string {
+  const caller = JSON.stringify([rights.identity.id, rights.roles])
+  return createHash('sha256').update(caller).update(query).digest('base64')
+}
