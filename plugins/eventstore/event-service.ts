@@ -3,9 +3,12 @@ import {
   type ContextStore,
   causeOf,
   checkDeliverableSize,
+  checkHistory,
   checkTransactionSize,
+  currentHistory,
   type EventStore,
   type EventTracker,
+  HISTORY_FEATURE_VERSION,
   isBlankSnapshot,
   mayHaveMark,
   type Propose,
@@ -18,11 +21,13 @@ import {
   GetAggregateEventsRequest,
   GetAggregateSnapshotsRequest,
   GetEventsRequest,
+  GetLastTokenRequest,
   GetTokenAtRequest,
   ReadHighestSequenceNrRequest,
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../src/wire/generated/event.js'
+import { HistoryReport } from '../../src/wire/generated/stream-control.js'
 import {
   type GrpcMethod,
   type GrpcService,
@@ -44,6 +49,7 @@ import {
   wrapMessage
 } from '../../src/wire/index.js'
 import type { Messages } from './flow-controlled-stream.js'
+import { withHistory } from './history-stream.js'
 import {
   type EventServiceOptions,
   flowControlledMethod,
@@ -58,6 +64,7 @@ const decodeReadHighestSequenceNrRequest = requestDecoder(
   'event.ReadHighestSequenceNrRequest',
   ReadHighestSequenceNrRequest
 )
+const decodeGetLastTokenRequest = requestDecoder('event.GetLastTokenRequest', GetLastTokenRequest)
 const decodeGetTokenAtRequest = requestDecoder('event.GetTokenAtRequest', GetTokenAtRequest)
 const decodeGetAggregateEventsRequest = requestDecoder(
   'event.GetAggregateEventsRequest',
@@ -89,11 +96,14 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       })
       return SUCCESS_CONFIRMATION
     }),
-    withReadHooks(
-      interception,
-      READ.eventOrSnapshot,
-      flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
-        aggregateEvents(store(call), request, call)
+    withHistory(
+      eventStore,
+      withReadHooks(
+        interception,
+        READ.eventOrSnapshot,
+        flowControlledMethod(`${SERVICE}/ListAggregateEvents`, 'LIST_EVENTS', options, (request, call) =>
+          aggregateEvents(store(call), request, call)
+        )
       )
     ),
     withReadHooks(
@@ -107,15 +117,18 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
           store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
       )
     ),
-    withReadHooks(interception, READ.eventWithToken, {
-      path: `${SERVICE}/ListEvents`,
-      operation: 'LIST_EVENTS',
-      kind: 'bidiStream',
-      isEndless: true,
-      route: 'store',
-      routeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
-      open: call => new ListEventsCall(call, store(call))
-    }),
+    withHistory(
+      eventStore,
+      withReadHooks(interception, READ.eventWithToken, {
+        path: `${SERVICE}/ListEvents`,
+        operation: 'LIST_EVENTS',
+        kind: 'bidiStream',
+        isEndless: true,
+        route: 'store',
+        routeOf: first => (decodeGetEventsRequest(first).forceReadFromLeader ? 'leader' : 'store'),
+        open: call => new ListEventsCall(call, store(call))
+      })
+    ),
     replicaMethod(`${SERVICE}/ReadHighestSequenceNr`, 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeReadHighestSequenceNrRequest(request)
       const startedMs = options.clock.monotonicMs()
@@ -126,8 +139,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     replicaMethod(`${SERVICE}/GetFirstToken`, 'GET_FIRST_TOKEN', async (_request, call) =>
       trackingToken(store(call).firstToken())
     ),
-    replicaMethod(`${SERVICE}/GetLastToken`, 'GET_LAST_TOKEN', async (_request, call) =>
-      trackingToken(await store(call).currentLastToken())
+    replicaMethod(`${SERVICE}/GetLastToken`, 'GET_LAST_TOKEN', (request, call) =>
+      lastToken(store(call), request)
     ),
     replicaMethod(`${SERVICE}/GetTokenAt`, 'GET_TOKEN_AT', async (request, call) =>
       trackingToken(await store(call).tokenAt(decodeGetTokenAtRequest(request).instant))
@@ -139,6 +152,15 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
 function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Messages> {
   const events = store.feature(aggregateFeature).batches(decodeGetAggregateEventsRequest(request), call)
   return store.stats.aggregateReads.measureStream(events)
+}
+
+async function lastToken(store: ContextStore, request: Buffer): Promise<Buffer> {
+  const { history } = decodeGetLastTokenRequest(request)
+  const token = await store.currentLastToken()
+  if (history === undefined) return trackingToken(token)
+  await store.requireFeatureVersion(HISTORY_FEATURE_VERSION, 'Histories and position reports')
+  await checkHistory(store, history)
+  return encodeMessage(HistoryReport, { history: currentHistory(store) })
 }
 
 function trackingToken(token: number): Buffer {

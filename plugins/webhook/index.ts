@@ -27,6 +27,8 @@ export default definePlugin({
         from,
         batchSize,
         policy: POLICY,
+        // A new configuration keeps the position, whatever its `from` says.
+        strict: false,
         signal,
         parkWhen: ({ error }) => error instanceof EventRefusedError && error.refusals >= parkAfter
       })

@@ -111,7 +111,15 @@ export interface Events<S = Schema> extends Decider<S> {
   ): Promise<void>
   /** Returns the position that the next event will have. */
   head(options?: Abortable): Promise<number>
-  /** Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates. */
+  /**
+   * Returns the context's history: an opaque text of under 100 characters that identifies its events so far. Throws AXONIQ-2020 if
+   * `includes` is a history that a purge or a restore has replaced. It changes with each append, so do not compare histories yourself.
+   */
+  history(options?: Abortable & { readonly includes?: string | undefined }): Promise<string>
+  /**
+   * Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates, and
+   * throws AXONIQ-2020 if the context has been purged or replaced.
+   */
   stream<Type extends EventType<S>>(
     options: Omit<StreamOptions<S>, 'criteria'> & { readonly criteria: readonly TypedCriterion<S, Type>[] }
   ): AsyncIterable<StoredEvent<S, Type>>
@@ -163,6 +171,13 @@ export interface Sourced<S = Schema, Type extends EventType<S> = EventType<S>>
 }
 
 export interface StreamOptions<S = Schema> extends ReadOptions {
+  /** The history that `onPosition` reported with the position in `from`. The stream throws AXONIQ-2020 if it has been replaced. */
+  readonly history?: string | undefined
+  /**
+   * Receives the `from` and `history` with which to continue: when the loop has finished with an event, and when the stream has passed
+   * events that do not match. The stream awaits its result.
+   */
+  readonly onPosition?: ((position: number, history: string) => unknown) | undefined
   /** Selects events. Needs a DCB context. */
   readonly criteria?: Criteria<S>
 }
@@ -176,12 +191,14 @@ export type BatchHandler<S = Schema> = (
   events: readonly (StoredEvent<S> & { readonly isReplay: boolean; readonly isRetry?: boolean })[],
   context: {
     readonly segment: number
+    /** A history that includes the batch; see `Events.history`. It is empty until a node of release 0.5 or later has reported one. */
+    readonly history: string
     readonly signal: AbortSignal
     readonly memory?: { charge(bytes: number): void; release(bytes: number): void }
   }
 ) => unknown
 
-/** All but `batchSize`, `parkWhen` and `signal` apply only when the persistent stream is created. */
+/** `from`, `segments`, `policy` and `filter` define a new stream. An existing one refuses values that it has never had, with AXONIQ-2311. */
 export interface SubscribeOptions extends Abortable {
   /** The first position, or `head` for new events only. Defaults to 0. */
   readonly from?: number | 'head' | undefined
@@ -197,6 +214,10 @@ export interface SubscribeOptions extends Abortable {
     | undefined
   /** A condition in the search language, such as `payloadType = "Enrolled"`. */
   readonly filter?: string | undefined
+  /** Set it to false to let an existing stream ignore the four options above. */
+  readonly strict?: boolean | undefined
+  /** The history that an earlier run has stored. If it has been replaced, the subscription throws AXONIQ-2020 and creates no stream. */
+  readonly history?: string | undefined
   /** The maximum number of events per batch. Defaults to 100. */
   readonly batchSize?: number | undefined
   /**

@@ -218,6 +218,14 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|another version|different version/
   },
   {
+    name: 'reading the history of a context',
+    since: '0.5.0',
+    attempt: server =>
+      withClient(server, 'default', ({ events }) => events.history()).then(() => 'accepted', String),
+    accepted: /^accepted$/,
+    refused: /Histories and position reports cannot be used.*older version/
+  },
+  {
     name: 'arming scheduled events',
     since: '0.5.0',
     attempt: server => call(server, 'default', '/myelin.Schedules/SetMode').then(() => 'accepted', String),

@@ -24,6 +24,7 @@ import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../.
 import {
   type Envelope,
   encodeInt64Fields,
+  FieldReader,
   type Interception,
   LastFields,
   READ,
@@ -33,6 +34,7 @@ import {
   wrapMessage
 } from '../../../src/wire/index.js'
 import { FlowControlledStream, type FlowControlOptions, type Messages } from '../flow-controlled-stream.js'
+import { withHistory } from '../history-stream.js'
 import {
   type EventServiceOptions,
   flowControlledMethod,
@@ -50,6 +52,8 @@ const SERVICE = `${PACKAGE}.DcbEventStore`
 export const SourceField = { event: 1, marker: 2 } as const
 const SnapshottedField = { snapshot: 1, event: 2, marker: 3 } as const
 const TAG_FIELD = 1
+/** `StreamEventsRequest.reports_position` and `StreamEventsResponse.position`. */
+const POSITION_FIELD = 1002
 /** The protobuf tag of `SnapshottedSourceRequest.snapshot_key`. */
 const SNAPSHOT_KEY_TAG = 10
 const EMPTY = Buffer.alloc(0)
@@ -95,19 +99,22 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       },
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
-    sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source),
+    withHistory(eventStore, sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source)),
     sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, READ.snapshottedSource, sourceFromSnapshot, {
       ...reading,
       snapshotsIn: 'firstBatch'
     }),
-    withReadHooks(options.interception, READ.sequencedEvent, {
-      path: `${SERVICE}/Stream`,
-      operation: 'LIST_EVENTS',
-      kind: 'serverStream',
-      route: 'store',
-      isEndless: true,
-      open: call => stream(store(call), call, reading)
-    }),
+    withHistory(
+      eventStore,
+      withReadHooks(options.interception, READ.sequencedEvent, {
+        path: `${SERVICE}/Stream`,
+        operation: 'LIST_EVENTS',
+        kind: 'serverStream',
+        route: 'store',
+        isEndless: true,
+        open: call => stream(store(call), call, reading)
+      })
+    ),
     replicaMethod(`${SERVICE}/GetHead`, 'GET_LAST_TOKEN', async (_request, call) =>
       encodeInt64Fields([await dcb(call).reads.head()])
     ),
@@ -176,7 +183,13 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
   const { reads } = store.feature(dcbFeature)
   const controller = new AbortController()
   const responses = new FlowControlledStream(call, { ...options, isEndless: true }, request =>
-    reads.stream(reads.decodeSelection(request), sequencedIn(SourceField.event), controller, call.peer)
+    reads.stream(
+      reads.decodeSelection(request),
+      sequencedIn(SourceField.event),
+      controller,
+      call.peer,
+      positionReports(request)
+    )
   )
   const fail = () => call.fail(controller.signal.reason)
   controller.signal.addEventListener('abort', fail)
@@ -190,6 +203,13 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
       controller.abort()
     }
   }
+}
+
+/** Returns the encoder of position reports, if the request asks for them. */
+function positionReports(request: Buffer): ((position: number) => Messages) | undefined {
+  const reader = new FieldReader(request)
+  if (!reader.find(POSITION_FIELD << 3) || reader.int64() === 0) return undefined
+  return position => [encodeInt64Fields([position], POSITION_FIELD)]
 }
 
 /** Returns the format of a response that has a `SequencedEvent` in this field. */

@@ -1,6 +1,7 @@
 import {
   type Consumer,
   type ContextStore,
+  checkExplicitOptions,
   type EventStore,
   type StreamStatus as Status,
   type StreamApi,
@@ -38,6 +39,7 @@ import {
   requestDecoder,
   ServerError
 } from '../../../src/wire/index.js'
+import { withHistory } from '../history-stream.js'
 import { type EventServiceOptions, emptyResponseMethod, leaderMethod, withReadHooks } from '../methods.js'
 import { StreamMemory } from '../stream-memory.js'
 
@@ -70,17 +72,20 @@ export function streamService(
     )
   return {
     methods: [
-      withReadHooks(interception, READ.streamSignal, {
-        path: `${SERVICE}/OpenStream`,
-        operation: 'LIST_EVENTS',
-        kind: 'bidiStream',
-        route: 'leader',
-        isEndless: true,
-        // After DeleteStream, only OK stops Axon Framework from reopening the stream, which would create it again.
-        mayComplete: true,
-        finalAnswers: () => new OpenSegmentTracker(),
-        open: call => new OpenStreamCall(call, eventStore.get(call.context))
-      }),
+      withHistory(
+        eventStore,
+        withReadHooks(interception, READ.streamSignal, {
+          path: `${SERVICE}/OpenStream`,
+          operation: 'LIST_EVENTS',
+          kind: 'bidiStream',
+          route: 'leader',
+          isEndless: true,
+          // After DeleteStream, only OK stops Axon Framework from reopening the stream, which would create it again.
+          mayComplete: true,
+          finalAnswers: () => new OpenSegmentTracker(),
+          open: call => new OpenStreamCall(call, eventStore.get(call.context))
+        })
+      ),
       leaderMethod(`${SERVICE}/CreateStream`, CHANGE, (request, call) =>
         create(streamsOf(call), request, call)
       ),
@@ -242,7 +247,7 @@ export class OpenStreamCall implements StreamListener {
       consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
   }
 
-  async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
+  async #join({ streamId, clientId, initializationProperties, explicitOptions }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
     const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
@@ -253,6 +258,9 @@ export class OpenStreamCall implements StreamListener {
     if (this.#isClosed) return
     // Someone else may have created the stream meanwhile.
     streams.checkAccess(streamId, opener)
+    const record = streams.records.get(streamId)
+    if (record && initializationProperties && explicitOptions)
+      checkExplicitOptions(record, initializationProperties, explicitOptions)
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       ...client,
       send: signal => this.call.write(signal),

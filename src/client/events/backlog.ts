@@ -58,6 +58,10 @@ export class Backlog {
     return this.#held.length === 0
   }
 
+  get hasFullBatch(): boolean {
+    return this.#held.length >= this.batchSize
+  }
+
   /** Adds an event that takes this many bytes, or drops it. `hold` is called only if it fits, and returns undefined to drop it anyway. */
   add(bytes: number, hold: () => Omit<HeldEvent, 'bytes'> | undefined): void {
     const { totals } = this

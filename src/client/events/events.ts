@@ -19,6 +19,7 @@ import {
   checkName,
   checkObject,
   checkOptions,
+  checkString,
   invalid
 } from '../check.js'
 import { ConflictError, OutcomeUnknownError } from '../errors.js'
@@ -171,15 +172,22 @@ export class EventsClient {
     return this.#reader.head(checkOptions(options).signal)
   }
 
+  async history(options: Abortable & { readonly includes?: string | undefined } = {}): Promise<string> {
+    const { includes = '', signal } = checkOptions(options, 'includes')
+    return this.#reader.history(checkString('includes', includes), signal)
+  }
+
   stream(options: StreamOptions = {}): AsyncIterable<StoredEvent> {
-    const { from = 0, criteria, signal } = checkOptions(options, 'from', 'criteria')
+    const { from = 0, criteria } = checkOptions(options, 'from', 'criteria', 'history', 'onPosition')
+    checkString('history', options.history ?? '')
+    if (options.onPosition !== undefined) checkFunction('onPosition', options.onPosition)
     const encoded = 'criteria' in options ? encodeCriteria(criteria!) : undefined
     checkInteger('from', from)
     return {
       [Symbol.asyncIterator]: () =>
         encoded === undefined
-          ? this.#reader.streamAll(from, signal)
-          : this.#reader.streamMatching(encoded, from, signal)
+          ? this.#reader.streamAll(options)
+          : this.#reader.streamMatching(encoded, options)
     }
   }
 

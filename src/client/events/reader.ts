@@ -1,6 +1,5 @@
-import type { GetEventsRequest } from '../../wire/generated/event.js'
 import { type Rpc, rpcs } from '../../wire/generated/rpcs.js'
-import type { Sourced } from '../api.js'
+import type { Sourced, StreamOptions } from '../api.js'
 import type { Call } from '../calls/call.js'
 import { Permits } from '../calls/permits.js'
 import { EndlessRetry, failOnMove, resuming, retrying, TimedRetry } from '../calls/retry.js'
@@ -8,6 +7,7 @@ import type { Session } from '../calls/session.js'
 import { ConnectionError } from '../errors.js'
 import type { AggregateEvent, Snapshot, StoredEvent } from '../types.js'
 import type { EncodedCriteria } from './criteria.js'
+import { readHistory, trackingHistory } from './history.js'
 import { fromAggregate, fromSequenced, fromTracked } from './stored-events.js'
 
 const STREAM_PERMITS = 4096
@@ -22,20 +22,17 @@ export class Reader {
   source(criterion: EncodedCriteria, from: number, signal?: AbortSignal): Sourced {
     let marker: number | undefined
     const events = () => {
-      let next = from
+      const request = { fromSequence: from, criterion, history: '' }
       const reader = this
       marker = undefined
       return resuming(new TimedRetry(this.session, signal), async function* () {
-        const call = await reader.#request(
-          rpcs.DcbEventStore.Source,
-          { fromSequence: next, criterion },
-          signal
-        )
+        const call = await reader.#request(rpcs.DcbEventStore.Source, request, signal)
         let head: number | undefined
-        for await (const { result } of call) {
+        for await (const response of call) {
+          const result = response?.result
           if (result?.$case === 'consistencyMarker') head = result.value
           if (result?.$case !== 'event') continue
-          next = result.value.sequence + 1
+          request.fromSequence = result.value.sequence + 1
           yield fromSequenced(result.value)
         }
         if (head === undefined) throw new ConnectionError('The server ended a read without a marker')
@@ -60,9 +57,17 @@ export class Reader {
   ): AsyncGenerator<AggregateEvent | Snapshot> {
     const reader = this
     // The server sends a snapshot only if the read starts at 0, which a resumed read does not.
-    const request = { aggregateId, initialSequence: from, allowSnapshots, maxSequence: 0, minToken: 0 }
+    const request = {
+      aggregateId,
+      initialSequence: from,
+      allowSnapshots,
+      maxSequence: 0,
+      minToken: 0,
+      history: ''
+    }
     return resuming(new TimedRetry(this.session, signal), async function* () {
       for await (const event of await reader.#request(rpcs.EventStore.ListAggregateEvents, request, signal)) {
+        if (event === null) continue
         request.initialSequence = event.aggregateSequenceNumber + 1
         yield fromAggregate(event)
       }
@@ -77,24 +82,33 @@ export class Reader {
     })
   }
 
+  history(includes: string, signal?: AbortSignal): Promise<string> {
+    return retrying(new TimedRetry(this.session, signal), () => readHistory(this.session, includes, signal))
+  }
+
   /** Streams all events. It works in both kinds of context. */
-  streamAll(from: number, signal?: AbortSignal): AsyncGenerator<StoredEvent> {
+  streamAll(options: StreamOptions): AsyncGenerator<StoredEvent> {
+    const { from = 0, history = '', signal } = options
     const { session } = this
-    const request: GetEventsRequest = {
+    const request = {
       trackingToken: from,
       numberOfPermits: 0,
       clientId: session.options.clientId,
       componentName: session.options.name,
       processor: '',
       blacklist: [],
-      forceReadFromLeader: false
+      forceReadFromLeader: false,
+      history
     }
-    return resuming(new EndlessRetry(session, signal), async function* () {
-      const call = failOnMove(await session.open(rpcs.EventStore.ListEvents, signal))
+    return this.#stream(options, request, async function* () {
+      const call = failOnMove(
+        await session.open(trackingHistory(rpcs.EventStore.ListEvents, request), signal)
+      )
       const permits = new Permits(STREAM_PERMITS, numberOfPermits =>
         call.write({ ...request, numberOfPermits })
       )
       for await (const event of call) {
+        if (event === null) continue
         permits.received()
         permits.processed()
         request.trackingToken = event.token + 1
@@ -105,28 +119,52 @@ export class Reader {
   }
 
   /** Streams the matching events of a DCB context. This rpc has no permits, and relies on the channel's backpressure. */
-  streamMatching(
-    criterion: EncodedCriteria,
-    from: number,
-    signal?: AbortSignal
-  ): AsyncGenerator<StoredEvent> {
+  streamMatching(criterion: EncodedCriteria, options: StreamOptions): AsyncGenerator<StoredEvent> {
+    const { from = 0, history = '', onPosition, signal } = options
     const reader = this
-    const request = { fromSequence: from, criterion }
-    return resuming(new EndlessRetry(this.session, signal), async function* () {
-      for await (const { event } of await reader.#request(rpcs.DcbEventStore.Stream, request, signal)) {
-        request.fromSequence = event!.sequence + 1
-        yield fromSequenced(event!)
+    const request = { fromSequence: from, criterion, history, reportsPosition: onPosition !== undefined }
+    return this.#stream(options, request, async function* () {
+      for await (const response of await reader.#request(rpcs.DcbEventStore.Stream, request, signal)) {
+        if (response === null) continue
+        const { event, position = event!.sequence + 1 } = response
+        request.fromSequence = position
+        yield event === undefined ? position : fromSequenced(event)
       }
       throw streamEndedError()
     })
   }
 
+  /** Repeats `attempt` for as long as the stream is wanted. It yields events and, only if there is an `onPosition`, positions. */
+  #stream(
+    { history, onPosition, signal }: StreamOptions,
+    request: { readonly history: string },
+    attempt: () => AsyncGenerator<StoredEvent | number>
+  ): AsyncGenerator<StoredEvent> {
+    const { session } = this
+    let mayBeIgnored = Boolean(history || onPosition)
+    async function* checkSupportFirst() {
+      await readHistory(session, '', signal)
+      mayBeIgnored = false
+      yield* attempt()
+    }
+    const items = resuming(new EndlessRetry(session, signal), () =>
+      mayBeIgnored ? checkSupportFirst() : attempt()
+    )
+    if (onPosition === undefined) return items as AsyncGenerator<StoredEvent>
+    return (async function* () {
+      for await (const item of items) {
+        if (typeof item !== 'number') yield item
+        await onPosition(typeof item === 'number' ? item : item.position + 1, request.history)
+      }
+    })()
+  }
+
   async #request<Request, Response>(
     rpc: Rpc<Request, Response>,
-    request: Request,
+    request: NoInfer<Request> & { history: string },
     signal: AbortSignal | undefined
-  ): Promise<Call<Request, Response>> {
-    const call = failOnMove(await this.session.open(rpc, signal))
+  ): Promise<Call<Request, Response | null>> {
+    const call = failOnMove(await this.session.open(trackingHistory(rpc, request), signal))
     call.write(request)
     call.end()
     return call

@@ -59,7 +59,10 @@ export class Receipts {
     const timeout = new AbortController()
     const timer = this.session.options.clock.after(READ_TIMEOUT_MS, () => timeout.abort())
     try {
-      for await (const { id, position } of this.reader.streamAll(firstToken, timeout.signal))
+      for await (const { id, position } of this.reader.streamAll({
+        from: firstToken,
+        signal: timeout.signal
+      }))
         if (position !== firstToken + ids.length || ids.push(id) === count) break
     } catch (error) {
       if (!hasCode(error, 'AXONIQ-1001')) this.session.report(error)

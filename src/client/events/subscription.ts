@@ -1,9 +1,9 @@
+import { setImmediate } from 'node:timers/promises'
 import type {
   Open,
   PersistentStreamEvent,
   SequencingPolicy,
-  StreamRequest,
-  StreamSignal
+  StreamRequest
 } from '../../wire/generated/persistent-streams.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import type { BatchHandler, SubscribeOptions } from '../api.js'
@@ -23,6 +23,7 @@ import {
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import { Backlog, BacklogTotals } from './backlog.js'
+import { readHistory, trackingHistory } from './history.js'
 import { fromTracked } from './stored-events.js'
 
 /** Magic positions of persistent-streams.proto: start at the head, and "nothing of this segment is being processed any more". */
@@ -45,6 +46,7 @@ interface Lease {
 /** Implements `Events.subscribe` with PersistentStreamService.OpenStream. */
 export class Subscription {
   readonly #open: Open
+  readonly #seen: { history: string }
   readonly #batchSize: number
   readonly #stop = new AbortController()
   readonly #retry: EndlessRetry
@@ -60,11 +62,22 @@ export class Subscription {
     private readonly options: SubscribeOptions
   ) {
     checkFunction('handle', handle)
-    checkOptions(options, 'from', 'segments', 'policy', 'filter', 'batchSize', 'parkWhen')
+    checkOptions(
+      options,
+      'from',
+      'segments',
+      'policy',
+      'filter',
+      'batchSize',
+      'parkWhen',
+      'history',
+      'strict'
+    )
     if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
     const { from = 0, segments = 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
+    this.#seen = { history: checkString('history', options.history ?? '') }
     this.#open = {
       streamId: checkName('name', name),
       clientId: session.options.clientId,
@@ -74,7 +87,16 @@ export class Subscription {
         initialPosition: from === 'head' ? HEAD : checkInteger('from', from),
         filter: checkString('filter', filter),
         sequencingPolicy: encodePolicy(options.policy)
-      }
+      },
+      explicitOptions:
+        options.strict === false
+          ? undefined
+          : {
+              from: options.from !== undefined,
+              segments: options.segments !== undefined,
+              policy: options.policy !== undefined,
+              filter: options.filter !== undefined
+            }
     }
   }
 
@@ -83,6 +105,7 @@ export class Subscription {
     this.session.closing.throwIfAborted()
     const stopListening = onAbort([this.options.signal, this.session.closing], () => this.#stop.abort())
     try {
+      if (this.#seen.history !== '') await retrying(this.#retry, () => readHistory(this.session, '', stop))
       await retrying(this.#retry, () => this.#consume())
       // The server ends the call of its own accord only when the stream is deleted. Reopening it would create it again.
       if (!stop.aborted)
@@ -101,7 +124,7 @@ export class Subscription {
     // Stopping cancels the call only while it is being opened.
     const opening = new AbortController()
     const call = await this.session
-      .open(rpcs.PersistentStreamService.OpenStream, opening.signal)
+      .open(trackingHistory(rpcs.PersistentStreamService.OpenStream, this.#seen), opening.signal)
       .finally(onAbort([stop], reason => opening.abort(reason)))
     const leases = new Map<number, Lease>()
     let isLeaving = false
@@ -111,15 +134,18 @@ export class Subscription {
       for (const lease of leases.values()) this.#revoke(lease)
       void Promise.all(this.#workers.values()).then(() => call.end())
     }
-    call.write({ request: { $case: 'open', value: this.#open } })
+    call.write({ request: { $case: 'open', value: this.#open }, ...this.#seen })
     call.onMove(leave)
     const stopListening = onAbort([stop], leave)
     const memory = this.session.reserve()
     memory?.onEvict(leave)
     if (memory !== undefined) memory.holder = { whileHolding: () => whileUnhandled(leases), discard: leave }
     try {
-      for await (const { segment, type, isRetry } of call) {
-        if (isLeaving) continue
+      for await (const response of call) {
+        if (isLeaving || response === null) continue
+        // The options have been accepted, and nothing that happens to the stream later makes them a mistake.
+        this.#open.explicitOptions = undefined
+        const { segment, type, isRetry } = response
         const lease = leases.get(segment)
         if (type?.$case === 'event') {
           if (lease !== undefined) this.#receive(lease, type.value, call.responseBytes, isRetry)
@@ -137,7 +163,7 @@ export class Subscription {
     }
   }
 
-  #acquire(call: Call<StreamRequest, StreamSignal>, segment: number, reopen: () => void): Lease {
+  #acquire(call: Call<StreamRequest, unknown>, segment: number, reopen: () => void): Lease {
     const grant = (requests: number) =>
       call.write({ request: { $case: 'requests', value: { segment, requests } } })
     const backlog = new Backlog(this.#totals, this.#batchSize, grant)
@@ -183,7 +209,7 @@ export class Subscription {
     this.#monitor.notify()
   }
 
-  async #work(call: Call<StreamRequest, StreamSignal>, segment: number, lease: Lease): Promise<void> {
+  async #work(call: Call<StreamRequest, unknown>, segment: number, lease: Lease): Promise<void> {
     const { backlog } = lease
     const { signal } = lease.revocation
     const backoff = new Backoff(this.session, signal)
@@ -192,6 +218,8 @@ export class Subscription {
     let attempts = 0
     for (;;) {
       await this.#monitor.until(() => !backlog.isEmpty || backlog.isIncomplete)
+      // Events that have arrived together are decoded one by one. Let the others join the first, without waiting for the network.
+      if (!backlog.hasFullBatch && !backlog.isIncomplete) await setImmediate()
       if (backlog.isEmpty && !signal.aborted) lease.reopen()
       if (signal.aborted) return acknowledge(PENDING_WORK_DONE)
       const batch = backlog.nextBatch()
@@ -206,7 +234,7 @@ export class Subscription {
         attempts > 0 ? undefined : this.session.options.clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
       try {
-        await this.handle(batch, { segment, signal, ...(memory && { memory }) })
+        await this.handle(batch, { segment, signal, ...this.#seen, ...(memory && { memory }) })
       } catch (error) {
         if (signal.aborted) continue
         this.session.report(error)

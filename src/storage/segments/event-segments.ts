@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import type { StorageIoError } from '../storage-errors.js'
+import { StorageCorruptionError, type StorageIoError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './format/block-index.js'
 import { RunningChecksum } from './format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32 } from './format/event-frames.js'
@@ -261,6 +261,37 @@ export class EventSegments {
     bytesMax = Number.POSITIVE_INFINITY
   ): Buffer[] | Promise<Buffer[]> {
     return this.#points.eventsAt(token, positions.slice(from, to), bytesMax)
+  }
+
+  /** When the newest transaction was stored. If the active segment was opened empty, it is unknown until `loadLastStoredAt`. */
+  get lastStoredAtMs(): number | undefined {
+    return this.#tail.lastStoredAtMs
+  }
+
+  async loadLastStoredAt(): Promise<void> {
+    const storedAtMs = await this.storedAt(this.nextToken - 1)
+    this.#tail.lastStoredAtMs ??= storedAtMs
+  }
+
+  /**
+   * Returns when the transaction with this token was stored, in milliseconds since the epoch. It never waits for another node, and returns
+   * undefined if the segment is deleted, offloaded or corrupt. The token must be below `nextToken`.
+   */
+  async storedAt(token: number): Promise<number | undefined> {
+    if (token < this.firstToken) return undefined
+    if (token >= this.#tail.firstToken) return this.#tail.storedAt(token)
+    const segment = this.#list.segmentForToken(token)
+    if (segment.isOffloaded) return undefined
+    try {
+      const index = await this.#blocks.index(segment)
+      const block = await this.#blocks.block(segment, index, index.blockOfToken(token))
+      if (segment.corruption !== undefined) return undefined
+      return block.headerOf(token)?.storedAtMs ?? this.storedAt(block.location.firstToken - 1)
+    } catch (error) {
+      if (segment.replacement !== undefined) return segment.replacement.then(() => this.storedAt(token))
+      if (error instanceof StorageCorruptionError || token < this.firstToken) return undefined
+      throw error
+    }
   }
 
   /** Reads and verifies a sealed segment, and visits each record once. If a new version replaces the file, the scan continues in that. */

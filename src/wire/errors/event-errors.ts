@@ -38,6 +38,13 @@ export const EVENT_ERRORS = {
     summary: 'The context cannot keep a receipt for this request, usually because it holds too many.',
     remedy: 'Retry when some have expired, or raise the context property receipts.max.'
   },
+  'AXONIQ-2020': {
+    name: 'HISTORY_REPLACED',
+    grpcStatus: GrpcStatus.FAILED_PRECONDITION,
+    httpStatus: 409,
+    summary: 'The context was purged, recreated or restored, so the position of a reader is no longer valid.',
+    remedy: 'Back up what was built from the earlier events, and rebuild it from the start.'
+  },
   'AXONIQ-2511': {
     name: 'INVALID_QUERY',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,

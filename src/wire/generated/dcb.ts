@@ -11,7 +11,7 @@ export const protobufPackage = "io.axoniq.axonserver.grpc.event.dcb";
 
 export const protobufFileName = "dcb.proto";
 
-/** Events with tags instead of aggregates (dynamic consistency boundary). */
+/** Events with tags instead of aggregates (dynamic consistency boundary). Fields from number 1001 on are Myelin's own. */
 
 export interface AddSnapshotRequest {
   key: Buffer;
@@ -188,6 +188,8 @@ export interface SnapshottedSourceRequest {
 export interface SourceEventsRequest {
   fromSequence: number;
   criterion: Criterion[];
+  /** See myelin.HistoryReport. */
+  history?: string | undefined;
 }
 
 /** One event, or the marker that ends the answer. */
@@ -198,10 +200,20 @@ export interface SourceEventsResponse {
 export interface StreamEventsRequest {
   fromSequence: number;
   criterion: Criterion[];
+  /** See myelin.HistoryReport. */
+  history?:
+    | string
+    | undefined;
+  /** Asks for responses with a `position`. */
+  reportsPosition?: boolean | undefined;
 }
 
 export interface StreamEventsResponse {
-  event: SequencedEvent | undefined;
+  event:
+    | SequencedEvent
+    | undefined;
+  /** Sent instead of an event: all matching events before this position have been sent. */
+  position?: number | undefined;
 }
 
 export interface Tag {
@@ -2253,7 +2265,7 @@ export const SnapshottedSourceRequest: MessageFns<SnapshottedSourceRequest> = {
 };
 
 function createBaseSourceEventsRequest(): SourceEventsRequest {
-  return { fromSequence: 0, criterion: [] };
+  return { fromSequence: 0, criterion: [], history: undefined };
 }
 
 export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
@@ -2263,6 +2275,9 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
     }
     for (const v of message.criterion) {
       Criterion.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
     }
     return writer;
   },
@@ -2294,6 +2309,14 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
             }
 
             message.criterion.push(Criterion.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
             continue;
           }
         }
@@ -2375,7 +2398,7 @@ export const SourceEventsResponse: MessageFns<SourceEventsResponse> = {
 };
 
 function createBaseStreamEventsRequest(): StreamEventsRequest {
-  return { fromSequence: 0, criterion: [] };
+  return { fromSequence: 0, criterion: [], history: undefined, reportsPosition: undefined };
 }
 
 export const StreamEventsRequest: MessageFns<StreamEventsRequest> = {
@@ -2385,6 +2408,12 @@ export const StreamEventsRequest: MessageFns<StreamEventsRequest> = {
     }
     for (const v of message.criterion) {
       Criterion.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
+    }
+    if (message.reportsPosition !== undefined) {
+      writer.uint32(8016).bool(message.reportsPosition);
     }
     return writer;
   },
@@ -2418,6 +2447,22 @@ export const StreamEventsRequest: MessageFns<StreamEventsRequest> = {
             message.criterion.push(Criterion.decode(reader, reader.uint32()));
             continue;
           }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
+            continue;
+          }
+          case 1002: {
+            if (tag !== 8016) {
+              break;
+            }
+
+            message.reportsPosition = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -2435,13 +2480,16 @@ export const StreamEventsRequest: MessageFns<StreamEventsRequest> = {
 };
 
 function createBaseStreamEventsResponse(): StreamEventsResponse {
-  return { event: undefined };
+  return { event: undefined, position: undefined };
 }
 
 export const StreamEventsResponse: MessageFns<StreamEventsResponse> = {
   encode(message: StreamEventsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.event !== undefined) {
       SequencedEvent.encode(message.event, writer.uint32(10).fork()).join();
+    }
+    if (message.position !== undefined) {
+      writer.uint32(8016).int64(message.position);
     }
     return writer;
   },
@@ -2465,6 +2513,14 @@ export const StreamEventsResponse: MessageFns<StreamEventsResponse> = {
             }
 
             message.event = SequencedEvent.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1002: {
+            if (tag !== 8016) {
+              break;
+            }
+
+            message.position = longToNumber(reader.int64());
             continue;
           }
         }

@@ -12,7 +12,7 @@ export const protobufPackage = "io.axoniq.axonserver.grpc.event";
 
 export const protobufFileName = "event.proto";
 
-/** Events of aggregates: append, read, search, schedule, transform. */
+/** Events of aggregates: append, read, search, schedule, transform. Fields from number 1001 on are Myelin's own. */
 
 export enum TransformationState {
   ACTIVE = 0,
@@ -85,6 +85,8 @@ export interface GetAggregateEventsRequest {
   allowSnapshots: boolean;
   maxSequence: number;
   minToken: number;
+  /** See myelin.HistoryReport. */
+  history?: string | undefined;
 }
 
 export interface GetAggregateSnapshotsRequest {
@@ -103,12 +105,16 @@ export interface GetEventsRequest {
   processor: string;
   blacklist: PayloadDescription[];
   forceReadFromLeader: boolean;
+  /** See myelin.HistoryReport. */
+  history?: string | undefined;
 }
 
 export interface GetFirstTokenRequest {
 }
 
 export interface GetLastTokenRequest {
+  /** Checks this history unless it is empty, and makes the response a myelin.HistoryReport. */
+  history?: string | undefined;
 }
 
 export interface GetTokenAtRequest {
@@ -884,7 +890,14 @@ export const EventWithToken: MessageFns<EventWithToken> = {
 };
 
 function createBaseGetAggregateEventsRequest(): GetAggregateEventsRequest {
-  return { aggregateId: "", initialSequence: 0, allowSnapshots: false, maxSequence: 0, minToken: 0 };
+  return {
+    aggregateId: "",
+    initialSequence: 0,
+    allowSnapshots: false,
+    maxSequence: 0,
+    minToken: 0,
+    history: undefined,
+  };
 }
 
 export const GetAggregateEventsRequest: MessageFns<GetAggregateEventsRequest> = {
@@ -903,6 +916,9 @@ export const GetAggregateEventsRequest: MessageFns<GetAggregateEventsRequest> = 
     }
     if (message.minToken !== 0) {
       writer.uint32(40).int64(message.minToken);
+    }
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
     }
     return writer;
   },
@@ -958,6 +974,14 @@ export const GetAggregateEventsRequest: MessageFns<GetAggregateEventsRequest> = 
             }
 
             message.minToken = longToNumber(reader.int64());
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
             continue;
           }
         }
@@ -1067,6 +1091,7 @@ function createBaseGetEventsRequest(): GetEventsRequest {
     processor: "",
     blacklist: [],
     forceReadFromLeader: false,
+    history: undefined,
   };
 }
 
@@ -1092,6 +1117,9 @@ export const GetEventsRequest: MessageFns<GetEventsRequest> = {
     }
     if (message.forceReadFromLeader !== false) {
       writer.uint32(56).bool(message.forceReadFromLeader);
+    }
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
     }
     return writer;
   },
@@ -1165,6 +1193,14 @@ export const GetEventsRequest: MessageFns<GetEventsRequest> = {
             message.forceReadFromLeader = reader.bool();
             continue;
           }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -1220,11 +1256,14 @@ export const GetFirstTokenRequest: MessageFns<GetFirstTokenRequest> = {
 };
 
 function createBaseGetLastTokenRequest(): GetLastTokenRequest {
-  return {};
+  return { history: undefined };
 }
 
 export const GetLastTokenRequest: MessageFns<GetLastTokenRequest> = {
-  encode(_: GetLastTokenRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetLastTokenRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
+    }
     return writer;
   },
 
@@ -1241,6 +1280,14 @@ export const GetLastTokenRequest: MessageFns<GetLastTokenRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");

@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { EventWithToken } from "./event.js";
 import { Empty } from "./google/protobuf/empty.js";
-import { ParkedEvent, StreamProgress, Suspect } from "./stream-control.js";
+import { ExplicitOptions, ParkedEvent, StreamProgress, Suspect } from "./stream-control.js";
 
 export const protobufPackage = "io.axoniq.axonserver.grpc.streams";
 
@@ -50,6 +50,7 @@ export interface Open {
   streamId: string;
   clientId: string;
   initializationProperties: InitializationProperties | undefined;
+  explicitOptions?: ExplicitOptions | undefined;
 }
 
 export interface OpenSegment {
@@ -109,6 +110,8 @@ export interface StreamRequest {
     | { $case: "requests"; value: Requests }
     | { $case: "error"; value: SegmentError }
     | undefined;
+  /** See myelin.HistoryReport. */
+  history?: string | undefined;
 }
 
 /** What happens to one segment. */
@@ -429,7 +432,7 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
 };
 
 function createBaseOpen(): Open {
-  return { streamId: "", clientId: "", initializationProperties: undefined };
+  return { streamId: "", clientId: "", initializationProperties: undefined, explicitOptions: undefined };
 }
 
 export const Open: MessageFns<Open> = {
@@ -442,6 +445,9 @@ export const Open: MessageFns<Open> = {
     }
     if (message.initializationProperties !== undefined) {
       InitializationProperties.encode(message.initializationProperties, writer.uint32(26).fork()).join();
+    }
+    if (message.explicitOptions !== undefined) {
+      ExplicitOptions.encode(message.explicitOptions, writer.uint32(8010).fork()).join();
     }
     return writer;
   },
@@ -481,6 +487,14 @@ export const Open: MessageFns<Open> = {
             }
 
             message.initializationProperties = InitializationProperties.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.explicitOptions = ExplicitOptions.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -1086,7 +1100,7 @@ export const SequencingPolicy: MessageFns<SequencingPolicy> = {
 };
 
 function createBaseStreamRequest(): StreamRequest {
-  return { request: undefined };
+  return { request: undefined, history: undefined };
 }
 
 export const StreamRequest: MessageFns<StreamRequest> = {
@@ -1104,6 +1118,9 @@ export const StreamRequest: MessageFns<StreamRequest> = {
       case "error":
         SegmentError.encode(message.request.value, writer.uint32(34).fork()).join();
         break;
+    }
+    if (message.history !== undefined) {
+      writer.uint32(8010).string(message.history);
     }
     return writer;
   },
@@ -1154,6 +1171,14 @@ export const StreamRequest: MessageFns<StreamRequest> = {
             }
 
             message.request = { $case: "error", value: SegmentError.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
             continue;
           }
         }

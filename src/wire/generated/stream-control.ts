@@ -78,6 +78,23 @@ export interface StreamProgress {
   isPaused: boolean;
 }
 
+/**
+ * Identifies the events that a context has now. A read whose first request has the field `history`, even an empty one, gets this message
+ * among its responses: first, and in an endless stream again before any response about later events. Pass the latest history to resume
+ * the read, which then fails with AXONIQ-2020 if the context no longer has those events.
+ */
+export interface HistoryReport {
+  history: string;
+}
+
+/** The initialization properties that the application has chosen itself. Opening a stream that has never had them fails with AXONIQ-2311. */
+export interface ExplicitOptions {
+  from: boolean;
+  segments: boolean;
+  policy: boolean;
+  filter: boolean;
+}
+
 function createBaseSkipEventRequest(): SkipEventRequest {
   return { streamId: "", segment: 0, token: 0 };
 }
@@ -636,6 +653,137 @@ export const StreamProgress: MessageFns<StreamProgress> = {
             }
 
             message.isPaused = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag >>> 3 === 0) {
+          throw new globalThis.Error("unexpected tag");
+        }
+        reader.skip(tag & 7);
+      }
+      if (reader.pos !== end) {
+        throw new globalThis.Error("a field extends past the end of its message");
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryReport(): HistoryReport {
+  return { history: "" };
+}
+
+export const HistoryReport: MessageFns<HistoryReport> = {
+  encode(message: HistoryReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.history !== "") {
+      writer.uint32(8010).string(message.history);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.history = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag >>> 3 === 0) {
+          throw new globalThis.Error("unexpected tag");
+        }
+        reader.skip(tag & 7);
+      }
+      if (reader.pos !== end) {
+        throw new globalThis.Error("a field extends past the end of its message");
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExplicitOptions(): ExplicitOptions {
+  return { from: false, segments: false, policy: false, filter: false };
+}
+
+export const ExplicitOptions: MessageFns<ExplicitOptions> = {
+  encode(message: ExplicitOptions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.from !== false) {
+      writer.uint32(8).bool(message.from);
+    }
+    if (message.segments !== false) {
+      writer.uint32(16).bool(message.segments);
+    }
+    if (message.policy !== false) {
+      writer.uint32(24).bool(message.policy);
+    }
+    if (message.filter !== false) {
+      writer.uint32(32).bool(message.filter);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExplicitOptions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExplicitOptions();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.from = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.segments = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.policy = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.filter = reader.bool();
             continue;
           }
         }

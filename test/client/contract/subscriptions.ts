@@ -39,6 +39,80 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
     t.ok(batches.every(batch => batch.length <= 10))
   })
 
+  await t.test('a synchronous handler gets full batches in a replay, and a live event alone', async t => {
+    const from = await client.events.head()
+    await append(...range(1000))
+    const sizes: number[] = []
+    const handled = () => sizes.reduce((sum, size) => sum + size, 0)
+    const stop = start(client, unique('stream'), batch => sizes.push(batch.length), { from })
+    await until('the replay is over', () => handled() === 1000)
+    t.ok(sizes.length <= 20, `the batches are ${sizes}`)
+    await append('live')
+    await until('the live event is handled', () => handled() === 1001)
+    await stop()
+  })
+
+  await t.test('an existing stream refuses options that it has never had', async t => {
+    const streamId = unique('stream')
+    const from = await client.events.head()
+    await append('unhandled', 'unhandled')
+    const join = (options: SubscribeOptions) => {
+      const controller = new AbortController()
+      const leave = () => {
+        controller.abort()
+        throw new Error('The events are left for the next subscriber')
+      }
+      return client.events.subscribe(streamId, leave, { ...options, signal: controller.signal })
+    }
+    const original = { from, segments: 1, policy: { name: 'SequentialPolicy' }, filter: 'token >= 0' }
+    const changed = { from: from + 1, segments: 2, policy: { name: 'FullConcurrencyPolicy' }, filter: '' }
+    await join(original)
+    for (const [option, value] of Object.entries(changed))
+      await t.rejects(join({ ...original, [option]: value }), {
+        code: 'AXONIQ-2311',
+        message: new RegExp(`"${option}" would be ignored. Omit the option, or`)
+      })
+    await t.resolves(join({}))
+    await t.resolves(join({ ...changed, strict: false }))
+
+    const { UpdateStream, ResetStream } = rpcs.PersistentStreamService
+    const change = { $case: 'split' as const, value: { segments: 2, policy: [changed.policy.name] } }
+    await collect(client.call(rpcs.StreamControl.ChangeStream, [{ streamId, change }]))
+    await collect(client.call(UpdateStream, [{ streamId, segments: 3 }]))
+    const reset = (value: number) =>
+      collect(client.call(ResetStream, [{ streamId, options: { type: { $case: 'position', value } } }]))
+    await reset(changed.from)
+    for (const options of [original, { ...changed, filter: undefined }, { segments: 3 }])
+      await t.resolves(join(options), "an operator's change locks nobody out")
+    await t.rejects(join({ segments: 4 }), /segment count of 3.*myelin streams resize/)
+    for (const i of range(40)) await reset(from + 40 - i)
+    await t.resolves(join(original))
+    await t.rejects(join({ from: from + 22 }), /"from"/, 'the list of former values is bounded')
+  })
+
+  await t.test('a filtered stream reports its position behind handled and unmatched events', async t => {
+    const { events } = await open(t, 'dcb')
+    const type = unique('Wanted')
+    const from = await events.head()
+    await events.append([{ type: 'Other' }, { type }, { type: 'Other' }])
+    const log: unknown[] = []
+    let history = ''
+    const onPosition = async (position: number, latest: string) => {
+      history = latest
+      log.push(position - from)
+      if (position === from + 3) await events.append([{ type: 'Other' }])
+      if (position === from + 4) throw new Error('enough')
+    }
+    const criteria = [{ types: [type] }]
+    await t.rejects(async () => {
+      for await (const event of events.stream({ from, criteria, onPosition })) log.push(event.type)
+    }, /enough/)
+    t.strictSame(log, [type, 2, 3, 4])
+    t.equal(history, await events.history())
+    t.match(await collect(events.stream({ from, criteria, history }), 1), [{ type }])
+    await t.rejects(collect(events.stream({ history: 'nonsense' }), 1), /history is malformed/)
+  })
+
   await t.test('a batch is repeated while its handler throws', async t => {
     const errors: unknown[] = []
     const failing = await open(t, 'classic', { onError: error => errors.push(error) })

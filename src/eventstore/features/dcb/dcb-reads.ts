@@ -150,13 +150,15 @@ export class DcbReads {
    * Yields the matching events, including new events as they arrive (Stream). Deleted events are skipped. Stored and new events use the
    * same code path, so there is no switchover between them. Runs until `controller` is aborted. This node aborts the controller when it
    * closes its streams, and sets the abort reason to the error that the client should receive. The caller may abort it too.
+   * With `reportOf`, it also yields a report whenever it has reached the head behind events that do not match.
    */
-  async *stream(
+  async *stream<Report = never>(
     { from, criteria }: EventQuery,
     format: BatchFormat,
     controller: AbortController,
-    peer = 'unknown'
-  ): AsyncGenerator<EventBatch | Idle> {
+    peer = 'unknown',
+    reportOf?: (position: number) => Report
+  ): AsyncGenerator<EventBatch | Idle | Report> {
     const { store } = this
     if (store.streamsEnded.aborted) throw this.#closedError()
     const caller = { cancelled: controller.signal.aborted }
@@ -177,6 +179,7 @@ export class DcbReads {
         const head = store.lastToken() + 1
         if (next < head) {
           yield* this.#select({ from: next, criteria }, format, { head, caller, deleted: 'skip', open })
+          if (reportOf !== undefined && open.position < head && !caller.cancelled) yield reportOf(head)
           next = head
           continue
         }

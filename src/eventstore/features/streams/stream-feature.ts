@@ -12,6 +12,7 @@ import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { DeliveryManager } from './delivery-manager.js'
 import { BY_AGGREGATE, BY_TAG, EventPartitioner } from './event-partitioner.js'
+import { HEAD } from './explicit-options.js'
 import { ProgressMonitor } from './progress-monitor.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
@@ -19,8 +20,6 @@ import { STALL_FEATURE_VERSION, type StreamDefinition, type StreamRecord } from 
 import { type StreamChange, StreamEntry, StreamKeyKind, StreamState } from './stream-state.js'
 import type { ParkedEvent, PersistentStreamSummary, SegmentStatus, StreamProgress } from './stream-summary.js'
 
-/** The initial position that the Java connector sends to request only new events. */
-const HEAD = -99
 const NAME_LENGTH_MAX = 500
 const DEFINITION_BYTES_MAX = 32_768
 const PARAMETERS_MAX = 1000
@@ -81,6 +80,7 @@ export class StreamApi {
       policy: sequencingPolicy?.policyName ?? '',
       parameters: sequencingPolicy?.parameter ?? [],
       filter,
+      initial: { from: initialPosition, segments },
       ...(isOwner && { owner: client.caller })
     }
     await this.ready()
@@ -142,7 +142,7 @@ export class StreamApi {
     if (target.$case === 'head') position = this.store.lastToken()
     else if (target.$case === 'position') position = positionBefore(target.value)
     else if (target.$case === 'datetime') position = positionBefore(await this.store.tokenAt(target.value))
-    await this.#administer({ kind: 'reset', id, position })
+    await this.#administer({ kind: 'reset', id, position, isHead: target.$case === 'head' })
   }
 
   /** Parks the event at which a segment is stuck; see `parkEvent`. If its batch has not been narrowed down, interrupts the batch and rejects. */
@@ -226,7 +226,8 @@ export class StreamApi {
       }
     })
     const progress = this.monitor.progressOf(record)
-    return { id, ...definition, clients: delivery?.clients ?? 0, segments, progress, parked }
+    const { initial: _initial, formerOptions: _former, ...shown } = definition
+    return { id, ...shown, clients: delivery?.clients ?? 0, segments, progress, parked }
   }
 
   async propose(change: StreamChange): Promise<boolean> {

@@ -4,6 +4,7 @@ import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
 import { bucketForContext } from '../../core/state/keys.js'
+import { HEAD, rememberOptions } from './explicit-options.js'
 import { changeParked, parkEvent, type Skip } from './parked-events.js'
 import { DELETED_TEXT, ERASED_TEXT } from './retained-text.js'
 import { invalidRequestError, unknownStreamError } from './stream-errors.js'
@@ -39,7 +40,7 @@ export type StreamChange = { readonly id: string } & (
       readonly streamsMax: number
     }
   | { readonly kind: 'update'; readonly name: string; readonly segments: number }
-  | { readonly kind: 'reset'; readonly position: number }
+  | { readonly kind: 'reset'; readonly position: number; readonly isHead?: boolean }
   | {
       readonly kind: 'progress'
       readonly progress: readonly SegmentProgress[]
@@ -158,17 +159,22 @@ export class StreamState implements FeatureState<number | undefined> {
     }
     if (change.kind === 'skip') return parkEvent(record, change, { nowMs, records: this.records.values() })
     if (change.kind === 'pause') return withPause(record, change.isPaused, nowMs)
-    if (change.kind === 'split') return this.#split(record, change)
+    if (change.kind === 'split') return this.#split(this.#remember(record), change)
     if (change.kind === 'reset') {
       const lastToken = this.context.segments.nextToken - 1
-      return resetStream(record, { position: change.position, generation: ++this.generation, lastToken })
+      const remembered = this.#remember(record, change.isHead ? HEAD : change.position + 1)
+      return resetStream(remembered, { position: change.position, generation: ++this.generation, lastToken })
     }
     if (change.kind !== 'update') return changeParked(record, change)
     const { name, segments } = change
     const named = name === '' ? record : { ...record, definition: { ...record.definition, name } }
     return segments === 0 || segments === record.positions.length
       ? named
-      : resizeStream(named, segments, ++this.generation)
+      : resizeStream(this.#remember(named), segments, ++this.generation)
+  }
+
+  #remember(record: StreamRecord, ...starts: number[]): StreamRecord {
+    return this.context.featureVersion < STALL_FEATURE_VERSION ? record : rememberOptions(record, starts)
   }
 
   #split(record: StreamRecord, { segments, policy, parameters }: Extract<StreamChange, { kind: 'split' }>) {

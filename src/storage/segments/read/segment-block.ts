@@ -68,6 +68,16 @@ export class SegmentBlock {
     }
   }
 
+  /** Returns the header of the record with this token, unless that starts in an earlier block. The block must have no corrupt regions. */
+  headerOf(token: number): RecordHeader | undefined {
+    const { bytes, offsets, location } = this
+    for (let i = token - location.firstToken; i >= 0; i--) {
+      const previousEnd = i === 0 ? 0 : offsets[i - 1]! + FRAME_HEADER_BYTES + readU32(bytes, offsets[i - 1]!)
+      if (previousEnd < offsets[i]!) return decodeRecordHeader(bytes, previousEnd)
+    }
+    return undefined
+  }
+
   /** Returns events starting at `token`, which must be in the block. Respects both limits, but always returns at least one event. */
   run(token: number, countMax: number, bytesMax: number, positions?: number[]): EventRun {
     const events: Buffer[] = []

@@ -17,9 +17,12 @@ const COMPACT_MIN = 1024
 
 /** The most recent records, held in their original buffers. Always includes every record that has not been written to the file yet. */
 export class EventTail {
+  /** When the newest record was stored, even if it has been evicted. */
+  lastStoredAtMs: number | undefined
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
   #positions: number[] = []
+  #storedAtMs: number[] = []
   #head = 0
   /** Number of records that have been removed from the front of the arrays. */
   #removed = 0
@@ -39,6 +42,8 @@ export class EventTail {
     this.#events.push(record.events)
     this.#tokens.push(record.firstToken)
     this.#positions.push(position)
+    this.#storedAtMs.push(record.storedAtMs)
+    this.lastStoredAtMs = record.storedAtMs
     this.#bytes += RECORD_HEADER_BYTES + record.events.length
     this.nextToken = record.firstToken + record.count
   }
@@ -93,6 +98,11 @@ export class EventTail {
     return { firstToken, events }
   }
 
+  /** Returns when the record with this token was stored. The token must be in the tail. */
+  storedAt(token: number): number {
+    return this.#storedAtMs[this.#lowerBound(token + 1) - 1]!
+  }
+
   /** Returns the file offset of the segment's first record in the tail, or undefined if the tail has none of its records. */
   firstPosition(segment: Segment): number | undefined {
     const first = this.#lowerBound(segment.firstToken)
@@ -137,6 +147,7 @@ export class EventTail {
     this.#events = this.#events.slice(this.#head)
     this.#tokens = this.#tokens.slice(this.#head)
     this.#positions = this.#positions.slice(this.#head)
+    this.#storedAtMs = this.#storedAtMs.slice(this.#head)
     this.#removed += this.#head
     this.#head = 0
   }

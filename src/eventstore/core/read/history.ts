@@ -1,0 +1,60 @@
+/**
+ * A history identifies a context's events up to a head, so that a reader can tell whether its position still means what it did. It has the
+ * form `<head>.<storedAtMs>.<context>`. `storedAtMs` is from the stamp of the transaction that ends at the head (ADR 18), which every copy
+ * and every rewrite keeps, or 0 if that cannot be read. The id of the context would not suffice, because a rollback keeps it.
+ */
+
+import type { EventSegments } from '../../../storage/index.js'
+import { ServerError } from '../../../wire/index.js'
+import type { ApiServices } from '../feature.js'
+
+interface Store extends Pick<ApiServices, 'name' | 'options' | 'caughtUp'> {
+  readonly state: { readonly segments: EventSegments }
+  read<T>(read: (state: Store['state']) => Promise<T>): Promise<T>
+}
+
+/** The feature version from which every member reports and checks histories. */
+export const HISTORY_FEATURE_VERSION = 7
+const HISTORY = /^(\d{1,15})\.(\d{1,15})\.(.{1,100})$/
+
+/** Returns the history of all events that this replica has. Await `checkHistory` first. */
+export function currentHistory(store: Store): string {
+  const { nextToken, lastStoredAtMs = 0 } = store.state.segments
+  return `${nextToken}.${lastStoredAtMs}.${identityOf(store)}`
+}
+
+/** Rejects with AXONIQ-2020 unless the context continues `history`, and with AXONIQ-2311 if that is malformed. An empty one passes. */
+export async function checkHistory(store: Store, history: string): Promise<void> {
+  if (store.state.segments.lastStoredAtMs === undefined)
+    await store.read(({ segments }) => segments.loadLastStoredAt())
+  if (history === '' || (await continues(store, history))) return
+  // This replica may merely lag.
+  await store.caughtUp()
+  if (await continues(store, history)) return
+  if (store.options.sequencer.isLeaderlessBackup?.(store.options.group))
+    throw new ServerError(
+      'AXONIQ-2100',
+      `Context ${store.name} needs a leader to resume this read. Try again`
+    )
+  throw new ServerError(
+    'AXONIQ-2020',
+    `Context ${store.name} was purged, recreated or restored after this reader had started, so its position is no longer valid. Back up what you have built from the earlier events, and rebuild it from the start`
+  )
+}
+
+async function continues(store: Store, history: string): Promise<boolean> {
+  const match = HISTORY.exec(history)
+  if (match === null)
+    throw new ServerError('AXONIQ-2311', 'The history is malformed. Pass it exactly as you have received it')
+  const [head, expectedMs] = [Number(match[1]), Number(match[2])]
+  return store.read(async ({ segments }) => {
+    if (head > segments.nextToken) return false
+    const actualMs = await segments.storedAt(head - 1)
+    return expectedMs && actualMs ? expectedMs === actualMs : match[3] === identityOf(store)
+  })
+}
+
+/** A restore changes the cluster id, and a purge or a recreation the other two. */
+function identityOf({ options: { cluster = '', contextId, uid = '' } }: Store): string {
+  return `${cluster.slice(-8)}-${contextId}-${uid.slice(-8)}`
+}
