@@ -36,22 +36,29 @@ export const POSTGRESQL: Peer = {
   ],
   installation: 'apt-get install postgresql',
   async start(program) {
-    const [port = 0] = await freePorts(1)
-    // PostgreSQL refuses to run as root.
-    const idOfNobody = (flag: string) => Number(execFileSync('id', [flag, 'nobody']))
-    const user = process.getuid?.() === 0 ? { uid: idOfNobody('-u'), gid: idOfNobody('-g') } : undefined
-    const command = [program, '-D', 'data', '-h', '127.0.0.1', '-p', `${port}`, '-k', '']
-    // Unlike SIGKILL, SIGQUIT also ends the child processes and releases the shared memory.
-    const server = new PeerProcess(port, command, { ...user, killSignal: 'SIGQUIT' })
-    if (user !== undefined) chownSync(server.directory, user.uid, user.gid)
-    const initdb = ['-D', 'data', '-U', 'bench', '--auth=trust', '--locale=C', '--encoding=UTF8']
-    execFileSync(program.replace(/postgres$/, 'initdb'), initdb, { ...user, cwd: server.directory })
-    await server.start()
+    const server = await startPostgres(program)
+    const { port } = server
     const client = new PostgresClient(port)
     await retry('PostgreSQL creates the table', () => client.pool.query(TABLE))
     await client.close()
     return Object.assign(systemOf(this.name, [server]), { connect: async () => new PostgresClient(port) })
   }
+}
+
+/** Starts an empty server that trusts the user `bench`. It may still refuse connections for a moment. */
+export async function startPostgres(program: string): Promise<PeerProcess> {
+  const [port = 0] = await freePorts(1)
+  // PostgreSQL refuses to run as root.
+  const idOfNobody = (flag: string) => Number(execFileSync('id', [flag, 'nobody']))
+  const user = process.getuid?.() === 0 ? { uid: idOfNobody('-u'), gid: idOfNobody('-g') } : undefined
+  const command = [program, '-D', 'data', '-h', '127.0.0.1', '-p', `${port}`, '-k', '']
+  // Unlike SIGKILL, SIGQUIT also ends the child processes and releases the shared memory.
+  const server = new PeerProcess(port, command, { ...user, killSignal: 'SIGQUIT' })
+  if (user !== undefined) chownSync(server.directory, user.uid, user.gid)
+  const initdb = ['-D', 'data', '-U', 'bench', '--auth=trust', '--locale=C', '--encoding=UTF8']
+  execFileSync(program.replace(/postgres$/, 'initdb'), initdb, { ...user, cwd: server.directory })
+  await server.start()
+  return server
 }
 
 class PostgresClient implements Client {

@@ -1,6 +1,7 @@
 import type { Rpc } from '../wire/generated/rpcs.js'
 import type { DefinedEvent } from './model/event.js'
 import type { States } from './model/state.js'
+import type { Processor, ReachedOptions, RunningProcessor } from './projections/definition.js'
 import type {
   Abortable,
   AggregateEvent,
@@ -130,6 +131,16 @@ export interface Events<S = Schema> extends Decider<S> {
    * Resolves once the signal is aborted or the client is closed.
    */
   subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions): Promise<void>
+  /**
+   * Runs a projection or a subscription until it is stopped, the signal is aborted or the client is closed. Resolves once the server has
+   * accepted it, without waiting for it to catch up. Later failures go to `onError`. A projection in memory also has its `state`.
+   */
+  start<Context>(
+    definition: Processor<Context>,
+    options?: Abortable
+  ): Promise<RunningProcessor & (Context extends { readonly state: unknown } ? Context : unknown)>
+  /** Like `reached` of a running projection or subscription, for a process that does not run it. */
+  reached(definition: Processor, marker?: number, options?: ReachedOptions): Promise<void>
 }
 
 export interface AppendOptions<S = Schema> extends Abortable {

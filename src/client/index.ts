@@ -30,4 +30,8 @@ export {
   type StateOptions,
   type States
 } from './model/state.js'
+export * from './projections/definition.js'
+export { postgres } from './projections/postgres.js'
+export { sqlite } from './projections/sqlite.js'
+export type { ProjectionStore } from './projections/store.js'
 export type * from './types.js'

@@ -42,7 +42,7 @@ export class ClientProgram {
     return { code, output: this.#output }
   }
 
-  kill(): void {
-    this.#child.kill('SIGKILL')
+  kill(signal: NodeJS.Signals = 'SIGKILL'): void {
+    this.#child.kill(signal)
   }
 }

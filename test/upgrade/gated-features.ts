@@ -183,6 +183,16 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|different version|another version/
   },
   {
+    name: 'starting a projection',
+    since: '0.5.0',
+    attempt: server =>
+      withClient(server, 'default', client =>
+        collect(client.call(rpcs.StreamControl.GetProgress, [{ streamId: 'any' }]))
+      ).then(() => 'accepted', String),
+    accepted: /^accepted$/,
+    refused: /older version|different version|another version|GetProgress/
+  },
+  {
     name: 'the sequencing policy by tag',
     since: '0.5.0',
     attempt: server =>

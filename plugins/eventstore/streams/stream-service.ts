@@ -20,7 +20,12 @@ import {
   StreamStatus,
   UpdateStreamRequest
 } from '../../../src/wire/generated/persistent-streams.js'
-import { ChangeStreamRequest, SkipEventRequest } from '../../../src/wire/generated/stream-control.js'
+import {
+  ChangeStreamRequest,
+  GetProgressRequest,
+  GetProgressResponse,
+  SkipEventRequest
+} from '../../../src/wire/generated/stream-control.js'
 import {
   type FinalResponseTracker,
   type GrpcMethod,
@@ -49,6 +54,7 @@ const decodeResetStreamRequest = requestDecoder('streams.ResetStreamRequest', Re
 const decodeDeleteStreamRequest = requestDecoder('streams.DeleteStreamRequest', DeleteStreamRequest)
 const decodeSkipEventRequest = requestDecoder('myelin.SkipEventRequest', SkipEventRequest)
 const decodeChangeStreamRequest = requestDecoder('myelin.ChangeStreamRequest', ChangeStreamRequest)
+const decodeGetProgressRequest = requestDecoder('myelin.GetProgressRequest', GetProgressRequest)
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CONTROL = '/myelin.StreamControl'
@@ -108,6 +114,10 @@ export function streamService(
         const client = { caller: call.rights.identity.id, memory: call.memory }
         await streamsOf(call).change(decodeChangeStreamRequest(request), client)
         return Buffer.alloc(0)
+      }),
+      leaderMethod(`${CONTROL}/GetProgress`, 'LIST_PERSISTENT_STREAMS', async (request, call) => {
+        const { streamId } = decodeGetProgressRequest(request)
+        return encodeMessage(GetProgressResponse, await streamsOf(call).progress(streamId))
       }),
       listStreamMethod(
         `${SERVICE}/ListStreams`,
@@ -198,6 +208,8 @@ export class OpenStreamCall implements StreamListener {
   readonly #memory: StreamMemory
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
+  /** Set for a client with a store. It runs before each seek, because the policy of a stream can change. */
+  #checkSelection: (() => void) | undefined
   #isClosed = false
 
   constructor(
@@ -245,14 +257,31 @@ export class OpenStreamCall implements StreamListener {
       consumer?.acknowledge(request.value.segment, request.value.position)
     else if (request?.$case === 'error')
       consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
+    else if (request?.$case === 'seek') {
+      const { segment, token } = request.value
+      this.#checkSelection?.()
+      consumer?.seek(segment, Math.min(Math.max(token, 0) - 1, this.store.lastToken()))
+    }
   }
 
-  async #join({ streamId, clientId, initializationProperties, explicitOptions }: Open): Promise<void> {
+  async #join({
+    streamId,
+    clientId,
+    initializationProperties,
+    explicitOptions,
+    storeId,
+    confirms
+  }: Open): Promise<void> {
     const streams = this.store.feature(streamFeature)
     const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
     const opener = { ...client, isOwner: rights.isIdentified, isReader: isReader(this.call) }
     streams.checkAccess(streamId, opener)
+    if (storeId !== undefined) {
+      await streams.requireProjections()
+      this.#checkSelection = () => streams.checkSelection(streamId, initializationProperties)
+      this.#checkSelection()
+    }
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties, opener)
     if (this.#isClosed) return
@@ -263,11 +292,13 @@ export class OpenStreamCall implements StreamListener {
       checkExplicitOptions(record, initializationProperties, explicitOptions)
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       ...client,
+      storeId,
       send: signal => this.call.write(signal),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),
       end: error => this.#end(error)
     })
+    if (confirms) this.#consumer.send(encodeMessage(StreamSignal, { segment: -1, type: undefined }))
   }
 
   #end(error: unknown): void {

@@ -27,6 +27,9 @@ import { MESSAGE_MEMBERS } from '../messages.js'
 import { detached, sending } from '../middleware/chain.js'
 import { type DefinedEvent, isDefined, resolveEvent } from '../model/event.js'
 import { listStates, type State } from '../model/state.js'
+import { createRunner } from '../projections/create-runner.js'
+import type { Processor, ReachedOptions, RunningProcessor } from '../projections/definition.js'
+import type { Runner } from '../projections/runner.js'
 import type {
   Abortable,
   AggregateEvent,
@@ -54,6 +57,8 @@ export class EventsClient {
   readonly #reader: Reader
   readonly #receipts: Receipts
   readonly #states: StateLoader
+  /** Lets concurrent calls of `reached` share their polls. */
+  readonly #observers = new WeakMap<Processor, Runner>()
 
   constructor(private readonly session: Session) {
     this.#reader = new Reader(session)
@@ -189,6 +194,19 @@ export class EventsClient {
           ? this.#reader.streamAll(options)
           : this.#reader.streamMatching(encoded, options)
     }
+  }
+
+  async start(definition: Processor, options: Abortable = {}): Promise<RunningProcessor> {
+    const { signal } = checkOptions(options)
+    return detached(() => createRunner(this.session, this.#reader, definition).start(signal))
+  }
+
+  async reached(definition: Processor, marker?: number, options?: ReachedOptions): Promise<void> {
+    const runner = this.#observers.get(definition) ?? createRunner(this.session, this.#reader, definition)
+    if (definition.options.initial !== undefined)
+      throw new TypeError(`${definition.name} is in memory. Call reached() on the result of start()`)
+    this.#observers.set(definition, runner)
+    return runner.reached(marker, options)
   }
 
   async subscribe(name: string, handle: BatchHandler, options: SubscribeOptions = {}): Promise<void> {

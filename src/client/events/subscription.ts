@@ -10,7 +10,7 @@ import type { BatchHandler, SubscribeOptions } from '../api.js'
 import type { Call } from '../calls/call.js'
 import { Backoff, EndlessRetry, MovedError, retrying } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
-import { Monitor, onAbort } from '../calls/waiting.js'
+import { abortable, Monitor, onAbort } from '../calls/waiting.js'
 import {
   checkArray,
   checkFunction,
@@ -34,6 +34,18 @@ const INT32_MAX = 2 ** 31 - 1
 const SLOW_BATCH_MS = 5000
 
 type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
+
+/** What `Events.start` adds to a subscription. */
+export interface SubscriptionHooks {
+  /** Called whenever the server has accepted a call. */
+  readonly onOpen?: () => void
+  /** Returns whether a handler's error says nothing about the event, which is then not parked. */
+  readonly isOutage?: (error: unknown) => boolean
+  /** Identifies the database that keeps the positions. Each event then has a `link`. */
+  readonly storeId?: string
+  /** Returns the position at which a segment starts, according to that database. */
+  readonly seek?: (segment: number) => Promise<number>
+}
 
 /** A segment that the server has assigned to this client. */
 interface Lease {
@@ -59,7 +71,8 @@ export class Subscription {
     private readonly session: Session,
     name: string,
     private readonly handle: BatchHandler,
-    private readonly options: SubscribeOptions
+    private readonly options: SubscribeOptions,
+    private readonly hooks: SubscriptionHooks = {}
   ) {
     checkFunction('handle', handle)
     checkOptions(
@@ -81,6 +94,8 @@ export class Subscription {
     this.#open = {
       streamId: checkName('name', name),
       clientId: session.options.clientId,
+      storeId: hooks.storeId,
+      confirms: hooks.onOpen && true,
       initializationProperties: {
         streamName: name,
         segments: checkInteger('segments', segments, 1, INT32_MAX),
@@ -145,10 +160,15 @@ export class Subscription {
         if (isLeaving || response === null) continue
         // The options have been accepted, and nothing that happens to the stream later makes them a mistake.
         this.#open.explicitOptions = undefined
-        const { segment, type, isRetry } = response
+        const { segment, type, isRetry, link } = response
+        if (type === undefined) this.hooks.onOpen?.()
         const lease = leases.get(segment)
         if (type?.$case === 'event') {
-          if (lease !== undefined) this.#receive(lease, type.value, call.responseBytes, isRetry)
+          if (lease !== undefined)
+            this.#receive(lease, type.value, call.responseBytes, {
+              ...(isRetry && { isRetry }),
+              ...(link && { link })
+            })
           continue
         }
         if (lease !== undefined) this.#revoke(lease)
@@ -180,7 +200,7 @@ export class Subscription {
     { backlog, reopen }: Lease,
     { event, replay }: PersistentStreamEvent,
     encodedBytes: number,
-    isRetry = false
+    members: object
   ): void {
     const bytes = heldBytesOf(encodedBytes, event!.event!)
     backlog.add(bytes, () => {
@@ -188,11 +208,7 @@ export class Subscription {
         const memory = this.session.hold(bytes)
         memory?.onEvict(reopen)
         return {
-          event: Object.assign(
-            fromTracked(event!, memory),
-            { isReplay: replay },
-            isRetry ? { isRetry } : undefined
-          ),
+          event: Object.assign(fromTracked(event!, memory), { isReplay: replay }, members),
           memory
         }
       } catch (error) {
@@ -216,6 +232,7 @@ export class Subscription {
     const acknowledge = (position: number) =>
       call.write({ request: { $case: 'acknowledgeProgress', value: { segment, position } } })
     let attempts = 0
+    if (this.hooks.seek !== undefined) await this.#seek(call, segment, signal)
     for (;;) {
       await this.#monitor.until(() => !backlog.isEmpty || backlog.isIncomplete)
       // Events that have arrived together are decoded one by one. Let the others join the first, without waiting for the network.
@@ -237,10 +254,10 @@ export class Subscription {
         await this.handle(batch, { segment, signal, ...this.#seen, ...(memory && { memory }) })
       } catch (error) {
         if (signal.aborted) continue
-        this.session.report(error)
-        report(this.session.describe(error).slice(0, 1000) || 'The handler failed')
+        report(this.#report(error))
         backlog.batchFailed()
-        if (isIsolated) await this.#parkIfChosen(segment, { event, error, attempts: ++attempts }, signal)
+        if (isIsolated && !this.hooks.isOutage?.(error))
+          await this.#parkIfChosen(segment, { event, error, attempts: ++attempts }, signal)
         await backoff.wait().catch(() => {})
         continue
       } finally {
@@ -253,6 +270,30 @@ export class Subscription {
       backoff.reset()
       this.#retry.progressed()
     }
+  }
+
+  /** Tells the server where a segment starts. Tries until the lease is revoked. */
+  async #seek(call: Call<StreamRequest, unknown>, segment: number, signal: AbortSignal): Promise<void> {
+    for (
+      const backoff = new Backoff(this.session, signal);
+      !signal.aborted;
+      await backoff.wait().catch(() => {})
+    ) {
+      try {
+        const token = await abortable(this.hooks.seek!(segment), [signal])
+        return call.write({ request: { $case: 'seek', value: { segment, token } } })
+      } catch (thrown) {
+        if (signal.aborted) return
+        const value = { segment, error: this.#report(thrown), suspect: undefined }
+        call.write({ request: { $case: 'error', value } })
+      }
+    }
+  }
+
+  /** Reports an error to the application, and returns its text for the server. */
+  #report(error: unknown): string {
+    this.session.report(error)
+    return this.session.describe(error).slice(0, 1000) || 'The handler failed'
   }
 
   /** Asks the server to park an event if `parkWhen` says so. The server then revokes the lease. If it refuses, the event is repeated. */
@@ -270,7 +311,7 @@ export class Subscription {
 }
 
 /** Without a policy, the server uses its default where that is safe. */
-function encodePolicy(policy: SubscribeOptions['policy']): SequencingPolicy | undefined {
+export function encodePolicy(policy: SubscribeOptions['policy']): SequencingPolicy | undefined {
   if (policy === undefined) return undefined
   checkObject('policy', policy, Object(policy).tag === undefined ? ['name', 'parameters'] : ['tag'])
   if ('tag' in policy)

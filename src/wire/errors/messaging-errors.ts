@@ -99,7 +99,7 @@ export const MESSAGING_ERRORS = {
     name: 'QUERY_TIMEOUT',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 504,
-    summary: 'The query did not complete within its timeout.',
+    summary: 'The query, or the wait for a projection, did not complete within its timeout.',
     remedy: 'Increase the timeout, or find out why the handler is slow or blocked.'
   },
   'AXONIQ-5007': {

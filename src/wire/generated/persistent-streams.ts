@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { EventWithToken } from "./event.js";
 import { Empty } from "./google/protobuf/empty.js";
-import { ExplicitOptions, ParkedEvent, StreamProgress, Suspect } from "./stream-control.js";
+import { EventLink, ExplicitOptions, ParkedEvent, Seek, StreamProgress, Suspect } from "./stream-control.js";
 
 export const protobufPackage = "io.axoniq.axonserver.grpc.streams";
 
@@ -50,7 +50,15 @@ export interface Open {
   streamId: string;
   clientId: string;
   initializationProperties: InitializationProperties | undefined;
-  explicitOptions?: ExplicitOptions | undefined;
+  explicitOptions?:
+    | ExplicitOptions
+    | undefined;
+  /** Identifies the database in which the client keeps its positions. Each of its segments then waits for a `seek`. */
+  storeId?:
+    | string
+    | undefined;
+  /** Asks for a signal without a type once the client has joined, because it may get no segment. */
+  confirms?: boolean | undefined;
 }
 
 export interface OpenSegment {
@@ -109,6 +117,7 @@ export interface StreamRequest {
     | { $case: "acknowledgeProgress"; value: ProgressAcknowledgement }
     | { $case: "requests"; value: Requests }
     | { $case: "error"; value: SegmentError }
+    | { $case: "seek"; value: Seek }
     | undefined;
   /** See myelin.HistoryReport. */
   history?: string | undefined;
@@ -123,7 +132,11 @@ export interface StreamSignal {
     | { $case: "open"; value: OpenSegment }
     | undefined;
   /** Whether the event was parked, and thus arrives out of order. */
-  isRetry?: boolean | undefined;
+  isRetry?:
+    | boolean
+    | undefined;
+  /** Accompanies each event for a client with a `store_id`. */
+  link?: EventLink | undefined;
 }
 
 export interface StreamStatus {
@@ -432,7 +445,14 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
 };
 
 function createBaseOpen(): Open {
-  return { streamId: "", clientId: "", initializationProperties: undefined, explicitOptions: undefined };
+  return {
+    streamId: "",
+    clientId: "",
+    initializationProperties: undefined,
+    explicitOptions: undefined,
+    storeId: undefined,
+    confirms: undefined,
+  };
 }
 
 export const Open: MessageFns<Open> = {
@@ -448,6 +468,12 @@ export const Open: MessageFns<Open> = {
     }
     if (message.explicitOptions !== undefined) {
       ExplicitOptions.encode(message.explicitOptions, writer.uint32(8010).fork()).join();
+    }
+    if (message.storeId !== undefined) {
+      writer.uint32(8082).string(message.storeId);
+    }
+    if (message.confirms !== undefined) {
+      writer.uint32(8088).bool(message.confirms);
     }
     return writer;
   },
@@ -495,6 +521,22 @@ export const Open: MessageFns<Open> = {
             }
 
             message.explicitOptions = ExplicitOptions.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1010: {
+            if (tag !== 8082) {
+              break;
+            }
+
+            message.storeId = reader.string();
+            continue;
+          }
+          case 1011: {
+            if (tag !== 8088) {
+              break;
+            }
+
+            message.confirms = reader.bool();
             continue;
           }
         }
@@ -1118,6 +1160,9 @@ export const StreamRequest: MessageFns<StreamRequest> = {
       case "error":
         SegmentError.encode(message.request.value, writer.uint32(34).fork()).join();
         break;
+      case "seek":
+        Seek.encode(message.request.value, writer.uint32(8082).fork()).join();
+        break;
     }
     if (message.history !== undefined) {
       writer.uint32(8010).string(message.history);
@@ -1173,6 +1218,14 @@ export const StreamRequest: MessageFns<StreamRequest> = {
             message.request = { $case: "error", value: SegmentError.decode(reader, reader.uint32()) };
             continue;
           }
+          case 1010: {
+            if (tag !== 8082) {
+              break;
+            }
+
+            message.request = { $case: "seek", value: Seek.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 1001: {
             if (tag !== 8010) {
               break;
@@ -1198,7 +1251,7 @@ export const StreamRequest: MessageFns<StreamRequest> = {
 };
 
 function createBaseStreamSignal(): StreamSignal {
-  return { segment: 0, type: undefined, isRetry: undefined };
+  return { segment: 0, type: undefined, isRetry: undefined, link: undefined };
 }
 
 export const StreamSignal: MessageFns<StreamSignal> = {
@@ -1219,6 +1272,9 @@ export const StreamSignal: MessageFns<StreamSignal> = {
     }
     if (message.isRetry !== undefined) {
       writer.uint32(8008).bool(message.isRetry);
+    }
+    if (message.link !== undefined) {
+      EventLink.encode(message.link, writer.uint32(8082).fork()).join();
     }
     return writer;
   },
@@ -1274,6 +1330,14 @@ export const StreamSignal: MessageFns<StreamSignal> = {
             }
 
             message.isRetry = reader.bool();
+            continue;
+          }
+          case 1010: {
+            if (tag !== 8082) {
+              break;
+            }
+
+            message.link = EventLink.decode(reader, reader.uint32());
             continue;
           }
         }

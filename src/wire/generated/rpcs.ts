@@ -188,6 +188,7 @@ export const rpcs = {
   },
   StreamControl: {
     SkipEvent: rpc('/myelin.StreamControl/SkipEvent', false, streamControl.SkipEventRequest, streamControl.StreamControlResponse),
-    ChangeStream: rpc('/myelin.StreamControl/ChangeStream', false, streamControl.ChangeStreamRequest, streamControl.StreamControlResponse)
+    ChangeStream: rpc('/myelin.StreamControl/ChangeStream', false, streamControl.ChangeStreamRequest, streamControl.StreamControlResponse),
+    GetProgress: rpc('/myelin.StreamControl/GetProgress', false, streamControl.GetProgressRequest, streamControl.GetProgressResponse)
   }
 }

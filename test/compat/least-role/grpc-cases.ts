@@ -59,6 +59,7 @@ READ_EVENTS streams.PersistentStreamService/OpenStream {"open":{"streamId":"s","
 READ_EVENTS|CONTEXT_ADMIN streams.PersistentStreamService/ListStreams {}
 CONTEXT_ADMIN streams.PersistentStreamService/UpdateStream {"streamId":"s","streamName":"n"}
 CONTEXT_ADMIN streams.PersistentStreamService/ResetStream {"streamId":"s","options":{"position":0}}
+READ_EVENTS|CONTEXT_ADMIN myelin.StreamControl/GetProgress {"streamId":"s"}
 READ_EVENTS|CONTEXT_ADMIN myelin.StreamControl/SkipEvent {"streamId":"stuck"}
 CONTEXT_ADMIN|USE_CONTEXT myelin.StreamControl/ChangeStream {"streamId":"s","retry":-1}
 CONTEXT_ADMIN streams.PersistentStreamService/DeleteStream {"streamId":"s"}

@@ -9,6 +9,8 @@ import type { Suspect } from './stream-summary.js'
 export interface ConsumerSink {
   /** The client's identity id. */
   readonly caller: string
+  /** Identifies the database in which the client keeps its positions, if it does (ADR 65). */
+  readonly storeId?: string | undefined
   /** The memory of the client's call. */
   readonly memory?: Reservation
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
@@ -24,7 +26,7 @@ export interface ConsumerSink {
 interface JoinedStream {
   readonly clock: Clock
   readonly leases: ReadonlyMap<number, Lease>
-  readonly progress: Pick<ProgressWriter, 'report' | 'reportStall' | 'flush'>
+  readonly progress: Pick<ProgressWriter, 'report' | 'reportSeek' | 'reportStall' | 'flush'>
   wake(): void
   advanced(): void
   release(lease: Lease): void
@@ -67,6 +69,20 @@ export class Consumer implements LeaseHolder {
 
   get memory(): Reservation | undefined {
     return this.sink.memory
+  }
+
+  get storeId(): string | undefined {
+    return this.sink.storeId
+  }
+
+  /** Starts a segment after a position. A second seek means that the first was meant for an earlier lease, so the segment starts over. */
+  seek(segment: number, position: number): void {
+    const lease = this.#leaseOf(segment)
+    if (lease?.awaitsSeek) {
+      lease.seek(position)
+      this.delivery.progress.reportSeek(lease)
+      this.delivery.wake()
+    } else if (lease !== undefined) this.delivery.revoke(lease)
   }
 
   addPermits(segment: number, count: number): void {
@@ -159,6 +175,7 @@ export class Consumer implements LeaseHolder {
   #accept(lease: Lease, position: number): void {
     if (position <= lease.acknowledgedToken) return
     lease.acknowledgedToken = position
+    if (lease.committedToken !== undefined) lease.committedToken = position
     this.delivery.progress.report(lease, position, '')
     this.delivery.advanced()
     const { isolation, retry } = lease

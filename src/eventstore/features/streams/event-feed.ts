@@ -8,6 +8,7 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from './event-partitioner.js'
 import type { Lease } from './lease.js'
 import { DELETED_TEXT } from './retained-text.js'
+import { invalidRequestError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
 import { classifyRedelivery, type RetryOutcome, type StreamRecord } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
@@ -138,9 +139,16 @@ export class EventFeed {
       lease.retry!.sentAtMs = clock.monotonicMs()
       lease.permits--
       const signal = encodeEventSignal(asClassicEvent(event, token), { segment, token, isReplay: false })
-      lease.consumer.send(Buffer.concat([signal, IS_RETRY]))
+      lease.consumer.send(Buffer.concat([this.#withLink(signal, lease, hash, false), IS_RETRY]))
       tail.scheduler.sent(event.length)
     }
+  }
+
+  /** Adds an `EventLink` to the next signal of a lease, if its client has a store. */
+  #withLink(signal: Buffer, lease: Lease, hash: number, isSkipped: boolean): Buffer {
+    if (lease.committedToken === undefined) return signal
+    const link = { idleFrom: lease.sentToken + 1, hash, segments: this.record.positions.length, isSkipped }
+    return Buffer.concat([signal, encodeMessage(StreamSignal, { segment: 0, type: undefined, link })])
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
@@ -159,6 +167,10 @@ export class EventFeed {
 
   #skipDeleted(lease: Lease, firstToken: number): void {
     const { segment, nextToken } = lease
+    if (nextToken > 0 && lease.committedToken !== undefined)
+      throw invalidRequestError(
+        `Retention has deleted the events from ${nextToken} to ${firstToken - 1} before ${this.record.id} applied them. Raise its version to build it from the remaining events`
+      )
     lease.nextToken = firstToken
     // Token 0 means the oldest available event.
     if (nextToken === 0) return
@@ -183,13 +195,17 @@ export class EventFeed {
       return lease?.canReceive && !lease.retry && lease.nextToken >= firstToken ? lease : undefined
     })
     const { counts } = this.deps
+    const { parked = [], discarded } = this.deps.state.current.records.get(this.record.id) ?? {}
+    const skipped = new Set(discarded)
+    for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = receivers[segment]
       const token = firstToken + i
       if (lease === undefined || token < lease.nextToken) return
       const treatment = classifyRedelivery(earlier, token, hashes[i]!)
-      if (treatment === 'skip') return
+      // Only a store knows what it has applied.
+      if (treatment === 'skip' && lease.committedToken === undefined) return
       if (
         !lease.isWindowOpen ||
         sentBytes > BYTES_PER_ROUND ||
@@ -203,7 +219,7 @@ export class EventFeed {
       const signal = encodeEventSignal(event, { segment, token, isReplay: treatment === 'replay' })
       sentBytes += events[i]!.length
       counts.events++
-      lease.send(signal, token, event)
+      lease.send(this.#withLink(signal, lease, hashes[i]!, skipped.has(token)), token, event)
     }
     for (let i = 0; i < hashes.length; i++) {
       const hash = hashes[i]!

@@ -128,7 +128,7 @@ export interface SequencingPolicy {
   readonly hashOf: HashFunction
 }
 
-const BY_PROPERTY = 'PropertySequencingPolicy'
+export const BY_PROPERTY = 'PropertySequencingPolicy'
 export const BY_TAG = 'TagSequencingPolicy'
 export const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
 /** Fields of `Event` in event.proto. The first two constants are protobuf tags, and the third is a field number. */

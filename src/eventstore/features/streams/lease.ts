@@ -8,6 +8,7 @@ export interface LeaseHolder {
   readonly caller: string
   readonly memory: Reservation | undefined
   readonly clientId: string
+  readonly storeId: string | undefined
   readonly isBlocked: boolean
   readonly isDisconnected: boolean
   send(signal: Buffer): void
@@ -28,6 +29,8 @@ export class Lease {
   acknowledgedToken: number
   /** The highest position that has been passed to the progress writer. */
   reportedToken: number
+  /** The token up to which the client's store has the segment's events. Undefined until it seeks, as only a client with a store does. */
+  committedToken: number | undefined
   /** `sentToken` at the latest erasure. The client may have the old content of the events up to this one. */
   sentBeforeErasureToken = -1
   /** Set while the lease is being revoked, during which no events are sent. Ends the lease if the client does not release it in time. */
@@ -59,13 +62,23 @@ export class Lease {
     this.reportedToken = position
   }
 
+  get awaitsSeek(): boolean {
+    return this.consumer.storeId !== undefined && this.committedToken === undefined
+  }
+
+  /** Continues after a position. Nothing may have been sent yet. */
+  seek(position: number): void {
+    this.committedToken = this.sentToken = this.acknowledgedToken = this.reportedToken = position
+    this.nextToken = position + 1
+  }
+
   get canReceive(): boolean {
     return this.isWindowOpen && this.revocationTimer === undefined && !this.consumer.isBlocked
   }
 
   /** Whether flow control allows another event. */
   get isWindowOpen(): boolean {
-    if (this.permits === 0 || this.isRetrying) return false
+    if (this.permits === 0 || this.isRetrying || this.awaitsSeek) return false
     return this.acknowledgedToken === this.sentToken || !(this.isolation ?? this.retry)
   }
 

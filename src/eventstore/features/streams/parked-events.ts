@@ -5,6 +5,8 @@ import { type StreamRecord, withProgress } from './stream-record.js'
 
 /** The most parked events of all streams of a context. Every replica keeps them in memory. */
 const CONTEXT_PARKED_MAX = 10_000
+/** How many tokens of earlier discards a stream keeps besides those of the latest. */
+const DISCARDED_MAX = 100
 /** Stands for all parked events of a stream. */
 const ALL = -1
 
@@ -64,5 +66,7 @@ export function changeParked(
     if (token !== ALL && event.token !== token) return event
     return kind === 'discard' ? [] : { ...event, isRetrying: true }
   })
-  return { ...record, parked }
+  if (kind === 'retry') return { ...record, parked }
+  const tokens = token === ALL ? (record.parked ?? []).map(event => event.token) : [token]
+  return { ...record, parked, discarded: [...(record.discarded ?? []).slice(-DISCARDED_MAX), ...tokens] }
 }

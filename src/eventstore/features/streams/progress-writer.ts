@@ -61,13 +61,26 @@ export class ProgressWriter {
     const key = `${generation}/${segment}`
     const earlier = this.#pending.get(key)
     lease.reportedToken = Math.max(lease.reportedToken, position)
-    this.#pending.set(key, {
+    this.#append(key, {
       generation,
       segment,
       position: lease.reportedToken,
       error: error === undefined ? earlier?.error : this.#errorToStore(lease, error),
       stall
     })
+  }
+
+  /** Reports where a lease has started. An error without a suspect came from the client's store, which evidently works again. */
+  reportSeek(lease: Lease): void {
+    const { generation, segment, reportedToken: position, knownSuspect } = lease
+    const error = knownSuspect === undefined ? this.#errorToStore(lease, '') : undefined
+    this.#append(`${generation}/${segment}/seek`, { generation, segment, position, error, isSeek: true })
+  }
+
+  /** Keeps the reports in order, because a seek overrides those before it. */
+  #append(key: string, progress: SegmentProgress): void {
+    this.#pending.delete(key)
+    this.#pending.set(key, progress)
     this.#scheduleWrite()
   }
 

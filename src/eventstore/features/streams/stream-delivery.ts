@@ -6,7 +6,7 @@ import { EventFeed, type EventFeedDeps } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterDeps } from './progress-writer.js'
 import { ERASED_TEXT } from './retained-text.js'
-import { quoteTruncated } from './stream-errors.js'
+import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import { sampleIntervalMs } from './stream-options.js'
 import { advancePositions, type RetryOutcome, type StreamRecord, withProgress } from './stream-record.js'
 
@@ -62,6 +62,11 @@ export class StreamDelivery {
     return [...this.#consumers].map(({ clientId }) => clientId)
   }
 
+  /** Whether the clients keep their positions in a database. */
+  get hasStore(): boolean {
+    return [...this.#consumers].some(({ storeId }) => storeId !== undefined)
+  }
+
   get storedErrors(): StreamRecord['errors'] {
     return this.deps.state.current.records.get(this.id)?.errors ?? {}
   }
@@ -72,6 +77,11 @@ export class StreamDelivery {
       throw new ServerError(
         'AXONIQ-1900',
         `The persistent stream ${quoteTruncated(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
+      )
+    const [other] = this.#consumers
+    if (other !== undefined && other.storeId !== sink.storeId)
+      throw invalidRequestError(
+        `Client ${other.clientId} runs ${quoteTruncated(this.id)} with a different database, so each would get only a part of the events. Use the same database, or another name`
       )
     const consumer = new Consumer(this, clientId, sink)
     this.#consumers.add(consumer)
@@ -221,13 +231,14 @@ export class StreamDelivery {
     const isDelivering = this.#onAllReleased === undefined && !record.isPaused
     this.#owners = assignSegments(owners, isDelivering ? [...this.#consumers] : [])
     const isOutdated = this.#feed.record.generation !== record.generation
+    const { pending } = this.progress
+    const positions = advancePositions(record, pending)
     for (const lease of this.leases.values()) {
-      const hasSkipped = record.positions[lease.segment]! > lease.processedToken
+      const hasSkipped = positions[lease.segment]! > lease.processedToken
       if (isOutdated || hasSkipped || lease.consumer !== this.#owners[lease.segment]) this.revoke(lease)
     }
     // A sequence key may now map to a different segment, so all old leases must end before a new one is granted.
     if (isOutdated && this.leases.size > 0) return
-    const { pending } = this.progress
     if (this.#initialDelay === undefined) this.#grantLeases(withProgress(record, pending))
     if (this.leases.size > 0) return
     this.#onAllReleased?.()

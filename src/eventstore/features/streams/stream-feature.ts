@@ -4,14 +4,18 @@ import type {
   InitializationProperties,
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
-import type { ChangeStreamRequest, SplitStream } from '../../../wire/generated/stream-control.js'
+import type {
+  ChangeStreamRequest,
+  GetProgressResponse,
+  SplitStream
+} from '../../../wire/generated/stream-control.js'
 import { pluginId, ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { ContextPlugins } from '../../core/interceptor-fence.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { DeliveryManager } from './delivery-manager.js'
-import { BY_AGGREGATE, BY_TAG, EventPartitioner } from './event-partitioner.js'
+import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner } from './event-partitioner.js'
 import { HEAD } from './explicit-options.js'
 import { ProgressMonitor } from './progress-monitor.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
@@ -173,6 +177,10 @@ export class StreamApi {
     { segments, policy: [policy = '', ...parameters] }: SplitStream,
     client: StreamClient
   ) {
+    if (this.deliveries.get(id)?.hasStore)
+      throw invalidRequestError(
+        `${quoteTruncated(id)} is a projection. Set its policy in a new version of it`
+      )
     const filter = this.records.get(id)?.definition.filter ?? ''
     await this.#checkPartitioning({ name: id, filter, policy, parameters }, segments, client)
     await this.#administer({ kind: 'split', id, segments, policy, parameters })
@@ -185,6 +193,47 @@ export class StreamApi {
     )
     await this.ready()
     await this.deliveries.get(id)?.progress.flush()
+  }
+
+  /** Implements StreamControl.GetProgress. */
+  async progress(id: string): Promise<GetProgressResponse> {
+    await this.requireProjections()
+    await this.ready()
+    const record = this.records.get(id)
+    const segments = (record ? this.deliveries.positionsOf(record) : []).map((position, segment) => {
+      const lease = this.deliveries.get(id)?.leaseOf(record!, segment)
+      const markers =
+        lease?.committedToken === undefined
+          ? { marker: position + 1 }
+          : { marker: lease.processedToken + 1, idleFrom: lease.committedToken + 1 }
+      return { ...markers, clientId: lease?.consumer.clientId ?? '', error: record!.errors[segment] ?? '' }
+    })
+    const { isPaused = false, parked = [], discarded = [] } = record ?? {}
+    const skipped = [
+      ...parked.map(({ token }) => ({ token, isDiscarded: false })),
+      ...discarded.map(token => ({ token, isDiscarded: true }))
+    ]
+    return { context: this.store.name, segments, isPaused, skipped }
+  }
+
+  requireProjections(): Promise<void> {
+    return this.store.requireFeatureVersion(STALL_FEATURE_VERSION, 'Projections and their progress')
+  }
+
+  /** Throws unless a stream selects and hashes events exactly as a client with a store expects, whose positions depend on that. */
+  checkSelection(
+    id: string,
+    { filter = '', sequencingPolicy }: Partial<InitializationProperties> = {}
+  ): void {
+    const { policyName: policy = '', parameter: parameters = [] } = sequencingPolicy ?? {}
+    // It sends an event to all segments if reading the key takes too long.
+    if (policy === BY_PROPERTY)
+      throw invalidRequestError(`A projection cannot use ${policy}. Use a tag or metadata`)
+    const stored = this.records.get(id)?.definition
+    if (stored !== undefined && !isSameSelection(stored, { name: id, filter, policy, parameters }))
+      throw invalidRequestError(
+        `The persistent stream ${quoteTruncated(id)} has other event types or another policy than the projection. Raise the projection's version, or delete the stream`
+      )
   }
 
   /** Deletes a stream. An unknown id is ignored. */

@@ -46,6 +46,8 @@ export interface StreamRecord extends StreamGeneration {
   readonly stalls?: Readonly<Record<number, Stall>> | undefined
   /** Sorted by token. */
   readonly parked?: readonly ParkedEvent[] | undefined
+  /** The tokens of the latest discarded events. A projection would otherwise take them for lost, and ask for them again. */
+  readonly discarded?: readonly number[]
   /** Since when the stream has had no client, in milliseconds since the epoch. 0 if it has one. */
   readonly abandonedSinceMs?: number
   readonly isPaused?: boolean
@@ -70,6 +72,8 @@ export interface SegmentProgress {
   readonly generation: number
   readonly segment: number
   readonly position: number
+  /** Set if the position comes from the client's store, and applies even if it is lower. */
+  readonly isSeek?: boolean
   /** The error reported by the client. An empty string clears the previous error; undefined leaves it unchanged. */
   readonly error?: string | undefined
   /** Set if the segment is not getting past `position`. */
@@ -102,7 +106,7 @@ export function resetStream(
   return { ...record, generation, positions, errors: {}, stalls: undefined, parked, earlier }
 }
 
-/** Returns the record with the progress applied. Positions never decrease. Reuses the other members if they are unchanged. */
+/** Returns the record with the progress applied. Only a seek lowers a position. Reuses the other members if they are unchanged. */
 export function withProgress(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
   const positions = advancePositions(record, current)
@@ -126,7 +130,9 @@ function stallsAfter(record: StreamRecord, progress: readonly SegmentProgress[])
   if (!progress.some(({ segment, stall }) => stall ?? record.stalls?.[segment])) return record.stalls
   const stalls = { ...record.stalls }
   for (const { segment, position, stall } of progress) {
-    if (position > record.positions[segment]!) delete stalls[segment]
+    // After a seek, a segment approaches the same suspect again.
+    const suspect = stalls[segment]?.suspect
+    if (position > record.positions[segment]! && position >= (suspect?.token ?? 0)) delete stalls[segment]
     const known = stalls[segment]
     if (stall !== undefined && (known !== undefined || Object.keys(stalls).length < STALLS_MAX))
       stalls[segment] = { sinceMs: (known ?? stall).sinceMs, suspect: stall.suspect ?? known?.suspect }
@@ -202,8 +208,9 @@ function allGenerations({ earlier, generation, positions }: StreamRecord): Super
 /** Returns a copy of a generation's positions, with the progress that belongs to it applied. */
 export function advancePositions(target: StreamGeneration, progress: readonly SegmentProgress[]): number[] {
   const positions = [...target.positions]
-  for (const { generation, segment, position } of progress)
-    if (generation === target.generation && position > positions[segment]!) positions[segment] = position
+  for (const { generation, segment, position, isSeek } of progress)
+    if (generation === target.generation && (isSeek || position > positions[segment]!))
+      positions[segment] = position
   return positions
 }
 

@@ -190,8 +190,8 @@ export class StreamState implements FeatureState<number | undefined> {
 
   #put(record: StreamRecord, before?: StreamRecord): void {
     // Replicas must store the same bytes, but the order in which the optional members were added depends on when each was restarted.
-    const { positions, stalls, parked, abandonedSinceMs, isPaused, ...required } = record
-    const rest = { ...required, stalls, parked, abandonedSinceMs, isPaused }
+    const { positions, stalls, parked, abandonedSinceMs, isPaused, discarded, ...required } = record
+    const rest = { ...required, stalls, parked, abandonedSinceMs, isPaused, discarded }
     const write = (key: keyof typeof StreamKeyKind, value: object) =>
       this.context.overlay.put(this.#bucket(key), Buffer.from(record.id), Buffer.from(JSON.stringify(value)))
     // Without undefined members, the record equals the one that a restart loads.

@@ -1,0 +1,17 @@
+import type { Session } from '../calls/session.js'
+import { invalid } from '../check.js'
+import type { Reader } from '../events/reader.js'
+import type { Processor } from './definition.js'
+import { MemoryRunner } from './memory-runner.js'
+import { ProjectionRunner } from './projection-runner.js'
+import type { Runner } from './runner.js'
+import { SubscriptionRunner } from './subscription-runner.js'
+
+/** Checks a definition, and returns a runner of its kind, which has not been started. */
+export function createRunner(session: Session, reader: Reader, definition: Processor): Runner {
+  if (!definition?.handlers?.size)
+    throw invalid('definition', 'a projection or subscription with handlers, as on() returns it', definition)
+  const { initial, store } = definition.options
+  if (initial !== undefined) return new MemoryRunner(session, reader, definition)
+  return new (store === undefined ? SubscriptionRunner : ProjectionRunner)(session, reader, definition)
+}

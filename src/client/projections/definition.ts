@@ -1,0 +1,91 @@
+/** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
+import type { SubscribeOptions } from '../api.js'
+import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
+import type { EventReader } from '../model/event.js'
+import type { Abortable, Duration, StoredEvent } from '../types.js'
+import type { ProjectionStore } from './store.js'
+
+const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen'] as const
+
+export type SubscriptionOptions = Pick<SubscribeOptions, 'from' | (typeof STREAM_OPTIONS)[number]>
+
+export interface ProjectionOptions<Transaction> extends Omit<SubscriptionOptions, 'from'> {
+  readonly store: ProjectionStore<Transaction>
+  /** Each version is built from the first event, and needs tables of its own. Defaults to 1. */
+  readonly version?: number | undefined
+  /** Creates the tables. It runs on one instance, when the database has no checkpoint of this version. */
+  readonly setup?: ((transaction: Transaction) => unknown) | undefined
+}
+
+/** `signal` is aborted when this instance is stopping, or has to give up the event's segment. */
+export type EventHandler<Data, Context> = (
+  data: Data,
+  context: Context & { readonly event: StoredEvent; readonly signal: AbortSignal }
+) => unknown
+
+/** A projection or a subscription. `Context` is what its handlers receive besides the event. */
+export interface Processor<Context = unknown> {
+  /** The id of its persistent stream. For a projection with a store, it includes the version, as in `orders-v2`. */
+  readonly name: string
+  readonly options: SubscriptionOptions & Partial<ProjectionOptions<unknown>> & { initial?(): unknown }
+  readonly handlers: ReadonlyMap<string, { event: EventReader; handle: EventHandler<unknown, unknown> }>
+  /** Returns a definition that also handles this type of event. */
+  on<Data>(event: EventReader<Data>, handle: EventHandler<Data, Context>): Processor<Context>
+}
+
+export interface ReachedOptions extends Abortable {
+  /** Defaults to 20 seconds. */
+  readonly timeout?: Duration | undefined
+}
+
+export interface RunningProcessor {
+  /**
+   * Waits until the events before a marker have been handled or parked, by whichever instance. Without a marker, waits for all events that
+   * have been acknowledged so far. At the timeout, throws AXONIQ-5006 with what is holding it up.
+   */
+  reached(marker?: number, options?: ReachedOptions): Promise<void>
+  /** Lets the running batches finish, and leaves the work to the other instances. */
+  stop(): Promise<void>
+}
+
+/** Defines a read model in memory. Every instance builds its own from the first event. Handlers change `state` in place. */
+export function defineProjection<State extends object>(
+  name: string,
+  options: { readonly initial: () => State }
+): Processor<{ readonly state: State }>
+/** Defines a read model in a database. What a handler does through `transaction` takes effect exactly once. */
+export function defineProjection<Transaction>(
+  name: string,
+  options: ProjectionOptions<Transaction>
+): Processor<{ readonly transaction: Transaction }>
+export function defineProjection(name: string, options: Processor['options']): Processor {
+  checkName('name', name)
+  if ('initial' in checkObject('options', options)) {
+    checkFunction('initial', checkObject('options', options, ['initial']).initial)
+    return define(name, options)
+  }
+  checkObject('options', options, ['store', 'version', 'setup', ...STREAM_OPTIONS])
+  if (typeof options.store?.lock !== 'function')
+    throw new TypeError('A projection needs a store, such as postgres(pool) or sqlite(db), or else initial')
+  return define(`${name}-v${checkInteger('version', options.version ?? 1, 1)}`, options)
+}
+
+/** Defines handlers with side effects, such as sending mail. Each event is handled at least once, by one of the instances. */
+export function defineSubscription(name: string, options: SubscriptionOptions = {}): Processor {
+  return define(checkName('name', name), checkObject('options', options, ['from', ...STREAM_OPTIONS]))
+}
+
+function define(
+  name: string,
+  options: Processor['options'],
+  handlers: Processor['handlers'] = new Map()
+): Processor {
+  if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
+  const on: Processor['on'] = (event, handler) => {
+    if (typeof event?.parse !== 'function') throw invalid('event', 'a result of defineEvent', event)
+    if (handlers.has(event.type)) throw new TypeError(`${name} already has a handler for ${event.type}`)
+    const handle = checkFunction('handle', handler) as EventHandler<unknown, unknown>
+    return define(name, options, new Map(handlers).set(event.type, { event, handle }))
+  }
+  return { name, options, handlers, on }
+}

@@ -1,0 +1,124 @@
+import { isTransient } from '../calls/retry.js'
+import type { Session } from '../calls/session.js'
+import { abortable, onAbort, sleep } from '../calls/waiting.js'
+import { checkDuration, checkInteger, checkOptions } from '../check.js'
+import { MyelinError, reasonOf } from '../errors.js'
+import type { Reader } from '../events/reader.js'
+import { handling } from '../middleware/chain.js'
+import type { StoredEvent } from '../types.js'
+import type { Processor, ReachedOptions, RunningProcessor } from './definition.js'
+
+const POLL_MS_MAX = 100
+const TIMER_MS_MAX = 2 ** 31 - 1
+
+/** An error of a handler or of an event's schema, which is its `cause`. Nothing else can park an event. */
+export class EventFailure extends Error {}
+
+/** The position before which all events have been handled, and a sentence about what keeps it there. */
+export interface Status {
+  readonly marker: number
+  readonly reason: string
+}
+
+/** What all kinds of processor share: their lifetime, the call of a handler, and `reached`. */
+export abstract class Runner {
+  #polling: Promise<Status> | undefined
+
+  constructor(
+    protected readonly session: Session,
+    protected readonly reader: Reader,
+    protected readonly definition: Processor
+  ) {}
+
+  /** Handles events until the signal is aborted. Calls `onStarted` once it is clear that the definition can be run. */
+  protected abstract run(signal: AbortSignal, onStarted: () => void): Promise<void>
+  protected abstract status(): Promise<Status>
+
+  /** Implements `Events.start`. */
+  async start(signal: AbortSignal | undefined): Promise<RunningProcessor> {
+    const { session } = this
+    const stop = new AbortController()
+    const failed = new AbortController()
+    const stopListening = onAbort([signal, session.closing], reason => stop.abort(reason))
+    stop.signal.throwIfAborted()
+    let running!: Promise<void>
+    const started = new Promise<void>((resolve, reject) => {
+      running = session.track(this.run(stop.signal, resolve)).finally(stopListening)
+      running.catch(reject)
+    })
+    await abortable(started, [stop.signal])
+    const stopped = running.catch(cause => {
+      if (stop.signal.aborted) return
+      const code = cause instanceof MyelinError ? cause.code : 'AXONIQ-2311'
+      failed.abort(
+        new MyelinError(code, `${this.definition.name} has stopped: ${reasonOf(cause)}`, { cause })
+      )
+      session.report(failed.signal.reason)
+    })
+    return {
+      reached: (marker, options) => this.reached(marker, options, failed.signal),
+      stop() {
+        stop.abort()
+        return stopped
+      }
+    }
+  }
+
+  /** Implements `RunningProcessor.reached`. It polls, like a consistent query (ADR 60), and concurrent calls share their polls. */
+  async reached(
+    marker: number | undefined,
+    options: ReachedOptions = {},
+    failed?: AbortSignal
+  ): Promise<void> {
+    const { clock } = this.session.options
+    const { signal, timeout = '20s' } = checkOptions(options, 'timeout')
+    const timeoutMs = Math.min(checkDuration('timeout', timeout), TIMER_MS_MAX)
+    let target = marker === undefined ? undefined : checkInteger('marker', marker)
+    let status: Status = { marker: 0, reason: 'The server or the store has not responded' }
+    const expired = new AbortController()
+    const signals = [signal, failed, expired.signal, this.session.closed]
+    const timer = clock.after(timeoutMs, () => {
+      // The poll may be hanging on a dead connection.
+      this.#polling = undefined
+      const message = `${this.definition.name} did not reach ${target ?? 'the head'} within ${timeoutMs} ms`
+      expired.abort(new MyelinError('AXONIQ-5006', `${message}. ${status.reason}`))
+    })
+    try {
+      target ??= await abortable(this.reader.head(expired.signal), signals)
+      for (let delayMs = 1; ; delayMs = Math.min(1.5 * delayMs, POLL_MS_MAX)) {
+        this.#polling ??= this.#poll()
+        status = await abortable(this.#polling, signals)
+        if (status.marker >= target) return
+        await sleep(clock, delayMs, signals)
+      }
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  async #poll(): Promise<Status> {
+    try {
+      return await this.status()
+    } catch (error) {
+      if (error instanceof MyelinError && !isTransient(error)) throw error
+      return { marker: -1, reason: `Its progress could not be read: ${reasonOf(error)}` }
+    } finally {
+      this.#polling = undefined
+    }
+  }
+
+  /** Calls the handler of an event, if it has one. Throws an `EventFailure`. */
+  protected async handle(event: StoredEvent, signal: AbortSignal, context?: object): Promise<void> {
+    const { name, handlers } = this.definition
+    const handler = handlers.get(event.type)
+    if (handler === undefined) return
+    try {
+      await handling(this.session, { kind: 'event', message: event, consumer: name }, async () =>
+        handler.handle(await handler.event.parse(event), { ...context, event, signal })
+      )
+    } catch (cause) {
+      const message = `${name} failed on ${event.type} at position ${event.position}: ${reasonOf(cause)}`
+      throw new EventFailure(message, { cause })
+    }
+  }
+}

@@ -1,0 +1,73 @@
+import { setTimeout } from 'node:timers/promises'
+import { reasonOf } from '../errors.js'
+import { CHECKPOINTS_TABLE, isCausedBy, type ProjectionStore, TRANSACTION_ENDED } from './store.js'
+
+/** The drivers represent result codes differently, but both pass on SQLite's messages. */
+const OUTAGE =
+  /is locked|disk is full|disk I\/O|readonly database|out of memory|image is malformed|unable to open/
+const BUSY_TIMEOUT_MS = 5000
+const BUSY_POLL_MS = 10
+
+interface Database {
+  readonly isTransaction?: boolean
+  readonly inTransaction?: boolean
+  exec(sql: string): unknown
+  prepare(sql: string): { get(...values: string[]): unknown; run(...values: string[]): unknown }
+}
+
+/** The latest task of each connection. A connection has one transaction at a time, so all segments and projections take turns. */
+const latestTasks = new WeakMap<Database, Promise<unknown>>()
+
+/**
+ * Returns a store on a database of `node:sqlite` or `better-sqlite3`. Any other statement on that connection may become part of a batch's
+ * transaction, so run it through the store's `transaction`, or on a second connection.
+ */
+export function sqlite<Db extends Database>(db: Db): ProjectionStore<Db> {
+  const isInTransaction = () => db?.isTransaction ?? db?.inTransaction
+  if (isInTransaction() === undefined)
+    throw new TypeError(
+      'sqlite() needs a database of better-sqlite3, or of node:sqlite in Node.js 22.16 or later'
+    )
+  const inTurn = <Result>(task: () => Promise<Result>) => {
+    const result = Promise.resolve(latestTasks.get(db)).then(task, task)
+    latestTasks.set(db, result)
+    return result
+  }
+  const select = (key: string): string | undefined =>
+    db.prepare("SELECT 1 FROM sqlite_master WHERE name = 'myelin_checkpoints'").get() &&
+    Object(db.prepare('SELECT checkpoint FROM myelin_checkpoints WHERE name = ?').get(key)).checkpoint
+  return {
+    transaction: work =>
+      inTurn(async () => {
+        await whenUnlocked(() => db.exec('BEGIN IMMEDIATE'))
+        try {
+          const result = await work(db)
+          await whenUnlocked(() => db.exec('COMMIT'))
+          return result
+        } catch (cause) {
+          if (isInTransaction()) db.exec('ROLLBACK')
+          if (!isCausedBy(cause, 'code', /SQLITE/) || !isCausedBy(cause, 'message', OUTAGE)) throw cause
+          throw new Error(`SQLite could not complete a transaction: ${reasonOf(cause)}`, { cause })
+        }
+      }),
+    prepare: () => db.exec(`CREATE TABLE IF NOT EXISTS ${CHECKPOINTS_TABLE}`),
+    read: key => inTurn(() => whenUnlocked(() => select(key))),
+    lock: (_, key) => select(key),
+    write: (_, key, checkpoint) =>
+      db.prepare('REPLACE INTO myelin_checkpoints VALUES (?, ?)').run(key, checkpoint),
+    check() {
+      if (!isInTransaction()) throw new Error(TRANSACTION_ENDED)
+    }
+  }
+}
+
+/** Waits for the lock of another connection. SQLite's own busy timeout would block the event loop, which that connection may need. */
+async function whenUnlocked<Result>(statement: () => Result): Promise<Result> {
+  for (const endMs = performance.now() + BUSY_TIMEOUT_MS; ; await setTimeout(BUSY_POLL_MS)) {
+    try {
+      return statement()
+    } catch (error) {
+      if (performance.now() > endMs || !isCausedBy(error, 'message', /is locked/)) throw error
+    }
+  }
+}

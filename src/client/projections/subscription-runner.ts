@@ -1,0 +1,80 @@
+import { rpcs } from '../../wire/generated/rpcs.js'
+import type { GetProgressResponse } from '../../wire/generated/stream-control.js'
+import type { BatchHandler, SubscribeOptions } from '../api.js'
+import { retrying, TimedRetry } from '../calls/retry.js'
+import { Subscription, type SubscriptionHooks } from '../events/subscription.js'
+import { EventFailure, Runner, type Status } from './runner.js'
+
+/** Side effects are slow, and a crash repeats those of the running batch. */
+const BATCH_SIZE = 10
+
+/** Runs handlers on a persistent stream, whose positions the server keeps. */
+export class SubscriptionRunner extends Runner {
+  protected readonly filter =
+    `payloadType in [${[...this.definition.handlers.keys()].sort().map(quote).join(', ')}]`
+
+  protected async run(signal: AbortSignal, onOpen: () => void): Promise<void> {
+    // Fails unless all nodes support what follows.
+    await this.progress(signal)
+    // A failed batch is repeated in halves, which need not repeat the side effects that have succeeded.
+    const handled = new WeakSet<object>()
+    const handle: BatchHandler = async (batch, { signal }) => {
+      for (const event of batch) {
+        if (!handled.has(event)) await this.handle(event, signal)
+        handled.add(event)
+      }
+    }
+    await this.subscribe(handle, { signal, batchSize: BATCH_SIZE }, { onOpen })
+  }
+
+  protected async status(): Promise<Status> {
+    const progress = await this.progress()
+    return statusOf(progress, segment => progress.segments[segment]!.marker)
+  }
+
+  protected subscribe(
+    handle: BatchHandler,
+    defaults: SubscribeOptions,
+    hooks: SubscriptionHooks
+  ): Promise<void> {
+    const { store, version, setup, parkWhen, ...chosen } = this.definition.options
+    const options: SubscribeOptions = {
+      ...defaults,
+      ...chosen,
+      filter: this.filter,
+      parkWhen: parkWhen && (failure => parkWhen({ ...failure, error: (failure.error as Error).cause }))
+    }
+    const isOutage = (error: unknown) => !(error instanceof EventFailure)
+    return new Subscription(this.session, this.definition.name, handle, options, { ...hooks, isOutage }).run()
+  }
+
+  protected progress(signal?: AbortSignal): Promise<GetProgressResponse> {
+    return retrying(new TimedRetry(this.session, signal), async () => {
+      const call = await this.session.open(rpcs.StreamControl.GetProgress, signal)
+      call.write({ streamId: this.definition.name })
+      return call.response()
+    })
+  }
+}
+
+/** Returns the status of the slowest segment. */
+export function statusOf(
+  { segments, isPaused }: GetProgressResponse,
+  markerOf: (segment: number) => number
+): Status {
+  if (segments.length === 0) return { marker: -1, reason: 'No instance has started it' }
+  const markers = segments.map((_, segment) => markerOf(segment))
+  const marker = Math.min(...markers)
+  const segment = markers.indexOf(marker)
+  const { clientId, error } = segments[segment]!
+  const state = isPaused ? 'is paused' : `runs on ${clientId || 'no instance'}`
+  return {
+    marker,
+    reason: `Segment ${segment} is at position ${marker}, and ${state}${error && `: ${error}`}`
+  }
+}
+
+/** Returns a string literal of the search language. */
+function quote(text: string): string {
+  return `"${text.replaceAll('"', '\\"')}"`
+}

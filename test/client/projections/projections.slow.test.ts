@@ -1,0 +1,279 @@
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import pg from 'pg'
+import t, { type Test } from 'tap'
+import {
+  defineProjection,
+  defineSubscription,
+  postgres,
+  sqlite,
+  withCorrelationId
+} from '../../../src/client/entry.js'
+import { allSettled, until } from '../../support/cluster-processes.js'
+import { runInProcess } from '../../support/command-line.js'
+import { testDirectory } from '../../support/test-directory.js'
+import { collect, gate, range } from '../support/helpers.js'
+import { addDcbContext, startServer } from '../support/servers.js'
+import { applied, byKey, type Database, execute, openFixture, SEGMENTED } from './fixture.js'
+import { needsPostgres, startDatabase } from './postgres-server.js'
+import { BACK_UP, RESTORE, testStore } from './store-contract.js'
+
+const server = await startServer(t, { 'axoniq.axonserver.streams.segment-close-seconds': '1' })
+/** `MYELIN_TEST_SQLITE` is the path of better-sqlite3, to test that instead. */
+const Sqlite = process.env.MYELIN_TEST_SQLITE
+  ? createRequire(import.meta.url)(process.env.MYELIN_TEST_SQLITE)
+  : Object(process.getBuiltinModule('node:sqlite')).DatabaseSync
+const needsSqlite = { skip: Sqlite === undefined && 'this version of Node.js has no SQLite' }
+
+function openSqlite(path = ':memory:'): Database {
+  const db = new Sqlite(path)
+  const query = async (_: unknown, sql: string) =>
+    sql.startsWith('SELECT') ? db.prepare(sql).all() : db.exec(sql)
+  return { store: sqlite(db), serial: 'integer', query }
+}
+
+await t.test('SQLite', needsSqlite, async t => {
+  await testStore(t, server, async () => openSqlite())
+
+  await t.test('two connections share a file', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const path = join(testDirectory(t), 'model.db')
+    const both = await Promise.all([1, 2].map(() => events.start(define(openSqlite(path), SEGMENTED))))
+    await both[0]!.reached(await append(200))
+    t.strictSame([byKey(await applied(openSqlite(path))), errors], [byKey(range(200)), []])
+  })
+
+  await t.test('a swallowed rollback loses no event, and a full disk parks none', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = openSqlite()
+    const sql = (text: string) => db.query(undefined, text)
+    let failures = 0
+    const running = await events.start(
+      define(db, { parkWhen: () => true }, async n => {
+        if (n === 1 && failures++ === 0)
+          await sql('INSERT OR ROLLBACK INTO applied_v1 VALUES (1, 0)').catch(() => {})
+        if (n === 3 && failures++ < 6) await sql('INSERT INTO applied_v1 (n) VALUES (zeroblob(1000000))')
+      })
+    )
+    await sql('PRAGMA max_page_count = 20')
+    await running.reached(await append(4))
+    t.strictSame(await applied(db), range(4))
+    t.match(errors.join(), /ended the transaction.*disk is full/)
+  })
+})
+
+await t.test('PostgreSQL', needsPostgres, async t => {
+  const database = await startDatabase(t)
+  let schemas = 0
+  const create = async (t: Test, idleTimeout = 60_000): Promise<Database<pg.PoolClient>> => {
+    const schema = `test_${schemas++}`
+    await database.pool.query(`CREATE SCHEMA ${schema}`)
+    const pool = new pg.Pool({ connectionString: database.url, options: `-c search_path=${schema}`, max: 4 })
+    t.teardown(() => pool.end())
+    // Without a contextual type, so that the type of the transaction must be inferred.
+    const store = postgres(pool, { idleTimeout })
+    await store.transaction(client => client.escapeLiteral(''))
+    return { store, serial: 'serial', query: async (client, sql) => (await client.query(sql)).rows }
+  }
+  await testStore(t, server, create)
+
+  await t.test('a former owner of a segment cannot commit', async t => {
+    const { define, append, events, open } = await openFixture(t, server)
+    const db = await create(t)
+    const options = { ...SEGMENTED, segments: 2 }
+    const thaw = gate()
+    let frozen = 0
+    await append(20)
+    const zombie = await events.start(define(db, options, () => ++frozen && thaw.opened))
+    await until('both segments are in a transaction', () => frozen === 2)
+    const successor = await (await open()).events.start(define(db, options))
+    await until('the successor has committed', async () => (await applied(db)).length > 0)
+    thaw.open()
+    await zombie.stop()
+    await successor.reached()
+    t.strictSame(byKey(await applied(db)), byKey(range(20)))
+  })
+
+  await t.test('a frozen handler loses its locks', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await create(t, 1000)
+    let calls = 0
+    const running = await events.start(define(db, {}, () => calls++ === 0 && execute(db, 'LOCK applied_v1')))
+    await running.reached(await append(1))
+    t.strictSame(await applied(db), [0])
+    t.match(errors.join(), /idle-in-transaction timeout/)
+  })
+
+  await t.test('a swallowed error, a rollback and a deadlock neither lose nor park an event', async t => {
+    const { define, append, events, errors } = await openFixture(t, server)
+    const db = await create(t)
+    const faults: ((client: pg.PoolClient) => unknown)[] = [
+      client => client.query('SELECT 1 / 0').catch(() => {}),
+      client => client.query('ROLLBACK'),
+      client => client.query('DO $$ BEGIN RAISE deadlock_detected; END $$')
+    ]
+    const running = await events.start(
+      define(db, { parkWhen: () => true }, (_, client) => faults.shift()?.(client))
+    )
+    await running.reached(await append(1))
+    t.strictSame(await applied(db), [0])
+    t.match(errors, [/ignored an SQL error/, /ended the transaction/, /deadlock/])
+  })
+
+  await t.test('a crash of the database is shown, and parks nothing', async t => {
+    const { define, append, events, progress } = await openFixture(t, server)
+    const db = await create(t)
+    let calls = 0
+    const running = await events.start(
+      define(
+        db,
+        { parkWhen: () => true },
+        (_, client) => calls++ === 0 && database.server.kill().then(() => client.query('SELECT'))
+      )
+    )
+    await append(1)
+    await until('the server has the error', async () =>
+      /ECONNREFUSED/.test((await progress()).segments[0]!.error)
+    )
+    await t.rejects(running.reached(undefined, { timeout: 100 }), { code: 'AXONIQ-5006' })
+    await database.restart()
+    await running.reached()
+    t.strictSame(await applied(db), [0])
+  })
+})
+
+await t.test('resizing, resetting and deleting the stream change nothing', needsSqlite, async t => {
+  const { define, append, events, operate, progress, name } = await openFixture(t, server)
+  const db = openSqlite()
+  let broken = -1
+  const running = await events.start(
+    define(db, SEGMENTED, n => n === broken && Promise.reject(new Error('Bug')))
+  )
+  const commands = [
+    ['resize', '--segments', '3'],
+    ['reset', '--to', 'tail'],
+    ['resize', '--segments', '1'],
+    ['reset', '--to', 'head'],
+    ['resize', '--segments', '5'],
+    ['delete']
+  ]
+  for (const [round, [command, ...args]] of commands.entries()) {
+    // One segment is stuck, so that the positions differ.
+    broken = 30 * round + 3
+    const position = (await append(30)) - 27
+    const error = `${name}-v1 failed on .* at position ${position}: Bug`
+    await until('it has failed', async () =>
+      (await progress()).segments.some(segment => segment.error.match(error))
+    )
+    if (round === 0)
+      await t.rejects(running.reached(undefined, { timeout: '2s' }), new RegExp(`Segment . .*${error}`))
+    await operate(command!, ...args)
+    broken = -1
+    await running.reached()
+    t.strictSame(byKey(await applied(db)), byKey(range(30 * round + 30)), `${command} ${args}`)
+  }
+})
+
+await t.test('a skipped event stays due until it is applied or discarded', needsSqlite, async t => {
+  const { define, append, events, operate, progress } = await openFixture(t, server)
+  const db = openSqlite()
+  let broken = [1, 2, 3]
+  const running = await events.start(
+    define(db, { parkWhen: () => true }, n => broken.includes(n) && Promise.reject(new Error('Bug')))
+  )
+  const first = (await append(5)) - 5
+  await running.reached()
+  await execute(db, ...BACK_UP)
+  broken = []
+  await operate('discard', '--event', `${first + 1}`)
+  await operate('retry', '--event', `${first + 2}`)
+  await until('the retry has ended', async () => (await progress()).skipped.length === 2)
+  await execute(db, ...RESTORE)
+  await running.reached()
+  t.strictSame(
+    await applied(db),
+    [0, 4, 2],
+    'a retry that a restore has undone is repeated, although no event arrives'
+  )
+  await operate('reset', '--to', 'tail')
+  await running.reached()
+  t.strictSame(await applied(db), [0, 4, 2, 3], 'a reset, which unparks events, applies them')
+})
+
+await t.test('contexts share a database, and a replaced one is never continued', needsSqlite, async t => {
+  await addDcbContext(server, 'second')
+  const { define, append, events, Counted } = await openFixture(t, server)
+  const second = await openFixture(t, server, 'second')
+  const db = openSqlite()
+  await (await events.start(define(db))).reached(await append(2))
+  const definition = define(db, { setup: undefined })
+  const running = await second.events.start(definition)
+  await second.events.append([Counted({ n: 2 })])
+  await running.reached()
+  t.match(await runInProcess(['delete-context', '-c', 'second', '-S', server.url]), { exitCode: 0 })
+  await allSettled(server.url)
+  await addDcbContext(server, 'second')
+  await until('the client has found the new context', () =>
+    second.events.head().then(
+      head => head === 0,
+      () => false
+    )
+  )
+  await second.events.append([Counted({ n: 3 }), Counted({ n: 4 })])
+  await until('it is reported', () => /Raise its version/.test(second.errors.join()))
+  await t.rejects(running.reached(), { code: 'AXONIQ-2020' })
+  await t.rejects(second.events.start(definition), { code: 'AXONIQ-2020' })
+  t.strictSame(await applied(db), range(3))
+  await execute(
+    db,
+    'DELETE FROM applied_v1 WHERE n = 2',
+    "DELETE FROM myelin_checkpoints WHERE name LIKE 'second/%'"
+  )
+  await running.reached()
+  t.strictSame(await applied(db), [0, 1, 3, 4])
+})
+
+await t.test('a subscription parks by policy, records causation, and stops when it is deleted', async t => {
+  const { name, Counted, append, events, operate, errors } = await openFixture(t, server)
+  const calls: number[] = []
+  const definition = defineSubscription(`${name}-v1`, {
+    from: 'head',
+    parkWhen: ({ attempts }) => attempts === 2
+  }).on(Counted, async ({ n }) => {
+    if (n === 3) throw new Error('Bug')
+    calls.push(n)
+    await events.append([{ type: 'Mailed', tags: { name } }])
+  })
+  await append(1)
+  await t.rejects(events.reached(definition, 0, { timeout: '1s' }), /No instance has started it/)
+  await t.rejects(events.reached(definition, 0, { signal: AbortSignal.abort() }), { name: 'AbortError' })
+  const running = await events.start(definition)
+  await withCorrelationId('request', () => append(5))
+  await running.reached()
+  t.strictSame(calls, [1, 2, 4, 5])
+  t.match(await collect(events.source([{ tags: { name } }]), 1), [{ metadata: { correlationId: 'request' } }])
+  await operate('delete')
+  await t.rejects(running.reached(), /has stopped.*deleted/)
+  t.match(errors.at(-1), /has stopped.*deleted/)
+})
+
+await t.test('each instance of a projection in memory reads everything, until a handler fails', async t => {
+  const { name, Counted, append, events, errors } = await openFixture(t, server)
+  const empty = defineProjection(name, { initial: (): number[] => [] })
+  const definition = empty.on(Counted, ({ n }, { state }) =>
+    n < 3 ? state.push(n) : Promise.reject(new Error('Bug'))
+  )
+  await append(3)
+  await events.append([{ type: 'Unrelated', tags: { name } }])
+  const [first, second] = [await events.start(definition), await events.start(definition)]
+  await Promise.all([first.reached(), second.reached()])
+  t.strictSame([first.state, second.state], [range(3), range(3)])
+  await second.stop()
+  await t.rejects(first.reached(await append(1)), /has stopped.*Bug/)
+  t.equal(errors.length, 1)
+  await t.rejects(events.start(empty), /with handlers/)
+  await t.rejects(events.reached(definition), /is in memory/)
+  t.throws(() => definition.on(Counted, () => {}), /already has a handler/)
+  t.throws(() => defineProjection(name, {} as never), /needs a store/)
+  t.throws(() => postgres(new pg.Client() as never), /needs a Pool/)
+})
