@@ -63,7 +63,8 @@ module.exports = {
       severity: 'error',
       from: { path: area('client') },
       to: {
-        pathNot: [area('client'), '^src/wire/generated/', 'node_modules/@grpc/grpc-js/'],
+        // Of OpenTelemetry, only types: the test of the package lists what it imports.
+        pathNot: [area('client'), '^src/wire/generated/', 'node_modules/(@grpc/grpc-js|@opentelemetry/api)/'],
         dependencyTypesNot: ['core']
       }
     },

@@ -115,9 +115,15 @@ export async function startServer<S extends Schema = Schema>(
   )
   const stopping = new AbortController()
   const open = <Other extends Schema = S>(given?: Partial<PluginClientOptions>) =>
-    kernel
-      .resolve(Clients)
-      .open<Other>({ name: 'test', context: 'default', roles: ROLES, signal: stopping.signal, ...given })
+    kernel.resolve(Clients).open<Other>({
+      name: 'test',
+      context: 'default',
+      roles: ROLES,
+      signal: stopping.signal,
+      causation: true,
+      tracing: true,
+      ...given
+    })
   const connection = ['-S', url, ...(token === undefined ? [] : ['-t', token])]
   const run = (...args: readonly string[]) => runCommand(args, connection, kernel, inputs)
   return {

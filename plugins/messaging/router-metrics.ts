@@ -113,7 +113,7 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
   yield* queueSizes(`axon.${plural}.saturation.queued.count`, router, terms)
   yield counter(
     `myelin.${plural}.handler.errors`,
-    `Error responses from ${singular} handlers`,
+    `Error responses from ${singular} handlers, except rejections`,
     stats.handlerErrors
   )
   yield counter(

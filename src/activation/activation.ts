@@ -10,7 +10,7 @@ import {
   TIMED_OUT,
   withTimeout
 } from '../kernel/index.js'
-import { retryLogger } from '../local-client/index.js'
+import { isHandlerBug, retryLogger } from '../local-client/index.js'
 import { checkHooks, type Hooks, type NamedHooks, ServerError } from '../wire/index.js'
 import { perContextOf, redactError, resolveConfiguration, type SecretReader } from './configuration.js'
 import { ContextConfig, ContextInfo } from './per-context.js'
@@ -29,7 +29,7 @@ export interface ActivationScope {
   readonly context: string
   /** Aborted when the activation's services are no longer used. */
   readonly signal: AbortSignal
-  /** Takes an error after which the activation's client retries. */
+  /** Takes an error after which the activation's client retries, or the bug of a handler. */
   readonly onError: (error: unknown) => void
   /** Returns the message of an error without the activation's secrets. */
   readonly describeError: (error: unknown) => string
@@ -129,7 +129,7 @@ export class Activation {
     const config = await resolveConfiguration(plugin, record, deps.readSecret, this.#secrets)
     await perContext.preflight?.(config)
     this.#log = plugin.log.child({ context })
-    const logRetry = retryLogger(this.#log, deps.clock)
+    const logRetry = retryLogger(this.#log, deps.clock, this.#redact)
     const publish = (note: string) => {
       this.note = note
     }
@@ -144,7 +144,8 @@ export class Activation {
         context,
         signal,
         onError: error => {
-          logRetry(this.#redact(error))
+          logRetry(error)
+          if (isHandlerBug(error)) return
           const lastMs = deps.clock.monotonicMs()
           const { firstMs = lastMs } = this.#ongoingRetries() ?? {}
           this.#retries = { reason: reasonOf(this.#redact(error)), firstMs, lastMs }

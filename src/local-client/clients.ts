@@ -1,4 +1,4 @@
-import type { Client as AnyClient, Schema } from '../client/index.js'
+import type { Client as AnyClient, Middleware, Schema } from '../client/index.js'
 import { perContextToken, type Reservation, token } from '../kernel/index.js'
 import type { CallRights, Role } from '../wire/index.js'
 
@@ -20,12 +20,15 @@ export interface PluginClientOptions {
   readonly roles: readonly Role[]
   /** Closes the client. Without it, the client is closed when the node stops. */
   readonly signal?: AbortSignal | undefined
-  /** Receives each error after which a stream, a subscription or a handler is retried. By default, it is logged. */
+  /** Receives each error after which a stream, a subscription or a handler is retried, and the bugs of handlers. Defaults to the log. */
   readonly onError?: ((error: unknown) => void) | undefined
   /** Returns the text that callers, or the status of a persistent stream, show for a handler's error. Defaults to its message. */
   readonly describeError?: ((error: unknown) => string) | undefined
   /** Records `causationId` and `correlationId`. Defaults to false, because before Node.js 24 it slows down every promise of the server. */
   readonly causation?: boolean | undefined
+  /** Creates spans if an OpenTelemetry SDK is registered. Defaults to false. */
+  readonly tracing?: boolean | undefined
+  readonly middleware?: readonly Middleware[] | undefined
 }
 
 /**

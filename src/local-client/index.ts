@@ -1,3 +1,3 @@
 export { type Caller, Client, Clients } from './clients.js'
-export { LocalClients, retryLogger } from './local-clients.js'
+export { isHandlerBug, LocalClients, retryLogger } from './local-clients.js'
 export { LocalTransport, LocalTransportToken } from './local-transport.js'

@@ -60,7 +60,8 @@ export class LocalClients implements Clients {
       clock,
       describeError,
       causation: options.causation ?? false,
-      tracing: false,
+      tracing: options.tracing ?? false,
+      middleware: options.middleware,
       // A stopping node ends all streams, which is no reason for a warning.
       onError: error => transport.isStopping || report(error)
     })
@@ -85,16 +86,24 @@ function localChannel(transport: LocalTransport, origin: CallOrigin, onClose = (
 }
 
 /** Returns a function that logs a client's retried errors and the bugs of its handlers, without repeating itself. */
-export function retryLogger(log: Logger, clock: Clock): (error: unknown) => void {
+export function retryLogger(
+  log: Logger,
+  clock: Clock,
+  redact = (error: unknown) => error
+): (error: unknown) => void {
   let last = { reason: '', loggedMs: 0 }
   return error => {
-    const reason = reasonOf(error)
+    const reason = reasonOf(redact(error))
     if (reason === last.reason && clock.monotonicMs() - last.loggedMs < REPEAT_MS) return
     last = { reason, loggedMs: clock.monotonicMs() }
-    if (error instanceof HandlerError && 'cause' in error)
-      log.error({ reason, error: error.cause }, "plugin's handler failed")
+    if (isHandlerBug(error)) log.error({ reason, error: redact(error.cause) }, "plugin's handler failed")
     else log.warn({ reason }, "plugin's stream or handler failed; retrying")
   }
+}
+
+/** Returns whether a client reports the failure of one command or query, which it does not retry. */
+export function isHandlerBug(error: unknown): error is HandlerError {
+  return error instanceof HandlerError && 'cause' in error
 }
 
 function closeOnAbort(client: Pick<Client, 'close'>, signal: AbortSignal): void {

@@ -114,6 +114,7 @@ export {
   scanRequestMetaData
 } from './scan/request-scan.js'
 export {
+  isRejection,
   type SubscriptionQueryResponseKind,
   scanResponse,
   scanSubscriptionQueryResponse

@@ -1,5 +1,11 @@
 import t, { type Test } from 'tap'
-import { type Client, connect, HandlerError } from '../../src/client/entry.js'
+import {
+  type Client,
+  connect,
+  type MyelinError,
+  Rejection,
+  withCorrelationId
+} from '../../src/client/entry.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
@@ -8,6 +14,7 @@ import { ServerProcess } from '../support/server-process.js'
 import { collect, failure, range } from './support/helpers.js'
 
 const timeout = 500_000
+const NON_TRANSIENT = 'AxonServerNonTransientRemoteCommandHandlingException'
 
 async function setUp(t: Test, isDcb: boolean, command: readonly string[]) {
   const server = await ServerProcess.start({
@@ -38,7 +45,7 @@ async function serve({ commands, queries }: Client, outer: string) {
     nameOf('Quote'),
     ({ data }) => {
       const { product } = data as { product: string }
-      if (product === 'moon') throw new HandlerError('Not for sale', { data: { product } })
+      if (product === 'moon') throw new Rejection('UNSOLD', { product }, { message: 'Not for sale' })
       return { product, cents: 1200 }
     },
     { resultType: nameOf('Price') }
@@ -50,6 +57,13 @@ async function serve({ commands, queries }: Client, outer: string) {
   await queries.handle(nameOf('Countdown'), async function* ({ data }) {
     yield* range((data as { from: number }).from + 1).reverse()
   })
+}
+
+/** Describes the error of a Java handler that throws an exception with details. */
+async function reserve({ commands }: Client, outer: string) {
+  const error = await failure(commands.dispatch({ type: `${outer}$Reserve`, data: { product: 'tea' } }))
+  const { name, code, data, message } = error as MyelinError & { data?: unknown }
+  return `${name} ${code} ${JSON.stringify(data)} ${message}`
 }
 
 t.test('with Axon Framework 4', { skip: missingProgram('java', 'mvn') ?? false, timeout }, async t => {
@@ -75,6 +89,11 @@ t.test('with Axon Framework 4', { skip: missingProgram('java', 'mvn') ?? false, 
     t.equal((await commands.dispatch(message('ShipOrder', {}))).data, undefined)
     const refused = await failure(commands.dispatch(message('AddItem', { quantity: 1 })))
     t.match(refused, { name: 'HandlerError', message: /shipped already/ })
+    await becomes(
+      'details with a code are a rejection',
+      () => reserve(client, main),
+      'Rejection SOLD_OUT {"left":0} Sold out'
+    )
     t.match((await collect(events.aggregate('order-1')))[1], message('ItemAdded', { quantity: 3 }))
   })
 
@@ -82,7 +101,8 @@ t.test('with Axon Framework 4', { skip: missingProgram('java', 'mvn') ?? false, 
     await serve(client, main)
     t.strictSame(await resultsInJava(), [
       'Price[product=book, cents=1200]',
-      'Not for sale {product=moon}',
+      'Not for sale {code=UNSOLD, data={product=moon}, statusCode=422}',
+      NON_TRANSIENT,
       '7',
       '5050',
       '7',
@@ -107,18 +127,28 @@ t.test('with Axon Framework 5', { skip: missingProgram(JAVA_21, 'mvn') ?? false,
           data: { course: 'logic', student }
         })
       ).data
-    await becomes('Java handles commands', () => enrol('ada'), true)
+    await becomes('Java handles commands', () => withCorrelationId('request', () => enrol('ada')), true)
     const tags = { course: 'logic' }
     const [stored] = await collect(events.source([{ tags }]))
-    t.has(stored, { data: { ...tags, student: 'ada' } })
+    t.has(stored, { data: { ...tags, student: 'ada' }, metadata: { correlationId: 'request' } })
     await events.append(
       ['bob', 'eve'].map(student => ({ type: stored!.type, tags, data: { ...tags, student } }))
     )
     t.equal(await enrol('joe'), false)
+    await becomes(
+      'this version sends no details',
+      () => reserve(client, main),
+      /^HandlerError AXONIQ-4002 undefined .*Sold out/
+    )
   })
 
   await t.test("Java calls the client's handlers", async t => {
     await serve(client, main)
-    t.strictSame(await resultsInJava(), ['Price[product=book, cents=1200]', 'Not for sale', '7'])
+    t.strictSame(await resultsInJava(), [
+      'Price[product=book, cents=1200]',
+      'Not for sale {"code":"UNSOLD","data":{"product":"moon"},"statusCode":422}',
+      NON_TRANSIENT,
+      '7'
+    ])
   })
 })

@@ -106,6 +106,15 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     t.strictSame(await shell(`${compile} && node reference.js`), { code: 0, output })
   })
 
+  await t.test('the examples of middleware compile, and print what their comments say', async t => {
+    const page = readFileSync(join(repository, 'docs/reference/client-middleware.md'), 'utf8')
+    const program = Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), match => match[1]).join('\n')
+    writeFileSync(join(directory, 'middleware.ts'), program)
+    const compile = 'tsc --strict --skipLibCheck --module nodenext --types node middleware.ts'
+    const output = Array.from(program.matchAll(/ \/\/ (.*\n)/g), match => match[1]).join('')
+    t.strictSame(await shell(`${compile} && node middleware.js`), { code: 0, output })
+  })
+
   await t.test('the tutorial for a plugin works as shown', async t => {
     let httpPort = 0
     const page = new Walkthrough('tutorials/first-plugin.md', {

@@ -1,11 +1,5 @@
 import t from 'tap'
-import {
-  type Client,
-  connect,
-  type Handler,
-  HandlerError,
-  OutcomeUnknownError
-} from '../../src/client/entry.js'
+import { type Client, connect, type Handler, OutcomeUnknownError, Rejection } from '../../src/client/entry.js'
 import { collect, gate, range, unique } from '../client/support/helpers.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 
@@ -122,11 +116,18 @@ t.test("a handler's error reaches the caller, and only stored events prevent ano
   let attempts = 0
   const type = await handle('ById', async ({ type }) => {
     if (++attempts > 1) await store(type)
-    throw new HandlerError(`attempt ${attempts}`)
+    throw new Rejection('FAILED', attempts)
   })
-  for (const message of ['attempt 1', 'attempt 2'])
-    await t.rejects(near.commands.dispatch({ type, id: 'one' }), { message })
+  for (const data of [1, 2])
+    await t.rejects(near.commands.dispatch({ type, id: 'one' }), { name: 'Rejection', code: 'FAILED', data })
   t.ok((await near.commands.dispatch({ type, id: 'one' })).metadata['myelin-duplicate-of'])
+})
+
+t.test('events name an idempotent command without its mark, so that a copy claims no receipt', async t => {
+  const type = await handle('ById', ({ type }) => store(type))
+  await near.commands.dispatch({ type, id: 'one' })
+  const [event] = await collect(near.events.source([{ types: [type] }]))
+  t.strictSame(event!.metadata, { causationId: 'one', correlationId: 'one' })
 })
 
 t.test('a rule may take the key from the metadata, and make duplicates fail, also over HTTP', async t => {
@@ -179,7 +180,7 @@ t.test('the events of other handlers never count for a running command', async t
     await near.commands.dispatch({ type: other })
     const done = new AbortController()
     await near.events.subscribe(other, () => store(other).then(() => done.abort()), { signal: done.signal })
-    throw new HandlerError('try again')
+    throw new Error('try again')
   })
   await t.rejects(far.commands.dispatch({ type, id: 'one' }), /try again/)
   await far.commands.dispatch({ type, id: 'one' })

@@ -27,4 +27,6 @@ t.test("the errors of an activation's handlers leave the node without its secret
     /[^"]* was refused/.exec(await (await fetch(`${server.url}/v1/persistent-streams`)).text())?.[0]
   await becomes('the stream is in error', streamError, '****** was refused')
   await t.rejects(server.client.commands.dispatch({ type: 'Fail' }), { message: /\*{6} was refused/ })
+  t.match(JSON.stringify(server.log), /at fail [^}]*plugin's handler failed/)
+  t.notMatch(JSON.stringify(server.log), 'hunter2')
 })

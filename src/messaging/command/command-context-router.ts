@@ -1,4 +1,5 @@
 import {
+  isRejection,
   retainableSlice,
   type ScannedCommand,
   scanCommand,
@@ -97,8 +98,9 @@ export class CommandContextRouter extends PerContextRouter<CommandHandler, Comma
     const durationMs = clock.monotonicMs() - pending.receivedAtMs
     const timer = stats.timers.record(this.name, head.name, head.clientId, handler!.clientId, durationMs)
     stats.responded(this.name, durationMs)
-    if (isError) stats.handlerErrors++
-    if (isError && timer !== undefined) timer.errors++
+    const isFault = isError && !isRejection(response)
+    if (isFault) stats.handlerErrors++
+    if (isFault && timer !== undefined) timer.errors++
     if (!pending.isAbandoned) caller(response)
   }
 

@@ -1,5 +1,5 @@
 import type { Reservation } from '../../kernel/index.js'
-import { type ScannedQuery, ServerError } from '../../wire/index.js'
+import { isRejection, type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
@@ -76,13 +76,14 @@ export class LocalCallerQuery extends RunningQuery {
 
   respond(stream: QueryHandler, response: Buffer, isError: boolean): boolean {
     const target = this.#targetOf(stream)
-    target?.attempt?.end(isError ? 'failed' : 'succeeded')
+    const isFault = isError && !isRejection(response)
+    target?.attempt?.end(isFault ? 'failed' : 'succeeded')
     // This ends the query if the handler's queue has no room for flow control.
     target?.responded()
     if (this.#isEnded) return false
     if (this.isStreaming && !this.#isFromSource(stream, isError)) return false
     if (isError) {
-      if (target !== undefined) target.hasFailed = true
+      if (target !== undefined) target.hasFailed ||= isFault
       this.#deferredError = this.#owner.handlerFailed(this, response)
       return true
     }

@@ -1,5 +1,11 @@
 import type { Reservation } from '../../kernel/index.js'
-import { retainableSlice, type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
+import {
+  isRejection,
+  retainableSlice,
+  type ScannedQuery,
+  scanRequestMetaData,
+  scanResponse
+} from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeErrorResponse, limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
@@ -136,7 +142,7 @@ export class QueryDispatcher implements QueryOwner {
   }
 
   handlerFailed(query: LocalCallerQuery, response: Buffer): Buffer {
-    this.shared.stats.handlerErrors++
+    if (!isRejection(response)) this.shared.stats.handlerErrors++
     const failure = this.#retain(query, response.length, '<error responses>')
     return failure === undefined
       ? retainableSlice(response)

@@ -1,6 +1,7 @@
 import type { Reservation } from '../../kernel/index.js'
 import {
   type ErrorCode,
+  isRejection,
   peekField,
   retainableSlice,
   type SubscriptionQueryResponseKind,
@@ -108,10 +109,7 @@ export class SubscriptionQuery {
     if (kind === 'initialResult') {
       this.#initialResultOwedBy.clear()
       if (this.#attempts?.has(handler))
-        this.#endAttempt(
-          handler,
-          scanResponse(peekField(response, INITIAL_RESULT_FIELD)).isError ? 'failed' : 'succeeded'
-        )
+        this.#endAttempt(handler, isFault(peekField(response, INITIAL_RESULT_FIELD)) ? 'failed' : 'succeeded')
     }
     const isDelivered = this.subscriber.deliver(response)
     if (kind === 'update' && isDelivered) for (const counted of this.counts) counted.updates++
@@ -136,4 +134,8 @@ export class SubscriptionQuery {
     this.#attempts?.get(handler)?.end(outcome)
     this.#attempts?.delete(handler)
   }
+}
+
+function isFault(result: Buffer): boolean {
+  return scanResponse(result).isError && !isRejection(result)
 }

@@ -1,7 +1,8 @@
 import { FieldReader } from './field-reader.js'
+import { LastFields } from './last-fields.js'
 
 /** Tags that `CommandResponse` (command.proto) and `QueryResponse` (query.proto) have in common. */
-const TAGS = { errorCode: 18, errorMessage: 26, requestIdentifier: 58 }
+const TAGS = { errorCode: 18, errorMessage: 26, payload: 34, requestIdentifier: 58 }
 /** Tags of `SubscriptionQueryResponse` (query.proto): its identifier, and the members of its `oneof`. */
 const SUBSCRIPTION_IDENTIFIER_TAG = 18
 const KINDS_BY_TAG: Readonly<Record<number, SubscriptionQueryResponseKind>> = {
@@ -40,6 +41,12 @@ export function scanResponse(response: Buffer): ScannedResponse {
     }
   }
   return { requestIdentifier, isError: hasCode || hasMessage }
+}
+
+/** Returns whether a response is a handler's deliberate refusal: a non-transient error with details. It does not count as a fault. */
+export function isRejection(response: Buffer): boolean {
+  const fields = new LastFields(response)
+  return fields.has(TAGS.payload) && ['AXONIQ-4005', 'AXONIQ-5003'].includes(fields.text(TAGS.errorCode))
 }
 
 export type SubscriptionQueryResponseKind = 'initialResult' | 'update' | 'complete' | 'completeExceptionally'

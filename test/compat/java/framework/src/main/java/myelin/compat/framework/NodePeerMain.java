@@ -1,10 +1,12 @@
 package myelin.compat.framework;
 
 import java.time.Duration;
+import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.TimeUnit;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
 import org.axonframework.commandhandling.CommandExecutionException;
+import org.axonframework.commandhandling.CommandHandler;
 import org.axonframework.config.Configuration;
 import org.axonframework.config.DefaultConfigurer;
 import org.axonframework.serialization.json.JacksonSerializer;
@@ -19,10 +21,18 @@ public final class NodePeerMain {
     record Price(String product, int cents) {
     }
 
+    record Reserve(String product) {
+    }
+
     record Stock(String product) {
     }
 
     record Countdown(int from) {
+    }
+
+    @CommandHandler
+    public void handle(Reserve command) {
+        throw new CommandExecutionException("Sold out", null, Map.of("code", "SOLD_OUT", "left", 0));
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -34,6 +44,7 @@ public final class NodePeerMain {
                 .registerComponent(OrderView.class, c -> new OrderView(c.queryUpdateEmitter()))
                 .registerEventHandler(c -> c.getComponent(OrderView.class))
                 .registerQueryHandler(c -> c.getComponent(OrderView.class))
+                .registerCommandHandler(c -> new NodePeerMain())
                 .start();
         var input = new Scanner(System.in);
         input.nextLine();
@@ -44,6 +55,7 @@ public final class NodePeerMain {
             commands.sendAndWait(new Quote("moon"), 20, TimeUnit.SECONDS);
         } catch (CommandExecutionException refused) {
             System.out.println("= " + refused.getMessage() + " " + refused.getDetails().orElse(null));
+            System.out.println("= " + refused.getCause().getClass().getSimpleName());
         }
         System.out.println("= " + queries.query(new Stock("book"), Integer.class).get(20, TimeUnit.SECONDS));
         var countdown = Flux.from(queries.streamingQuery(new Countdown(100), Integer.class));

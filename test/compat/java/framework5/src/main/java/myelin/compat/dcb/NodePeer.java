@@ -1,9 +1,13 @@
 package myelin.compat.dcb;
 
+import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.messaging.commandhandling.CommandExecutionException;
+import org.axonframework.messaging.commandhandling.annotation.CommandHandler;
+import org.axonframework.messaging.commandhandling.configuration.CommandHandlingModule;
 import org.axonframework.messaging.commandhandling.gateway.CommandGateway;
 import org.axonframework.messaging.queryhandling.annotation.QueryHandler;
 import org.axonframework.messaging.queryhandling.configuration.QueryHandlingModule;
@@ -16,6 +20,8 @@ public final class NodePeer {
 
     public record Price(String product, int cents) {}
 
+    public record Reserve(String product) {}
+
     public record Stock(String product) {}
 
     public record Seats(String course) {}
@@ -23,6 +29,11 @@ public final class NodePeer {
     @QueryHandler
     public Integer handle(Seats query) {
         return Courses.PLACES;
+    }
+
+    @CommandHandler
+    public void handle(Reserve command) {
+        throw new CommandExecutionException("Sold out", null, Map.of("code", "SOLD_OUT"));
     }
 
     public static void main(String[] arguments) {
@@ -41,6 +52,8 @@ public final class NodePeer {
         var application = Courses.configurer()
                 .registerQueryHandlingModule(
                         QueryHandlingModule.named("seats").queryHandlers().annotatedQueryHandlingComponent(c -> new NodePeer()))
+                .registerCommandHandlingModule(
+                        CommandHandlingModule.named("reserve").commandHandlers().annotatedCommandHandlingComponent(c -> new NodePeer()))
                 .componentRegistry(registry -> registry.registerComponent(AxonServerConfiguration.class, c -> server))
                 .start();
         new Scanner(System.in).nextLine();
@@ -49,7 +62,9 @@ public final class NodePeer {
         try {
             commands.send(new Quote("moon"), Price.class).get(20, TimeUnit.SECONDS);
         } catch (ExecutionException refused) {
-            System.out.println("= " + refused.getCause().getMessage());
+            var failure = (CommandExecutionException) refused.getCause();
+            System.out.println("= " + failure.getMessage() + " " + new String(failure.<byte[]>getDetails().orElseThrow()));
+            System.out.println("= " + failure.getCause().getClass().getSimpleName());
         }
         var queries = application.getComponent(QueryGateway.class);
         System.out.println("= " + queries.query(new Stock("book"), Integer.class).get(20, TimeUnit.SECONDS));
