@@ -109,6 +109,20 @@ export async function testEvents(t: Test, open: OpenClient): Promise<void> {
     t.strictSame(results.flatMap(({ ids }) => ids).sort(), stored.map(({ id }) => id).sort())
   })
 
+  await t.test('a state continues from the snapshot that another client has saved', async t => {
+    const [first, second] = [await open(t, 'dcb'), await open(t, 'dcb')]
+    const tags = { id: unique('id') }
+    const state = { criteria: [{ tags }], initial: '', snapshot: { key: 'key', every: 1 } }
+    await first.events.append([{ type: 'Added', tags }])
+    await first.events.load({ text: { ...state, evolve: (text: string) => `${text}first` } })
+    await first.close()
+    await second.events.append([{ type: 'Added', tags }])
+    const { text } = await second.events.load({
+      text: { ...state, evolve: (text: string) => `${text} second` }
+    })
+    t.equal(text, 'first second')
+  })
+
   await t.test(
     'decide gives up after its attempts, and never retries what the application throws',
     async t => {
