@@ -98,14 +98,15 @@ async function bundle() {
   })
   cpSync(join(root, 'scripts/packaging/testing.cjs'), join(target, 'src/testing.cjs'))
   await bundleClient()
-  await build({
+  const demo = await build({
     absWorkingDir: root,
+    metafile: true,
     entryPoints: { 'examples/university': join(root, 'examples/university/index.ts') },
     // The demo must run where only the server's package is installed.
     alias: { 'myelin-client': 'myelin/client' },
     outdir: target,
     bundle: true,
-    packages: 'external',
+    external: ['myelin/client'],
     format: 'esm',
     platform: 'node',
     target: 'node20',
@@ -131,7 +132,12 @@ async function bundle() {
   const libraries = bundledLibraries(metafile, root)
   writeFileSync(
     join(target, 'THIRD-PARTY-LICENSES.txt'),
-    licenseTexts([...libraries, ...pageLibraries, copySwaggerUi(target)])
+    licenseTexts([
+      ...libraries,
+      ...pageLibraries,
+      ...bundledLibraries(demo.metafile, root),
+      copySwaggerUi(target)
+    ])
   )
 }
 

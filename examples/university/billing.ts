@@ -1,5 +1,5 @@
-import type { Client } from 'myelin/client'
-import type { Billing, Courses } from './messages.js'
+import { type Client, defineSubscription } from 'myelin-client'
+import { type Billing, type Courses, StudentEnrolled } from './messages.js'
 
 const EVENTS_PER_SNAPSHOT = 10
 
@@ -9,41 +9,26 @@ interface Account {
   readonly enrolmentPosition: number
 }
 
-/** Serves the balance of a student's account. */
-export async function startBalances(billing: Client<Billing>): Promise<void> {
+/** Charges a fee for each enrolment, and serves the balances. Accounts are aggregates, as an Axon Framework 4 application would keep them. */
+export async function startBilling(courses: Client<Courses>, billing: Client<Billing>): Promise<void> {
+  // Four segments run in parallel. The events of one student are in the same segment, so they stay in order.
+  const fees = defineSubscription('fees', { segments: 4, policy: { tag: 'student' } })
+  await courses.events.start(
+    fees.on(StudentEnrolled, (data, { event }) => charge(billing, data, event.position))
+  )
   await billing.queries.handle(
     'Balance',
     async ({ data }) => (await load(billing, data.student)).account.cents
   )
 }
 
-/** Charges a fee for each enrolment, until `courses` is closed. The server remembers the position of this persistent stream. */
-export function chargeFees(courses: Client<Courses>, billing: Client<Billing>): Promise<void> {
-  return courses.events.subscribe(
-    'fees',
-    async batch => {
-      for (const { type, data, position } of batch)
-        if (type === 'StudentEnrolled') await charge(billing, data, position)
-    },
-    {
-      filter: 'payloadType = "StudentEnrolled"',
-      // Four segments run in parallel. The events of one student are in the same segment, so they stay in order.
-      segments: 4,
-      policy: {
-        name: 'PropertySequencingPolicy',
-        parameters: ['JSON', 'StudentEnrolled', '$.student', 'SequentialPolicy']
-      }
-    }
-  )
-}
-
 async function charge(
   billing: Client<Billing>,
-  { student, course, feeCents }: Courses['events']['StudentEnrolled'],
+  { student, course, feeCents }: { student: string; course: string; feeCents: number },
   enrolmentPosition: number
 ): Promise<void> {
   const { account, sequence } = await load(billing, student)
-  // A persistent stream delivers an event at least once, so this one may have been charged already.
+  // A subscription receives an event at least once, so this one may have been charged already.
   if (enrolmentPosition <= account.enrolmentPosition) return
   const aggregate = { type: 'Account', id: student, sequence: sequence + 1 }
   await billing.events.append([

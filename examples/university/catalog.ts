@@ -1,21 +1,21 @@
-import type { Client, StoredEvent } from 'myelin/client'
-import type { Courses, OpenCourse } from './messages.js'
+import { type Client, defineProjection } from 'myelin-client'
+import { CourseOpened, type Courses, type OpenCourse, StudentEnrolled } from './messages.js'
 
-/**
- * Serves the list of courses that have free seats, and returns the function that updates it. The list lives in memory, so each start
- * rebuilds it from the first event.
- */
-export async function startCatalog({ queries }: Client<Courses>) {
-  const courses = new Map<string, OpenCourse>()
-  const subscribers = await queries.handle('OpenCourses', () => [...courses.values()])
+const openCourses = defineProjection('open-courses', { initial: () => new Map<string, OpenCourse>() })
+  .on(CourseOpened, ({ course, title, seats }, { state }) =>
+    state.set(course, { course, title, freeSeats: seats })
+  )
+  .on(StudentEnrolled, ({ course }, { state }) => {
+    const before = state.get(course)
+    if (before && before.freeSeats > 1) state.set(course, { ...before, freeSeats: before.freeSeats - 1 })
+    else state.delete(course)
+  })
 
-  return async function project({ type, data }: StoredEvent<Courses>): Promise<void> {
-    const { course } = data
-    const before = courses.get(course)
-    if (type === 'CourseOpened') courses.set(course, { course, title: data.title, freeSeats: data.seats })
-    else if (before && before.freeSeats > 1)
-      courses.set(course, { ...before, freeSeats: before.freeSeats - 1 })
-    else courses.delete(course)
-    await subscribers.emit([...courses.values()])
-  }
+/** Serves the list of courses that have free seats. The list lives in memory, so each start rebuilds it from the first event. */
+export async function startCatalog({ events, queries }: Client<Courses>): Promise<void> {
+  const catalog = await events.start(openCourses)
+  await queries.handle('OpenCourses', async (_, { signal }) => {
+    await catalog.reached(undefined, { signal })
+    return [...catalog.state.values()]
+  })
 }

@@ -1,40 +1,26 @@
-import { type Client, HandlerError, type StoredEvent } from 'myelin/client'
-import type { Courses } from './messages.js'
+import { type Client, defineState, Rejection } from 'myelin-client'
+import { CourseOpened, type Courses, StudentEnrolled } from './messages.js'
 
-/** Handles the commands. Several instances may run at once: an append fails if another one has changed what its decision was based on. */
+const exists = defineState('exists', { tag: 'course', initial: false }).on(CourseOpened, () => true)
+const hasSeat = defineState('hasSeat', { tag: ['course', 'student'], initial: false }).on(
+  StudentEnrolled,
+  () => true
+)
+const offer = defineState('offer', { tag: 'course', initial: { seats: 0, feeCents: 0 } })
+  .on(CourseOpened, (_, { seats, feeCents }) => ({ seats, feeCents }))
+  .on(StudentEnrolled, ({ seats, feeCents }) => ({ seats: seats - 1, feeCents }))
+
+/** Handles the commands. Several instances may run at once: a decision starts over if another one has changed its states. */
 export async function startEnrolment({ commands, events }: Client<Courses>): Promise<void> {
-  await commands.handle('OpenCourse', async ({ data }) => {
-    const tags = { course: data.course }
-    // With marker 0, the condition means that no event of this course exists yet.
-    await events.append([{ type: 'CourseOpened', tags, data }], {
-      condition: { criteria: [{ tags }], marker: 0 }
-    })
-  })
+  await commands.handle('OpenCourse', ({ data }) =>
+    events.decide({ exists: exists(data.course) }, ({ exists }) => (exists ? [] : [CourseOpened(data)]))
+  )
 
-  await commands.handle('Enrol', async ({ data: { course, student, email } }) => {
-    await events.decide(
-      {
-        state: {
-          criteria: [{ tags: { course } }],
-          initial: { freeSeats: 0, feeCents: 0, isEnrolled: false },
-          evolve(state, event) {
-            const { type, data } = event as StoredEvent<Courses>
-            if (type === 'CourseOpened') return { ...state, freeSeats: data.seats, feeCents: data.feeCents }
-            return {
-              ...state,
-              freeSeats: state.freeSeats - 1,
-              isEnrolled: state.isEnrolled || data.student === student
-            }
-          }
-        }
-      },
-      ({ state: { freeSeats, feeCents, isEnrolled } }) => {
-        if (isEnrolled) return []
-        if (freeSeats === 0) throw new HandlerError(`${course} has no free seat`)
-        return [
-          { type: 'StudentEnrolled', tags: { course, student }, data: { course, student, email, feeCents } }
-        ]
-      }
-    )
-  })
+  await commands.handle('Enrol', ({ data }) =>
+    events.decide({ offer: offer(data.course), hasSeat: hasSeat(data) }, ({ offer, hasSeat }) => {
+      if (hasSeat) return []
+      if (offer.seats === 0) throw new Rejection('COURSE_FULL')
+      return [StudentEnrolled({ ...data, feeCents: offer.feeCents })]
+    })
+  )
 }

@@ -1,9 +1,24 @@
-/** The messages of the context `courses`, a DCB context. Its events are tagged with the course, and with the student if there is one. */
+import { defineEvent } from 'myelin-client'
+import * as z from 'zod/mini'
+
+export const CourseOpened = defineEvent('CourseOpened', {
+  schema: z.object({ course: z.string(), title: z.string(), seats: z.int(), feeCents: z.int() }),
+  tags: ({ course }) => ({ course })
+})
+
+export const StudentEnrolled = defineEvent('StudentEnrolled', {
+  // The address reads as null once the student has been forgotten.
+  schema: z.object({
+    course: z.string(),
+    student: z.string(),
+    email: z.nullable(z.string()),
+    feeCents: z.int()
+  }),
+  tags: ({ course, student }) => ({ course, student })
+})
+
+/** The commands and queries of the context `courses`, a DCB context, which holds the events above. */
 export interface Courses {
-  events: {
-    CourseOpened: { course: string; title: string; seats: number; feeCents: number }
-    StudentEnrolled: { course: string; student: string; email: string; feeCents: number }
-  }
   commands: {
     OpenCourse(data: { course: string; title: string; seats: number; feeCents: number }): void
     Enrol(data: { course: string; student: string; email: string }): void

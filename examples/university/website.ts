@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Client, MyelinError } from 'myelin/client'
-import type { Billing, Courses, OpenCourse } from './messages.js'
+import { type Client, Rejection, UnavailableError } from 'myelin-client'
+import type { Billing, Courses } from './messages.js'
 
 const STUDENTS = ['ada', 'alan', 'barbara', 'donald', 'edsger', 'frances', 'grace', 'leslie']
 const TITLES = ['Algebra', 'Astronomy', 'Chemistry', 'Databases', 'History', 'Logic', 'Music']
@@ -12,19 +12,12 @@ const COURSES_MAX = 2_000
 
 /** Simulates the visitors of a website, which sends commands and queries but handles none. */
 export class Website {
-  #openCourses: readonly OpenCourse[] = []
   #coursesOpened = 0
 
   constructor(
     private readonly courses: Client<Courses>,
     private readonly billing: Client<Billing>
   ) {}
-
-  /** Keeps the list of courses up to date with a subscription query. */
-  async watchCatalog(signal: AbortSignal): Promise<void> {
-    for await (const { data } of this.courses.queries.subscribe({ type: 'OpenCourses' }, { signal }))
-      this.#openCourses = data
-  }
 
   /** Receives a rush of visitors, calls `onRushOver`, and then receives about one visitor a second. */
   async receiveVisitors(signal: AbortSignal, onRushOver: () => unknown): Promise<void> {
@@ -40,16 +33,14 @@ export class Website {
     try {
       await this.#serve(pick(STUDENTS))
     } catch (error) {
-      // The catalog may lag behind, and list a course that has just filled up. The dashboard counts such errors.
-      if (!(error instanceof MyelinError)) throw error
+      if (!(error instanceof Rejection || error instanceof UnavailableError)) throw error
     }
   }
 
   /** Lets one student browse the courses, enrol in one, and check the balance. */
   async #serve(student: string): Promise<void> {
     const { data: listed } = await this.courses.queries.first({ type: 'OpenCourses' })
-    if (this.#openCourses.length < OPEN_COURSES_MIN && this.#coursesOpened < COURSES_MAX)
-      await this.#openCourse()
+    if (listed.length < OPEN_COURSES_MIN && this.#coursesOpened < COURSES_MAX) await this.#openCourse()
     if (listed.length > 0) {
       const { course } = pick(listed)
       const data = { course, student, email: `${student}@example.com` }

@@ -15,6 +15,7 @@ export {
   UnavailableError
 } from './errors.js'
 export { withCorrelationId } from './middleware/causation.js'
+export { Erased, Shredded } from './model/erasure-events.js'
 export {
   type DefinedEvent,
   defineEvent,
@@ -22,6 +23,7 @@ export {
   type EventOptions,
   type EventReader
 } from './model/event.js'
+export { type Given, given, type When } from './model/given.js'
 export type { StandardSchema } from './model/schema.js'
 export {
   defineState,

@@ -32,7 +32,7 @@ export interface Envelope {
 
 /** Checks and encodes a message, and assigns its id and timestamp. `name` is what error messages call it. */
 export function toEnvelope(
-  { options }: Session,
+  { options }: Pick<Session, 'options'>,
   name: string,
   message: Message,
   members = MESSAGE_MEMBERS

@@ -35,7 +35,7 @@ t.test('the demo', { timeout: 300_000 }, async t => {
     t.match(await get('v1/public/applications'), /website/)
   })
 
-  await t.test('gives every page of the dashboard something to show', withBrowser(), async t => {
+  await t.test('gives the pages of the dashboard something to show', withBrowser(), async t => {
     const tab = await Tab.open(t)
     await tab.page.goto(demo.url)
     for (const [page, text] of Object.entries({
@@ -44,7 +44,6 @@ t.test('the demo', { timeout: 300_000 }, async t => {
       applications: 'enrolment-2',
       commands: 'OpenCourse',
       queries: 'Balance',
-      processors: 'open-courses',
       streams: /fees courses Running/,
       'events?context=default': 'FeeCharged',
       'events?context=courses': 'student=',
@@ -62,21 +61,6 @@ t.test('the demo', { timeout: 300_000 }, async t => {
       await tab.shows(text)
       t.notMatch(await tab.text(), 'myelin demo', page)
     }
-  })
-
-  await t.test('has a processor that can be paused and started, also after a reconnect', async t => {
-    const patch = async (path: string) => (await fetch(demo.url + path, { method: 'PATCH' })).status
-    const processor = 'v1/components/catalog/processors/open-courses'
-    const query = 'context=courses&tokenStoreIdentifier=memory'
-    const state = () => get('v1/components/catalog/processors?context=courses')
-    t.equal(await patch(`${processor}/pause?${query}`), 202)
-    await becomes('the processor is paused', state, /"canPlay":true/)
-    t.equal(await patch('v1/instructions?client=catalog-1'), 200)
-    await becomes(
-      'the processor runs',
-      () => patch(`${processor}/start?${query}`).then(state),
-      /"canPause":true/
-    )
   })
 
   await t.test('keeps its node if an operator breaks the application', async t => {

@@ -7,22 +7,16 @@ import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import * as sources from '../../src/client/index.js'
 import { run } from '../support/client-checks.js'
-import { ClientProgram } from '../support/client-program.js'
-import { allSettled } from '../support/cluster-processes.js'
 import { DemoProcess } from '../support/demo-process.js'
-import { freePorts } from '../support/free-ports.js'
 import { createPackedProject } from '../support/packed-project.js'
 import { repository } from '../support/repository.js'
-import { becomes } from '../support/retry.js'
 import { ServerProcess } from '../support/server-process.js'
 import { Walkthrough } from '../support/walkthrough.js'
 import { addDcbContext } from './support/servers.js'
 
 t.test('the packed package', { timeout: 300_000 }, async t => {
-  const [port] = await freePorts(1)
-  const properties = { 'axoniq.axonserver.port': `${port}` }
-  let server = await ServerProcess.start({ properties })
-  const directory = await createPackedProject()
+  const server = await ServerProcess.start({})
+  const directory = await createPackedProject({ libraries: ['zod'] })
   t.teardown(async () => {
     await server.remove()
     rmSync(directory, { recursive: true })
@@ -53,7 +47,7 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     })
     t.match(
       readFileSync(join(/Sample code +(.+)/.exec(demo.output)![1]!, 'index.ts'), 'utf8'),
-      'myelin/client'
+      'myelin-client'
     )
     t.equal(await demo.stop('SIGHUP'), 129)
     t.notOk(existsSync(demo.directory), 'closing the terminal removes its directory')
@@ -69,41 +63,28 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
     t.notOk(new packed.MyelinError('AXONIQ-2000', '') instanceof sources.ConflictError)
   })
 
-  await t.test('the tutorial works as shown', async t => {
-    const page = new Walkthrough('tutorials/node-client.md', {
-      directory,
-      env,
-      localise: text => text.replaceAll('8124', `${port}`).replaceAll('8024', `${server.httpPort}`)
-    })
-    await page.runUntil('npm install')
-    await page.runUntil('node service.js')
-    const service = new ClientProgram([process.execPath, join(directory, 'service.js')])
-    t.teardown(() => service.end(0))
-    await service.printed('Ready', 1, 30_000)
-    await page.finish()
-    await server.stop('SIGINT')
-    server = await ServerProcess.start({ directory: server.directory, properties })
-    await allSettled(server.url)
-    await becomes(
-      'the service is back',
-      async () => (await shell('node main.js')).output,
-      /^Ada is.*Students: Ada, Alan\n$/s
-    )
-    t.match(service.output, /MyelinWarning/)
-  })
-
-  await t.test('the examples of the reference compile, and print what their comments say', async t => {
-    await addDcbContext(server, 'bank')
-    const page = readFileSync(join(repository, 'docs/reference/client.md'), 'utf8')
-    const program = Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), match => match[1]).join('\n')
-    writeFileSync(join(directory, 'reference.ts'), program)
+  await t.test('the documented examples compile, and print what their comments say', async t => {
+    const pages = [
+      { context: 'bank', path: 'docs/reference/client.md', first: ['The context has 0 events'] },
+      { context: 'accounts', path: 'docs/reference/client-model.md', first: [] },
+      { context: 'shop', path: 'README.md', first: [] }
+    ]
+    const output: string[] = []
+    for (const { context, path, first } of pages) {
+      await addDcbContext(server, context)
+      const blocks = readFileSync(join(repository, path), 'utf8').matchAll(/^```ts\n(.*?)^```$/gms)
+      const program = Array.from(blocks, match => match[1]).join('\n')
+      writeFileSync(join(directory, `${context}.ts`), program.replace('localhost:8124', server.address))
+      output.push(
+        ...first,
+        ...Array.from(program.matchAll(/console\.log\(.* \/\/ (.*)/g), match => match[1]!)
+      )
+    }
     cpSync(join(repository, 'test/client/support/type-errors.txt'), join(directory, 'type-errors.ts'))
-    // The tutorials check the declaration files themselves.
-    const compile =
-      'tsc --strict --skipLibCheck --module nodenext --target es2022 --types node reference.ts type-errors.ts'
-    const comments = Array.from(program.matchAll(/console\.log\(.* \/\/ (.*)/g), match => match[1])
-    const output = ['The context has 0 events', ...comments, ''].join('\n')
-    t.strictSame(await shell(`${compile} && node reference.js`), { code: 0, output })
+    // The tutorial for a plugin checks the declaration files themselves.
+    const compile = 'tsc --strict --skipLibCheck --module nodenext --target es2022 --types node *.ts'
+    const command = [compile, ...pages.map(({ context }) => `node ${context}.js`)].join(' && ')
+    t.strictSame(await shell(command), { code: 0, output: `${output.join('\n')}\n` })
   })
 
   await t.test('the examples of middleware compile, and print what their comments say', async t => {

@@ -7,8 +7,8 @@ export class ClientProgram {
   readonly #child: ChildProcessWithoutNullStreams
   readonly #ended: Promise<number | null>
 
-  constructor([file, ...args]: readonly string[]) {
-    this.#child = spawn(file!, args)
+  constructor([file, ...args]: readonly string[], cwd?: string) {
+    this.#child = spawn(file!, args, { cwd })
     this.#ended = new Promise(resolve => this.#child.once('close', resolve))
     this.#child.stdin.on('error', () => {})
     for (const stream of [this.#child.stdout, this.#child.stderr])

@@ -16,22 +16,26 @@ export interface WalkthroughOptions {
   readonly env?: Readonly<Record<string, string>>
   /** Matches the commands to retry until they print what the page shows. They must be idempotent. */
   readonly retry?: RegExp
+  /** Runs before a command if files have been written since the previous one. */
+  readonly afterEdits?: () => Promise<void>
 }
 
 type Step =
-  | { readonly file: string; readonly text: string }
+  | { readonly file: string; readonly text: string; readonly isDiff: boolean }
   | { readonly command: string; readonly printed?: string }
 
-const BLOCK = /(?:Save this as `(\S+)`:\n\n)?^( *)```(\w+)\n(.*?)^\2```$/gms
+const BLOCK = /(?:(?:Save this as|Change) `(\S+)`:\n\n)?^( *)```(\w+)\n(.*?)^\2```$/gms
 /** A `$ command` line, which continues while a single quote is open, and the output that follows it. */
 const PROMPT = /^\$ ((?:'[^']*'|[^'\n])*)\n((?:(?!\$ ).*\n)*)/gm
 
 /**
- * Follows a page of the manual in a shell, as a reader would. It writes each block that is introduced by "Save this as", runs each `sh`
- * block, and compares the output of each command in a `console` block. Column widths may differ, and `…` matches any text within a line.
+ * Follows a page of the manual in a shell, as a reader would. It writes each block that is introduced by "Save this as", applies each
+ * `diff` block after "Change", runs each `sh` block, and compares the output of each command in a `console` block. Column widths may differ,
+ * and `…` matches any text within a line.
  */
 export class Walkthrough {
   readonly #steps: Step[]
+  #hasEdits = false
 
   /** @param page A path relative to `docs`. */
   constructor(
@@ -41,7 +45,7 @@ export class Walkthrough {
     const markdown = readFileSync(join(repository, 'docs', page), 'utf8')
     this.#steps = [...markdown.matchAll(BLOCK)].flatMap(([, file, indent, language, block]): Step[] => {
       const text = block!.replace(new RegExp(`^${indent}`, 'gm'), '')
-      if (file !== undefined) return [{ file, text }]
+      if (file !== undefined) return [{ file, text, isDiff: language === 'diff' }]
       if (language === 'sh') return [{ command: text }]
       if (language !== 'console') return []
       return [...text.matchAll(PROMPT)].map(([, command, printed]) => ({
@@ -55,6 +59,12 @@ export class Walkthrough {
   async runUntil(text: string): Promise<void> {
     await this.runBefore(text)
     this.#steps.shift()
+  }
+
+  /** Like `runBefore`, but also runs that command. */
+  async runThrough(text: string): Promise<void> {
+    await this.runBefore(text)
+    await this.#run(this.#steps.shift()!)
   }
 
   /** Runs the steps before the next command that contains `text`. */
@@ -72,7 +82,13 @@ export class Walkthrough {
 
   async #run(step: Step): Promise<void> {
     const { directory, localise, retry } = this.options
-    if ('file' in step) return writeFileSync(join(directory, step.file), localise(step.text))
+    if ('file' in step) {
+      const [path, text] = [join(directory, step.file), localise(step.text)]
+      this.#hasEdits = true
+      return writeFileSync(path, step.isDiff ? patched(readFileSync(path, 'utf8'), text) : text)
+    }
+    if (this.#hasEdits) await this.options.afterEdits?.()
+    this.#hasEdits = false
     const { command, printed } = step
     // curl exits with 0 even if the request is rejected, so in an `sh` block it must print nothing.
     const expected = printed ?? (command.startsWith('curl ') ? '' : undefined)
@@ -101,6 +117,15 @@ export class Walkthrough {
       )
     )
   }
+}
+
+/** Applies a diff without line numbers. Its hunks are separated by `@@`, and each must match in exactly one place. */
+function patched(original: string, diff: string): string {
+  return diff.split('@@\n').reduce((text, hunk) => {
+    const parts = text.split(hunk.replace(/^\+.*\n|^./gm, ''))
+    assert.equal(parts.length, 2, `this does not match in exactly one place:\n${hunk}`)
+    return parts.join(hunk.replace(/^-.*\n|^./gm, ''))
+  }, original)
 }
 
 function normalised(text: string): string {

@@ -130,7 +130,7 @@ function tagged(
   }
 }
 
-export function toTaggedEvent(session: Session, name: string, event: NewEvent): TaggedEvent {
+export function toTaggedEvent(session: Pick<Session, 'options'>, name: string, event: NewEvent): TaggedEvent {
   const { messageIdentifier, timestamp, payload } = toEnvelope(session, name, event, EVENT_MEMBERS)
   const { aggregate, tags = {}, metadata = {} } = event
   const scope = 'in an append with tags or a condition'

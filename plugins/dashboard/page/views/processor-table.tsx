@@ -1,22 +1,16 @@
 import type { Processor } from '../../state.js'
-import { DemoHint, Status } from '../components/layout.js'
+import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { formatCount, formatDuration, formatNames, NO_VALUE } from '../format.js'
 import { link } from '../route.js'
 
-export function ProcessorTable({
-  processors,
-  isComplete
-}: {
-  processors: readonly Processor[]
-  isComplete?: boolean
-}) {
+export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
   return (
     <Table
       title="Processors"
       rows={processors}
       textOf={row => `${row.name} ${row.context} ${row.applications} ${row.tokenStoreIdentifier}`}
-      empty={<DemoHint isShown={isComplete === true}>No event processors have been reported.</DemoHint>}
+      empty="No event processors have been reported. TypeScript projections are listed under Streams."
       columns={[
         {
           title: 'Processor',

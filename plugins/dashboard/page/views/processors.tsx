@@ -21,7 +21,7 @@ export function Processors({ state }: { state: State }) {
           note="The progress of projections and sagas, as reported by their applications."
         />
         <UnresponsiveNodesWarning state={state} />
-        <ProcessorTable processors={state.processors} isComplete />
+        <ProcessorTable processors={state.processors} />
       </>
     )
   const found = state.processors.find(

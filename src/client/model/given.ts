@@ -1,0 +1,100 @@
+/** Tests a decision without a server. Events are validated, encoded, selected and upcast by the same code as in production. */
+import { AssertionError, deepStrictEqual } from 'node:assert'
+import type { TaggedEvent } from '../../wire/generated/dcb.js'
+import type { Decider } from '../api.js'
+import { checkArray } from '../check.js'
+import { Rejection } from '../errors.js'
+import { encodeCriteria, matches } from '../events/criteria.js'
+import { fromSequenced } from '../events/stored-events.js'
+import { toTaggedEvent } from '../events/transaction.js'
+import { resolveOptions } from '../options.js'
+import type { NewEvent } from '../types.js'
+import { type DefinedEvent, resolveEvent } from './event.js'
+import { initialOf, listStates, type State } from './state.js'
+
+type AnyEvent = DefinedEvent | NewEvent
+
+export interface Given {
+  /** Sets what to test: a function that makes its decisions with `events`. Idempotency keys and snapshots have no effect there. */
+  when(act: (events: Decider) => PromiseLike<unknown>): When
+}
+
+/** Each method runs the test, and rejects with an `AssertionError` if the outcome is another one. Await it. */
+export interface When {
+  /** Expects exactly these events, which may be none. It compares their types, versions, data and tags. */
+  thenAppends(...expected: readonly AnyEvent[]): Promise<void>
+  /** Expects a `Rejection` with this code, and with this data if it is given. */
+  thenRejects(code: string, data?: unknown): Promise<void>
+}
+
+/** Starts a test with the events that are already stored. Write an event of an earlier version as `{ type, version, tags, data }`. */
+export function given(...history: readonly AnyEvent[]): Given {
+  return {
+    when(act) {
+      async function run(): Promise<unknown[]> {
+        const log = await encodeAll(history)
+        await act(createDecider(log))
+        return log.slice(history.length).map(contentOf)
+      }
+
+      return {
+        async thenAppends(...expected) {
+          deepStrictEqual(await run(), (await encodeAll(expected)).map(contentOf))
+        },
+        thenRejects: (code, data) =>
+          run().then(
+            appended => {
+              throw new AssertionError({
+                message: `Expected the rejection ${code}, but the decision appended ${JSON.stringify(appended)}`
+              })
+            },
+            (error: unknown) => {
+              if (!(error instanceof Rejection)) throw error
+              deepStrictEqual(error.code, code)
+              if (data !== undefined) deepStrictEqual(structuredClone(error.data), structuredClone(data))
+            }
+          )
+      }
+    }
+  }
+}
+
+/** Makes one decision at a time, so that concurrent ones see each other's events, as they do after a conflict. */
+function createDecider(log: TaggedEvent[]): Decider {
+  let previous: Promise<unknown> = Promise.resolve()
+  const load: Decider['load'] = async states => {
+    const { list, byName } = listStates(states)
+    return byName(await Promise.all(list.map(state => fold(state, log)))) as never
+  }
+  return {
+    load,
+    decide(states, decide) {
+      const appended = previous.then(async () => {
+        const events = await encodeAll(checkArray('The result of decide', await decide(await load(states))))
+        return { ids: events.map(({ event }) => event!.identifier), marker: log.push(...events) }
+      })
+      previous = appended.catch(() => {})
+      return appended
+    }
+  }
+}
+
+async function fold(state: State, log: readonly TaggedEvent[]): Promise<unknown> {
+  const criteria = encodeCriteria(state.criteria)
+  let value = initialOf(state)
+  for (const [sequence, { event, tag }] of log.entries())
+    if (matches(criteria, event!.name, tag))
+      value = await state.evolve(value, fromSequenced({ sequence, event }))
+  return value
+}
+
+async function encodeAll(events: readonly AnyEvent[]): Promise<TaggedEvent[]> {
+  const sender = { options: resolveOptions({}) }
+  const resolved = await Promise.all(events.map(resolveEvent))
+  return resolved.map((event, i) => toTaggedEvent(sender, `events[${i}]`, event))
+}
+
+function contentOf({ event, tag }: TaggedEvent) {
+  const { type, version, data } = fromSequenced({ sequence: 0, event })
+  return { type, version, data, tags: tag.map(({ key, value }) => `${key}=${value}`).sort() }
+}
