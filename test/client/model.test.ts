@@ -193,6 +193,24 @@ t.test('with a node', async t => {
     await t.rejects(sell(events, 'new', 'ada'), /has version 4, but this application knows only up to 3/)
   })
 
+  await t.test('changed code does not continue from the snapshot of the old', async t => {
+    const total = (initial: number) =>
+      defineState('total', { tag: 'sku', initial, snapshot: { version: 1, every: 1 } })
+    await events.append([Added({ sku: 'cached', count: 5 })])
+    const values: number[] = []
+    for (const state of [
+      total(0).on(Added, sum => sum + 1),
+      total(0).on(Added, sum => sum + 2),
+      total(1).on(Added, sum => sum + 2)
+    ]) {
+      const client = server.open()
+      values.push((await client.events.load({ sum: state('cached') })).sum)
+      // Waits for the snapshot to be saved.
+      await client.close()
+    }
+    t.strictSame(values, [1, 2, 3])
+  })
+
   await t.test('an event is stored only if it reads as it was written', async t => {
     async function roundTrip(schema: StandardSchema, data: unknown) {
       const Noted = defineEvent('Noted', { schema })

@@ -1,4 +1,6 @@
 /** States: what a decision knows, folded from the events that the state's handlers select (ADR 63). */
+import { createHash } from 'node:crypto'
+import { inspect } from 'node:util'
 import { checkFunction, checkInteger, checkName, checkObject, checkString, invalid } from '../check.js'
 import type { Awaitable, Criteria, StoredEvent } from '../types.js'
 import type { EventReader } from './event.js'
@@ -24,7 +26,7 @@ export interface StateOptions<T, Tag> {
   readonly tag: Tag
   /** The value before the first event. For an instance of a class, pass a function that creates it. */
   readonly initial: T | (() => T)
-  /** Keeps snapshots of long histories. Raise `version` whenever you change `initial`, a handler or an upcaster. */
+  /** Keeps snapshots of long histories. Raise `version` when you change a schema, an upcaster, or something that a handler calls. */
   readonly snapshot?: { readonly version: number; readonly every?: number | undefined } | undefined
 }
 
@@ -69,9 +71,8 @@ function withHandlers(
 ): unknown {
   const { tag, initial } = options
   const types = [...handlers.keys()]
-  const versions = Array.from(handlers.values(), ({ reader }) => reader.version)
   const snapshot = options.snapshot && {
-    key: JSON.stringify([name, options.snapshot.version, versions]),
+    key: `${name} (version ${options.snapshot.version}, code ${fingerprintOf(initial, handlers)})`,
     every: options.snapshot.every ?? EVENTS_PER_SNAPSHOT
   }
 
@@ -106,6 +107,15 @@ function withHandlers(
   }
 
   return Object.assign(stateOf, { on })
+}
+
+/** Hashes the source text of a fold, so that the usual change is safe even if nobody raises the snapshot's version. */
+function fingerprintOf(initial: unknown, handlers: ReadonlyMap<string, Handling>): string {
+  const hash = createHash('sha256').update(
+    typeof initial === 'function' ? `${initial}` : inspect(initial, { depth: null })
+  )
+  for (const { reader, handler } of handlers.values()) hash.update(`${reader.version} ${handler}`)
+  return hash.digest('hex').slice(0, 16)
 }
 
 /** Checks the states of a decision, and returns them as a list, with a function that names a list of their values. */
