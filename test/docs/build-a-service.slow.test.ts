@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
@@ -6,6 +6,7 @@ import { ClientProgram } from '../support/client-program.js'
 import { until } from '../support/cluster-processes.js'
 import { freePorts } from '../support/free-ports.js'
 import { createPackedProject } from '../support/packed-project.js'
+import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
@@ -28,6 +29,10 @@ t.test('"Build a service" works as shown', { skip, timeout: 300_000 }, async t =
     'axoniq.axonserver.standalone-dcb': 'true'
   }
   const directory = await createPackedProject({ libraries: ['zod', ...TRACING] })
+  // The repository's own declarations are those of Node.js 20, which lacks SQLite.
+  const types = join(directory, 'node_modules/@types/node')
+  unlinkSync(types)
+  symlinkSync(join(repository, 'node_modules/types-node-24'), types)
   let server = await ServerProcess.start({ properties })
   let service: ClientProgram | undefined
   t.teardown(async () => {
@@ -56,7 +61,13 @@ t.test('"Build a service" works as shown', { skip, timeout: 300_000 }, async t =
 
   await page.runThrough('/music/s3')
   await until('the request has five spans', () => spansOfRequest(service!.output).length >= 5)
-  t.strictSame(spansOfRequest(service!.output).sort(), [])
+  t.strictSame(spansOfRequest(service!.output).sort(), [
+    'POST',
+    'append StudentEnrolled',
+    'process StudentEnrolled',
+    'process StudentEnrolled',
+    'schedule PaymentDue'
+  ])
 
   await page.runBefore('/music/s4')
   await server.stop('SIGKILL')
