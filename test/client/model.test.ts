@@ -193,6 +193,14 @@ t.test('with a node', async t => {
     await t.rejects(sell(events, 'new', 'ada'), /has version 4, but this application knows only up to 3/)
   })
 
+  await t.test('an initial value never loses its class', async t => {
+    class Shelf {}
+    const load = (initial: Shelf) =>
+      events.load({ shelf: defineState('shelf', { tag: [], initial }).on(Sold, shelf => shelf)({}) })
+    await t.rejects(load(new Shelf()), /an instance of Shelf.*make initial a function/)
+    t.ok((await load(() => new Shelf())).shelf instanceof Shelf)
+  })
+
   await t.test('changed code does not continue from the snapshot of the old', async t => {
     const total = (initial: number) =>
       defineState('total', { tag: 'sku', initial, snapshot: { version: 1, every: 1 } })

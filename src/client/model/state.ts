@@ -2,7 +2,9 @@
 import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { checkFunction, checkInteger, checkName, checkObject, checkString, invalid } from '../check.js'
+import { reasonOf } from '../errors.js'
 import type { Awaitable, Criteria, StoredEvent } from '../types.js'
+import { copyOf } from './copy.js'
 import type { EventReader } from './event.js'
 import { andThen } from './schema.js'
 
@@ -11,7 +13,7 @@ const EVENTS_PER_SNAPSHOT = 50
 /** A fold over the events that match the criteria. `defineState` creates these, but one can also be written by hand. */
 export interface State<T = unknown> {
   readonly criteria: Criteria
-  /** The value before the first event. Each read gets a `structuredClone` of it, or calls it if it is a function. */
+  /** The value before the first event. Each read gets a copy of it, or calls it if it is a function. */
   readonly initial: T | (() => T)
   evolve(value: T, event: StoredEvent): Awaitable<T>
   /** Keeps a snapshot once `every` events follow the previous one. `key` must change whenever the fold does. */
@@ -133,5 +135,11 @@ export function listStates(states: Readonly<Record<string, State>>) {
 /** Returns a new copy of a state's initial value. */
 export function initialOf({ initial }: State): unknown {
   if (typeof initial === 'function') return initial()
-  return typeof initial === 'object' ? structuredClone(initial) : initial
+  try {
+    return copyOf(initial)
+  } catch (error) {
+    throw new TypeError(
+      `The initial value of a state cannot be copied. ${reasonOf(error)}, or make initial a function`
+    )
+  }
 }
