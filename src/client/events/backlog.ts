@@ -58,8 +58,15 @@ export class Backlog {
     return this.#held.length === 0
   }
 
-  get hasFullBatch(): boolean {
-    return this.#held.length >= this.batchSize
+  /** Whether further events can arrive, and would become part of the next batch. */
+  get canBatchGrow(): boolean {
+    const hasRoom = this.#held.length < this.batchSize && this.#bytes < BATCH_PAYLOAD_BYTES_MAX
+    return hasRoom && this.#granted > 0 && this.#suspects === 0 && !this.isIncomplete
+  }
+
+  /** Returns whether the context has enough events before `head` to fill the next batch. */
+  isBatchBehind(head: number): boolean {
+    return (this.#held.at(-1)?.event.position ?? head) + this.batchSize - this.#held.length < head
   }
 
   /** Adds an event that takes this many bytes, or drops it. `hold` is called only if it fits, and returns undefined to drop it anyway. */

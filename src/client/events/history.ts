@@ -27,6 +27,11 @@ export function trackingHistory<Request, Response>(
   return { ...rpc, response: { ...rpc.response, decode } }
 }
 
+/** Returns the head at which a history was reported, which is the number that it starts with, or 0 for an empty history. */
+export function headOf(history: string): number {
+  return Number.parseInt(history, 10) || 0
+}
+
 /** Makes one attempt at `Events.history`. Its success also proves that no node of the context ignores histories or position reports. */
 export async function readHistory(session: Session, includes: string, signal?: AbortSignal): Promise<string> {
   const call = await session.open({ ...rpcs.EventStore.GetLastToken, response: HistoryReport }, signal)

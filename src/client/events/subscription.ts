@@ -10,7 +10,7 @@ import type { BatchHandler, SubscribeOptions } from '../api.js'
 import type { Call } from '../calls/call.js'
 import { Backoff, EndlessRetry, MovedError, retrying } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
-import { abortable, Monitor, onAbort } from '../calls/waiting.js'
+import { abortable, Monitor, onAbort, within } from '../calls/waiting.js'
 import {
   checkArray,
   checkFunction,
@@ -23,7 +23,7 @@ import {
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import { Backlog, BacklogTotals } from './backlog.js'
-import { readHistory, trackingHistory } from './history.js'
+import { headOf, readHistory, trackingHistory } from './history.js'
 import { fromTracked } from './stored-events.js'
 
 /** Magic positions of persistent-streams.proto: start at the head, and "nothing of this segment is being processed any more". */
@@ -32,6 +32,8 @@ const PENDING_WORK_DONE = -45
 const INT32_MAX = 2 ** 31 - 1
 /** A batch that takes longer is reported. The server can then name it, and does not recall the segment to find out what is wrong. */
 const SLOW_BATCH_MS = 5000
+/** How long a replay waits for the rest of a batch. It may never come, because of a filter or because it belongs to other segments. */
+const LINGER_MS = 20
 
 type Failure = Parameters<NonNullable<SubscribeOptions['parkWhen']>>[0]
 
@@ -235,8 +237,7 @@ export class Subscription {
     if (this.hooks.seek !== undefined) await this.#seek(call, segment, signal)
     for (;;) {
       await this.#monitor.until(() => !backlog.isEmpty || backlog.isIncomplete)
-      // Events that have arrived together are decoded one by one. Let the others join the first, without waiting for the network.
-      if (!backlog.hasFullBatch && !backlog.isIncomplete) await setImmediate()
+      if (backlog.canBatchGrow) await this.#fillBatch(backlog)
       if (backlog.isEmpty && !signal.aborted) lease.reopen()
       if (signal.aborted) return acknowledge(PENDING_WORK_DONE)
       const batch = backlog.nextBatch()
@@ -294,6 +295,16 @@ export class Subscription {
   #report(error: unknown): string {
     this.session.report(error)
     return this.session.describe(error).slice(0, 1000) || 'The handler failed'
+  }
+
+  /** Lets the events that have arrived together be decoded. Only a segment that is behind also waits for the network. */
+  async #fillBatch(backlog: Backlog): Promise<void> {
+    await setImmediate()
+    let isDue = false
+    const isReady = () => isDue || !backlog.canBatchGrow || !backlog.isBatchBehind(headOf(this.#seen.history))
+    if (isReady()) return
+    await within(this.session.options.clock, LINGER_MS, this.#monitor.until(isReady))
+    isDue = true
   }
 
   /** Asks the server to park an event if `parkWhen` says so. The server then revokes the lease. If it refuses, the event is repeated. */

@@ -69,6 +69,8 @@ export async function connect<S extends Schema = Schema>(options: ConnectOptions
       // Without this, grpc-js would share a connection, and its reconnect backoff, with other channels to the same address.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.enable_channelz': 0,
+      // With the default of 64 KiB, a subscription's batch would arrive in pieces, a round trip apart.
+      'grpc-node.flow_control_window': 1024 * 1024,
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
       ...((direct || proxy !== undefined) && { 'grpc.enable_http_proxy': 0 }),
       ...(servername && { 'grpc.ssl_target_name_override': servername, 'grpc.default_authority': servername })

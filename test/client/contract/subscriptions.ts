@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { type BatchHandler, type Client, rpcs, type SubscribeOptions } from '../../../src/client/index.js'
+import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { until } from '../../support/cluster-processes.js'
 import { collect, failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
@@ -41,12 +42,14 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
 
   await t.test('a synchronous handler gets full batches in a replay, and a live event alone', async t => {
     const from = await client.events.head()
-    await append(...range(1000))
+    await append(...range(1000).map(() => 'x'.repeat(2000)))
     const sizes: number[] = []
     const handled = () => sizes.reduce((sum, size) => sum + size, 0)
-    const stop = start(client, unique('stream'), batch => sizes.push(batch.length), { from })
+    // No timer fires, so a slow machine shortens no batch, and an event that waited for more would never be handled.
+    const timeless = await open(t, 'classic', { clock: new ManualClock() })
+    const stop = start(timeless, unique('stream'), batch => sizes.push(batch.length), { from })
     await until('the replay is over', () => handled() === 1000)
-    t.ok(sizes.length <= 20, `the batches are ${sizes}`)
+    t.strictSame(sizes, Array(10).fill(100))
     await append('live')
     await until('the live event is handled', () => handled() === 1001)
     await stop()

@@ -23,7 +23,7 @@ t.test(
         (batch, { segment }) => {
           for (const { type, data } of batch) segments[type]![data as number] = segment
         },
-        { ...options, from, signal: stop.signal }
+        { from, ...options, signal: stop.signal }
       )
       await until('all are handled', () => Object.values(segments).flat().length === 40)
       stop.abort()
@@ -43,7 +43,7 @@ t.test(
     await t.rejects(resize(), /requires a sequencing policy/)
     await t.rejects(resize('--policy', 'TagSequencingPolicy'), /at least one tag key/)
     await resize('--policy', 'TagSequencingPolicy,order,customer')
-    t.equal(await segmentsOf('b', {}), 4)
+    t.equal(await segmentsOf('b', { from: undefined }), 4)
     await t.rejects(resize('--policy', 'SequentialPolicy'), /Only a stream with one segment/)
   }
 )

@@ -6,10 +6,19 @@
 
 import type { EventSegments } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ApiServices } from '../feature.js'
 
-interface Store extends Pick<ApiServices, 'name' | 'options' | 'caughtUp'> {
+/** The part of `ContextStore` that histories need. */
+interface Store {
+  readonly name: string
+  readonly options: {
+    readonly cluster?: string | undefined
+    readonly contextId: number
+    readonly uid?: string | undefined
+    readonly group: number
+    readonly sequencer: { isLeaderlessBackup?(group: number): boolean }
+  }
   readonly state: { readonly segments: EventSegments }
+  caughtUp(): Promise<void> | undefined
   read<T>(read: (state: Store['state']) => Promise<T>): Promise<T>
 }
 
