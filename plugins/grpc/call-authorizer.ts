@@ -11,9 +11,15 @@ import {
   CallRights,
   clientOf,
   type Identity,
-  ownerOf
+  ownerOf,
+  ServerError
 } from '../../src/wire/index.js'
 import type { CallerRegistry } from './caller-registry.js'
+
+const DOUBTS = {
+  missing: 'This node belongs to no cluster: run "myelin init-cluster" or "myelin register-node"',
+  stale: 'This node does not hear from the leader of _admin'
+}
 
 /** Authorizes the calls of clients and plugins, checks their contexts, and charges their memory to the caller. */
 export class CallAuthorizer implements CallHost {
@@ -31,6 +37,17 @@ export class CallAuthorizer implements CallHost {
     return identity.then(identified => {
       if (!call.isEnded) this.#check(call, identified)
     })
+  }
+
+  /** Says so if a token or a context may be unknown only to this node. The code remains the one that Axon's clients expect. */
+  explain({ path }: ServerCallBase, error: unknown): unknown {
+    if (!(error instanceof ServerError && ['AXONIQ-1001', 'AXONIQ-1302'].includes(error.code))) return error
+    const state = this.gate?.metadataState?.() ?? 'current'
+    // Once a client has connected, a denial is almost always a missing role, which should not look like an outage.
+    if (state === 'current' || (state === 'stale' && !path.includes('.PlatformService/'))) return error
+    // `myelin-client` recognizes the last sentence.
+    const message = `${error.message.replace(/\.$/, '')}. ${DOUBTS[state]}. Another node may accept the call.`
+    return new ServerError(error.code, message, error.status === undefined ? {} : { status: error.status })
   }
 
   /** Authenticates the caller. Returns undefined if access control is disabled, the method is open to everyone, or the call is local. */

@@ -1,3 +1,4 @@
+import dns from 'node:dns'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { ConnectionError, type ConnectOptions, connect } from '../../src/client/entry.js'
@@ -53,6 +54,14 @@ t.test('a secured node', async t => {
     t.match(await failure(append({ tls: true })), { message: /certificate/ })
     const servers = [`127.0.0.1:${server.grpcPort}`]
     await t.resolves(append({ servers, tls: { ca, servername: 'node.example' } }))
+  })
+
+  await t.test('each address of a DNS name must have a certificate for that name', async t => {
+    const addresses = ['127.0.0.1', '127.0.0.2'].map(address => ({ address, family: 4 }))
+    t.capture(dns.promises, 'lookup', (async () => addresses) as never)
+    const named = (host: string) => ({ servers: [`${host}:${server.grpcPort}`], direct: true })
+    await t.resolves(append(named('node.example')))
+    t.match(await failure(append(named('wrong.example'))), { message: /\(127\.0\.0\.1\) failed: .*altnames/ })
   })
 
   await t.test('a client certificate identifies the application', async t => {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { PlatformInfo } from '../../wire/generated/control.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import { Call } from '../calls/call.js'
@@ -5,7 +6,8 @@ import { isTransient } from '../calls/retry.js'
 import { abortable, sleep, within } from '../calls/waiting.js'
 import type { Channel, ChannelCall, ChannelListener } from '../channel.js'
 import { ClosedError, ConnectionError, hasCode, reasonOf } from '../errors.js'
-import { type ConnectionOptions, NodeConnection } from './node-connection.js'
+import { resolveEndpoints } from './endpoints.js'
+import { type ConnectionOptions, type Endpoint, NodeConnection } from './node-connection.js'
 import { identify, PlatformStream } from './platform-stream.js'
 
 /** How long a node may take to accept a connection and respond. */
@@ -16,6 +18,8 @@ const HEAD_START_MS = 500
 const REFUSALS_MAX = 3
 /** How long the search waits before it asks such a node again, if other servers have yet to respond. */
 const REFUSAL_PAUSE_MS = 1_000
+/** How many more connections a search opens to a server whose node cannot serve, because its address may lead to other nodes too. */
+const REDIALS_MAX = 6
 /** After all servers have failed, calls fail at once for this long, so that many retrying calls do not cause a flood of connections. */
 const SEARCH_INTERVAL_MS = 200
 
@@ -24,8 +28,8 @@ export class ClusterChannel implements Channel {
   readonly #closed = new AbortController()
   /** Includes the streams of the nodes that the client is still leaving. */
   readonly #platformStreams = new Set<PlatformStream>()
-  #current: NodeConnection | undefined
-  #search: Promise<NodeConnection> | undefined
+  #current: PlatformStream | undefined
+  #search: Promise<PlatformStream> | undefined
   #searchExpiresMs = 0
 
   constructor(
@@ -34,18 +38,20 @@ export class ClusterChannel implements Channel {
   ) {}
 
   async open(path: string, listener: ChannelListener): Promise<ChannelCall> {
-    return (this.#current?.isUsable ? this.#current : await this.connection()).open(path, listener)
+    if (this.#current?.isInDoubt) await this.#current.verify()
+    const { connection } = this.#current?.connection.isUsable ? this.#current : await this.connection()
+    return connection.open(path, listener)
   }
 
   /** Finds a node. Concurrent callers share one search, which tries each server. */
-  connection(): Promise<NodeConnection> {
+  connection(): Promise<PlatformStream> {
     const { clock } = this.options.client
     if (this.#search !== undefined && clock.monotonicMs() < this.#searchExpiresMs) return this.#search
     this.#searchExpiresMs = Number.POSITIVE_INFINITY
     this.#search = this.#findNode()
     this.#search.then(
-      connection => {
-        this.#current = connection
+      stream => {
+        this.#current = stream
         this.#search = undefined
       },
       () => {
@@ -61,18 +67,36 @@ export class ClusterChannel implements Channel {
     await Promise.all(Array.from(this.#platformStreams, stream => stream.leave()))
   }
 
-  /** Tries the servers in random order, and the node that was just lost last. A server that is silent does not hold up the others. */
-  async #findNode(): Promise<NodeConnection> {
-    const { random, clock } = this.options.client
-    const ranked = this.servers.map(address => ({
-      address,
-      rank: address === this.#current?.address ? 1 : random()
+  /** Lists the servers in random order, and the node that was just lost last. */
+  async #listEndpoints(): Promise<Endpoint[]> {
+    const { servers, options } = this
+    const timeoutMs = servers.length > 1 ? HEAD_START_MS : NODE_TIMEOUT_MS
+    const resolving = Promise.all(servers.map(address => resolveEndpoints(address, options, timeoutMs)))
+    const ranked = (await abortable(resolving, [this.#closed.signal])).flat().map(endpoint => ({
+      endpoint,
+      rank: isDeepStrictEqual(endpoint, this.#current?.connection.endpoint) ? 1 : options.client.random()
     }))
+    return ranked.sort((one, other) => one.rank - other.rank).map(({ endpoint }) => endpoint)
+  }
+
+  /** Tries each server. One that is silent does not hold up the others, and a node without a leader is the last resort. */
+  async #findNode(): Promise<PlatformStream> {
+    const { clock } = this.options.client
     const errors: unknown[] = []
-    const waiting = ranked.sort((one, other) => one.rank - other.rank).map(({ address }) => address)
+    const waiting = await this.#listEndpoints()
     const answers = new Map<NodeConnection, Promise<PlatformInfo>>()
-    let repeats = REFUSALS_MAX * this.servers.length
+    let repeats = REFUSALS_MAX * waiting.length
+    let redials = REDIALS_MAX
+    const leaderless = new Set<string>()
     const searching = new AbortController()
+    const askAgain = (asked: NodeConnection, pauseMs: number) => {
+      const again = new NodeConnection(asked.endpoint, this.options)
+      const paused = sleep(clock, pauseMs, [searching.signal, this.#closed.signal])
+      answers.set(
+        again,
+        paused.then(() => this.#ask(again))
+      )
+    }
     while (waiting.length + answers.size > 0) {
       if (waiting.length > 0) {
         const next = new NodeConnection(waiting.shift()!, this.options)
@@ -81,24 +105,26 @@ export class ClusterChannel implements Channel {
       const first = firstSettled(answers)
       const asked = await (waiting.length > 0 ? within(clock, HEAD_START_MS, first) : first)
       if (asked === undefined) continue
+      const answer = answers.get(asked)!
+      answers.delete(asked)
       try {
-        const joined = await this.#joinThrough(asked, await answers.get(asked)!)
-        searching.abort()
-        for (const other of answers.keys()) if (other !== asked) other.close()
-        return joined
+        const info = await answer
+        if (leaderless.has(info.primary?.nodeName ?? '') && redials-- > 0) askAgain(asked, 0)
+        else {
+          const joined = await this.#joinThrough(asked, info)
+          searching.abort()
+          for (const other of answers.keys()) other.close()
+          return joined
+        }
       } catch (error) {
-        answers.delete(asked)
-        asked.close()
-        if (isRefusedForNow(error) && repeats-- > 0) {
-          const pauseMs = waiting.length + answers.size > 0 ? REFUSAL_PAUSE_MS : 0
-          const again = new NodeConnection(asked.address, this.options)
-          const paused = sleep(clock, pauseMs, [searching.signal, this.#closed.signal])
-          answers.set(
-            again,
-            paused.then(() => this.#ask(again))
-          )
-        } else errors.push(error)
+        const node = leaderlessNodeOf(error)
+        const isLast = waiting.length + answers.size === 0
+        if (node !== undefined) leaderless.add(node)
+        if (node !== undefined && repeats-- > 0) askAgain(asked, isLast ? 0 : REFUSAL_PAUSE_MS)
+        else if (isLast && hasCode(error, 'AXONIQ-1400') && redials-- > 0) askAgain(asked, 0)
+        else errors.push(error)
       }
+      asked.close()
     }
     // A refusal, such as a wrong token, says more than a node that is down.
     throw (
@@ -122,11 +148,13 @@ export class ClusterChannel implements Channel {
   async #joinThrough(
     asked: NodeConnection,
     { primary, sameConnection }: PlatformInfo
-  ): Promise<NodeConnection> {
+  ): Promise<PlatformStream> {
     if (this.options.isDirect || sameConnection || primary === undefined) return this.#join(asked)
     const host = /^[^[].*:|^:/.test(primary.hostName) ? `[${primary.hostName}]` : primary.hostName
     try {
-      const assigned = await this.#join(new NodeConnection(`${host}:${primary.grpcPort}`, this.options))
+      const assigned = await this.#join(
+        new NodeConnection({ address: `${host}:${primary.grpcPort}` }, this.options)
+      )
       asked.close()
       return assigned
     } catch {
@@ -134,11 +162,11 @@ export class ClusterChannel implements Channel {
     }
   }
 
-  async #join(connection: NodeConnection): Promise<NodeConnection> {
+  async #join(connection: NodeConnection): Promise<PlatformStream> {
     const stream = await this.#attempt(connection, () => PlatformStream.open(connection, this.options))
     this.#platformStreams.add(stream)
     void stream.closed.then(() => this.#platformStreams.delete(stream))
-    return connection
+    return stream
   }
 
   /** Runs one step of connecting, and closes the connection if it fails or takes too long. */
@@ -156,9 +184,9 @@ export class ClusterChannel implements Channel {
   }
 }
 
-/** Returns whether the node will accept this client if it keeps asking (docs/concepts/network-partitions.md). */
-function isRefusedForNow(error: unknown): boolean {
-  return hasCode(error, 'AXONIQ-1400') && error.message.includes('cannot reach the leader')
+/** Returns the name of the node if it has no leader, and will accept a client that keeps asking (docs/concepts/network-partitions.md). */
+function leaderlessNodeOf(error: unknown): string | undefined {
+  return hasCode(error, 'AXONIQ-1400') ? /^(.+) cannot reach the leader/.exec(error.message)?.[1] : undefined
 }
 
 /** Resolves with the key of the first promise that is fulfilled or rejected. */

@@ -23,6 +23,13 @@ export interface ConnectionOptions {
   readonly channelOptions: ChannelOptions
 }
 
+export interface Endpoint {
+  /** A server as `host:port`. */
+  readonly address: string
+  /** Which of the host's IP addresses to connect to, with brackets for IPv6. */
+  readonly ip?: string
+}
+
 interface OpenCall {
   readonly listener: ChannelListener
   abort(failure: CallFailure): void
@@ -30,20 +37,25 @@ interface OpenCall {
 
 /** Matches the texts of Myelin and of grpc-js. Other causes of RESOURCE_EXHAUSTED say nothing about the outcome of a call. */
 const MESSAGE_TOO_LARGE = /message .*(exceeds|larger than max)/
+/** Ends the refusal of a node that may not know the cluster's contexts and tokens, such as one that has yet to join. */
+const NOT_AUTHORITATIVE = 'Another node may accept the call.'
 const identity = (bytes: Buffer) => bytes
 
 /** The calls to one node, over grpc-js. */
 export class NodeConnection {
+  /** Names the node in messages. */
+  readonly address: string
   readonly #client: Client
   readonly #calls = new Set<OpenCall>()
   #isUsable = true
   #onCallEnded = () => {}
 
   constructor(
-    readonly address: string,
+    readonly endpoint: Endpoint,
     private readonly options: ConnectionOptions
   ) {
-    this.#client = createGrpcClient(address, options)
+    this.address = endpoint.ip === undefined ? endpoint.address : `${endpoint.address} (${endpoint.ip})`
+    this.#client = createGrpcClient(endpoint, options)
   }
 
   /** Whether the connection takes new calls. */
@@ -106,6 +118,8 @@ export class NodeConnection {
 
   #toFailure({ code, details: description, metadata }: StatusObject): CallFailure {
     const [errorCode] = metadata.get('axoniq-errorcode')
+    if (description.endsWith(NOT_AUTHORITATIVE))
+      return { errorCode: 'AXONIQ-1400', description: `${this.address} refused: ${description}` }
     if (typeof errorCode === 'string') return { errorCode, description }
     if (code === status.UNIMPLEMENTED) return { errorCode: 'AXONIQ-1002', description }
     if (code === status.RESOURCE_EXHAUSTED && MESSAGE_TOO_LARGE.test(description))
@@ -128,9 +142,14 @@ export class NodeConnection {
 }
 
 function createGrpcClient(
-  address: string,
+  { address, ip }: Endpoint,
   { proxy, credentials, channelOptions }: ConnectionOptions
 ): Client {
+  if (ip !== undefined) {
+    const [host, port] = address.split(':') as [string, string]
+    const named = { 'grpc.default_authority': address, 'grpc.ssl_target_name_override': host }
+    return new Client(`dns:${ip}:${port}`, credentials, { ...named, ...channelOptions })
+  }
   // The scheme prevents a host with a name such as `unix` from being read as one.
   const target = `dns:${address}`
   if (proxy === undefined) return new Client(target, credentials, channelOptions)

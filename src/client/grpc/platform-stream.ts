@@ -5,11 +5,16 @@ import type {
 } from '../../wire/generated/control.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
 import { Call } from '../calls/call.js'
-import { within } from '../calls/waiting.js'
+import { Monitor, within } from '../calls/waiting.js'
 import { ConnectionError, MyelinError } from '../errors.js'
+import type { Clock } from '../types.js'
 import type { ConnectionOptions, NodeConnection } from './node-connection.js'
 
 const MISSED_HEARTBEATS_MAX = 3
+/** How long an acknowledged heartbeat vouches for the connection. By default, a node closes it after at least 5 s of silence. */
+const TRUSTED_MS = 3_000
+/** The least time that a node gets to show that a connection still works. */
+const VERIFY_MS_MIN = 1_000
 /** How long calls may take to finish on a node that the client is leaving. */
 const RETIRE_TIMEOUT_MS = 30_000
 const GOODBYE_TIMEOUT_MS = 1_000
@@ -31,11 +36,17 @@ export class PlatformStream {
   #startLeaving = () => {}
   #heartbeat: { cancel(): void } | undefined
   #missedHeartbeats = 0
+  readonly #monitor = new Monitor()
+  #probes = 0
+  /** The heartbeat whose acknowledgement will renew `sinceConfirmedMs`. */
+  #probe: { readonly id: string; readonly ageMs: () => number } | undefined
 
   private constructor(
-    private readonly connection: NodeConnection,
+    readonly connection: NodeConnection,
     private readonly call: Call<PlatformInboundInstruction, PlatformOutboundInstruction>,
-    private readonly options: ConnectionOptions
+    private readonly options: ConnectionOptions,
+    /** Counts from when the last acknowledged instruction was sent. Its arrival proves nothing, as it may have waited out a freeze. */
+    private sinceConfirmedMs: () => number
   ) {
     this.closed = new Promise<void>(resolve => {
       this.#startLeaving = resolve
@@ -47,6 +58,7 @@ export class PlatformStream {
   /** Resolves once the node has accepted the client. */
   static async open(connection: NodeConnection, options: ConnectionOptions): Promise<PlatformStream> {
     const call = await Call.open(connection, rpcs.PlatformService.OpenStream)
+    const ageMs = stopwatch(options.client.clock)
     call.write({ request: { $case: 'register', value: identify(options) }, instructionId: 'register' })
     for (;;) {
       const { request } = (await call.read()) ?? {}
@@ -54,12 +66,30 @@ export class PlatformStream {
         throw new ConnectionError(`${connection.address} is not accepting clients`)
       if (request.$case !== 'ack') continue
       const { success, error } = request.value
-      if (success) return new PlatformStream(connection, call, options)
+      if (success) return new PlatformStream(connection, call, options, ageMs)
       throw new MyelinError(
         error?.errorCode ?? 'AXONIQ-0001',
         `${connection.address} refused the client: ${error?.message}`
       )
     }
+  }
+
+  /** Whether the connection may have been closed unnoticed, usually because this process was frozen. */
+  get isInDoubt(): boolean {
+    return this.connection.isUsable && this.sinceConfirmedMs() > TRUSTED_MS
+  }
+
+  /** Resolves once the node has responded, or the connection takes no more calls. A write on a dead one would have an unknown outcome. */
+  async verify(): Promise<void> {
+    const { client, heartbeatMs } = this.options
+    const patienceMs = (MISSED_HEARTBEATS_MAX + 1) * heartbeatMs - this.sinceConfirmedMs()
+    if (this.#probe === undefined || this.#probe.ageMs() > TRUSTED_MS) this.#sendProbe()
+    const isSettled = this.#monitor
+      .until(() => this.#probe === undefined || !this.connection.isUsable)
+      .then(() => true)
+    if (await within(client.clock, Math.max(VERIFY_MS_MIN, patienceMs), isSettled)) return
+    this.#startLeaving()
+    await isSettled
   }
 
   /** Closes the connection once its calls have finished. */
@@ -72,6 +102,7 @@ export class PlatformStream {
     try {
       for await (const { request } of this.call) {
         this.#missedHeartbeats = 0
+        if (request?.$case === 'ack') this.#acknowledged(request.value.instructionId)
         if (request?.$case === 'heartbeat') this.#sendHeartbeat('')
         if (request?.$case === 'requestReconnect') this.#startLeaving()
       }
@@ -87,9 +118,22 @@ export class PlatformStream {
       if (this.#missedHeartbeats++ === MISSED_HEARTBEATS_MAX)
         return this.connection.close('the node does not respond to heartbeats')
       // The server acknowledges an instruction only if it has an id.
-      this.#sendHeartbeat('heartbeat')
+      if (this.#probe === undefined) this.#sendProbe()
+      else this.#sendHeartbeat('heartbeat')
       if (this.call.isOpen) this.#scheduleHeartbeat()
     })
+  }
+
+  #sendProbe(): void {
+    this.#probe = { id: `heartbeat-${++this.#probes}`, ageMs: stopwatch(this.options.client.clock) }
+    this.#sendHeartbeat(this.#probe.id)
+  }
+
+  #acknowledged(id: string): void {
+    if (id !== this.#probe?.id) return
+    this.sinceConfirmedMs = this.#probe.ageMs
+    this.#probe = undefined
+    this.#monitor.notify()
   }
 
   #sendHeartbeat(instructionId: string): void {
@@ -99,10 +143,18 @@ export class PlatformStream {
   /** This stream ends last, because a stopping node waits for its clients only while they are registered. */
   async #leave(): Promise<void> {
     const { clock } = this.options.client
-    await within(clock, RETIRE_TIMEOUT_MS, this.connection.retire(this.call.isOpen ? 1 : 0))
+    const retired = this.connection.retire(this.call.isOpen ? 1 : 0)
+    this.#monitor.notify()
+    await within(clock, RETIRE_TIMEOUT_MS, retired)
     this.#heartbeat?.cancel()
     this.call.end()
     await within(clock, GOODBYE_TIMEOUT_MS, this.#reading)
     this.connection.close()
   }
+}
+
+/** Returns a function that tells the milliseconds since now. It reads both clocks, because the monotonic one stops in a suspended machine. */
+function stopwatch(clock: Clock): () => number {
+  const [monotonicMs, wallMs] = [clock.monotonicMs(), clock.now()]
+  return () => Math.max(clock.monotonicMs() - monotonicMs, clock.now() - wallMs)
 }

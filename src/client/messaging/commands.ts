@@ -91,6 +91,7 @@ export class CommandsClient {
     const call = await retrying(new TimedRetry(session, signal), () =>
       session.open(rpcs.CommandService.Dispatch, signal)
     )
+    await this.#registry.ready(command.name, signal)
     const isSent = call.isOpen
     try {
       call.write(command)

@@ -33,6 +33,11 @@ export class HandlerRegistry<Out, In> {
     return this.#handlers.get(type) ?? this.#leaving.get(type)
   }
 
+  /** Waits while this client's handler for `type` registers again, so that the client's own message does not overtake it. Never rejects. */
+  async ready(type: string, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#handlers.has(type)) await abortable(this.#activeStream(), [signal]).catch(() => {})
+  }
+
   async register(
     type: string,
     handler: Handler,

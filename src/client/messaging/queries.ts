@@ -33,6 +33,7 @@ export class QueriesClient {
     options: QueryOptions & { readonly streaming?: boolean } = {}
   ): AsyncIterable<Reply> {
     const { session } = this
+    const { registry } = this.#handlers
     const { signal, streaming = false } = checkOptions(options, 'resultType', 'position', 'streaming')
     const nextRequest = this.#prepare(message, options, streaming)
     return this.#results(message, metadata => {
@@ -41,6 +42,7 @@ export class QueriesClient {
       const isRetryable = (error: unknown) => !hasResult && isInterruption(error)
       return resuming(new TimedRetry(session, signal, isRetryable), async function* () {
         const call = await session.open(rpcs.QueryService.Query, signal)
+        await registry.ready(message.type, signal)
         call.write(nextRequest(metadata))
         call.end()
         for await (const response of call) {
@@ -113,6 +115,7 @@ export class QueriesClient {
     onResult: () => void
   ): AsyncGenerator<Update> {
     const call = failOnMove(await this.session.open(rpcs.QueryService.Subscription, signal))
+    await this.#handlers.registry.ready(queryRequest.query, signal)
     const subscription: SubscriptionQuery = {
       subscriptionIdentifier: queryRequest.messageIdentifier,
       numberOfPermits: 0,

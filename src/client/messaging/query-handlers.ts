@@ -29,13 +29,13 @@ interface RunningQuery {
 
 /** Runs a client's query handlers. */
 export class QueryHandlers {
-  readonly #registry: HandlerRegistry<Out, In>
+  readonly registry: HandlerRegistry<Out, In>
   readonly #subscribers: Subscribers
 
   constructor(private readonly session: Session) {
     const { clientId, name: componentName } = session.options
     this.#subscribers = new Subscribers(session)
-    this.#registry = new HandlerRegistry<Out, In>(session, {
+    this.registry = new HandlerRegistry<Out, In>(session, {
       rpc: rpcs.QueryService.OpenStream,
       subscription: ($case, query, messageId) => ({
         $case,
@@ -44,7 +44,7 @@ export class QueryHandlers {
           query,
           clientId,
           componentName,
-          resultName: this.#registry.find(query)?.resultType ?? ''
+          resultName: this.registry.find(query)?.resultType ?? ''
         }
       }),
       serve: stream => this.#serve(stream)
@@ -52,7 +52,7 @@ export class QueryHandlers {
   }
 
   async register(type: string, handler: Handler, options: HandleOptions): Promise<QueryRegistration> {
-    const { close, resultType } = await this.#registry.register(type, handler, options)
+    const { close, resultType } = await this.registry.register(type, handler, options)
     return {
       close,
       emit: async (update, filter) => this.#subscribers.emit(type, toPayload(resultType, update), filter),
@@ -137,7 +137,7 @@ export class QueryHandlers {
   ): AsyncGenerator<Response> {
     const { session } = this
     const { messageIdentifier: id, query: type } = request
-    const registered = this.#registry.find(type)
+    const registered = this.registry.find(type)
     if (registered === undefined)
       return yield toErrorResponse(session, id, 'AXONIQ-5000', `No handler for query ${type}`)
     const { handler, resultType } = registered

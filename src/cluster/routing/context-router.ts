@@ -7,7 +7,7 @@ import {
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
-import { ADMIN_CONTEXT } from '../metadata/names.js'
+import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, type NodeAndRole, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from './node-reports.js'
 
@@ -92,6 +92,11 @@ export class ContextRouter implements RouteResolver, ContextGate {
       'AXONIQ-1400',
       `Node ${this.node} does not serve ${use} for context ${context}, because ${this.#whyNotServed(record)}. ${where}`
     )
+  }
+
+  metadataState(): 'current' | 'stale' | 'missing' {
+    if (!this.options.metadata().initialised) return 'missing'
+    return this.options.consensus.isInContact(ADMIN_GROUP) ? 'current' : 'stale'
   }
 
   /** Returns whether clients may connect to this node to send and handle the context's messages. */

@@ -48,6 +48,8 @@ export interface CallHost {
   readonly log: Logger
   /** Decides whether the call may reach its service, before any message is read. Throws or rejects to refuse it. */
   authorize(call: ServerCallBase): Promise<void> | void
+  /** Returns the error to send for a call that has failed with `error`. */
+  explain?(call: ServerCall, error: unknown): unknown
 }
 
 /** Serves a call from a client, a peer or a plugin. */
@@ -133,7 +135,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
       return
     }
     if (!(error instanceof ServerError || error instanceof MalformedMessageError)) this.#report(error)
-    const { status, description, errorCode } = toCallStatus(error)
+    const { status, description, errorCode } = toCallStatus(this.host.explain?.(this, error) ?? error)
     this.finish(status, description, errorCode, error)
   }
 

@@ -88,6 +88,11 @@ export class FaultyProxy {
     for (const { pipes } of this.#links) for (const pipe of pipes) pipe.hold()
   }
 
+  /** Closes the server's side of the open connections without telling their clients, as a NAT gateway does. */
+  dropAll(): void {
+    for (const { server } of this.#links) server.removeAllListeners('close').destroy()
+  }
+
   #accept(client: Socket): void {
     this.accepted++
     if (this.isRefusing) return void client.destroy()
