@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import type { CallFailure } from './channel.js'
 import { checkInteger, checkName, checkObject } from './check.js'
 
@@ -162,5 +163,6 @@ export function hasCode(error: unknown, ...codes: readonly string[]): error is M
 }
 
 export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  // In Jest, an error may come from another realm.
+  return error instanceof Error || types.isNativeError(error) ? error.message : String(error)
 }
