@@ -164,5 +164,8 @@ export function hasCode(error: unknown, ...codes: readonly string[]): error is M
 
 export function reasonOf(error: unknown): string {
   // In Jest, an error may come from another realm.
-  return error instanceof Error || types.isNativeError(error) ? error.message : String(error)
+  // A failure to connect to a host with several addresses has only a code.
+  return error instanceof Error || types.isNativeError(error)
+    ? error.message || String(Object(error).code ?? '')
+    : String(error)
 }

@@ -39,6 +39,7 @@ export function addBatch<Event extends LinkedEvent>(
     const isNew = !isRetry && checkpoint.markers.every(list => list[link.hash % list.length]! <= position)
     if (!isRetry) {
       if (markerOf(checkpoint, segment, link.segments) < link.idleFrom) return undefined
+      forgetErased(checkpoint, { ...link, segment, marker: position })
       advance(checkpoint, { segment, segments: link.segments, marker: position + 1, history })
     }
     if (!isNew && !(position in skipped)) continue
@@ -58,6 +59,7 @@ export function addProgress(checkpoint: Checkpoint, progress: GetProgressRespons
   for (const { token, isDiscarded } of progress.skipped) if (isDiscarded) delete checkpoint.skipped[token]
   for (const [segment, { idleFrom, marker }] of progress.segments.entries()) {
     if (idleFrom === undefined) continue
+    forgetErased(checkpoint, { segment, segments, idleFrom, marker })
     if (startOf(checkpoint, segment, progress) < idleFrom) isComplete = false
     else advance(checkpoint, { segment, segments, marker, history })
   }
@@ -71,6 +73,20 @@ export function startOf(checkpoint: Checkpoint, segment: number, progress: GetPr
     .flatMap(([position, hash]) => (hash % segments.length === segment ? Number(position) : []))
     .filter(position => !skipped.some(({ token }) => token === position))
   return Math.min(markerOf(checkpoint, segment, segments.length), ...forgotten)
+}
+
+/** Forgets the skipped events in a range where their segment has none. They have been erased, and would otherwise be due forever. */
+function forgetErased(
+  { skipped }: Checkpoint,
+  range: Record<'segment' | 'segments' | 'idleFrom' | 'marker', number>
+): void {
+  for (const position in skipped)
+    if (
+      +position >= range.idleFrom &&
+      +position < range.marker &&
+      skipped[position]! % range.segments === range.segment
+    )
+      delete skipped[position]
 }
 
 function markerOf({ markers }: Checkpoint, segment: number, segments: number): number {

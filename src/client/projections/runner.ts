@@ -2,7 +2,7 @@ import { isTransient } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
 import { abortable, onAbort, sleep } from '../calls/waiting.js'
 import { checkDuration, checkInteger, checkOptions } from '../check.js'
-import { MyelinError, reasonOf } from '../errors.js'
+import { HandlerError, MyelinError, reasonOf, UnavailableError } from '../errors.js'
 import type { Reader } from '../events/reader.js'
 import { handling } from '../middleware/chain.js'
 import type { StoredEvent } from '../types.js'
@@ -12,7 +12,7 @@ const POLL_MS_MAX = 100
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** An error of a handler or of an event's schema, which is its `cause`. Nothing else can park an event. */
-export class EventFailure extends Error {}
+export class EventFailure extends HandlerError {}
 
 /** The position before which all events have been handled, and a sentence about what keeps it there. */
 export interface Status {
@@ -50,9 +50,8 @@ export abstract class Runner {
     const stopped = running.catch(cause => {
       if (stop.signal.aborted) return
       const code = cause instanceof MyelinError ? cause.code : 'AXONIQ-2311'
-      failed.abort(
-        new MyelinError(code, `${this.definition.name} has stopped: ${reasonOf(cause)}`, { cause })
-      )
+      const message = `${this.definition.name} has stopped: ${reasonOf(cause)}`
+      failed.abort(new HandlerError(message, { code, cause }))
       session.report(failed.signal.reason)
     })
     return {
@@ -81,7 +80,7 @@ export abstract class Runner {
       // The poll may be hanging on a dead connection.
       this.#polling = undefined
       const message = `${this.definition.name} did not reach ${target ?? 'the head'} within ${timeoutMs} ms`
-      expired.abort(new MyelinError('AXONIQ-5006', `${message}. ${status.reason}`))
+      expired.abort(new UnavailableError(`${message}. ${status.reason}`, { code: 'AXONIQ-5006' }))
     })
     try {
       target ??= await abortable(this.reader.head(expired.signal), signals)

@@ -13,7 +13,7 @@ import { allSettled, until } from '../../support/cluster-processes.js'
 import { runInProcess } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { collect, gate, range } from '../support/helpers.js'
-import { addDcbContext, startServer } from '../support/servers.js'
+import { addDcbContext, CONTEXTS, startServer } from '../support/servers.js'
 import { applied, byKey, type Database, execute, openFixture, SEGMENTED } from './fixture.js'
 import { needsPostgres, startDatabase } from './postgres-server.js'
 import { BACK_UP, RESTORE, testStore } from './store-contract.js'
@@ -135,7 +135,7 @@ await t.test('PostgreSQL', needsPostgres, async t => {
     await until('the server has the error', async () =>
       /ECONNREFUSED/.test((await progress()).segments[0]!.error)
     )
-    await t.rejects(running.reached(undefined, { timeout: 100 }), { code: 'AXONIQ-5006' })
+    await t.rejects(running.reached(undefined, { timeout: 100 }), { code: 'AXONIQ-5006', statusCode: 503 })
     await database.restart()
     await running.reached()
     t.strictSame(await applied(db), [0])
@@ -198,6 +198,24 @@ await t.test('a skipped event stays due until it is applied or discarded', needs
   await operate('reset', '--to', 'tail')
   await running.reached()
   t.strictSame(await applied(db), [0, 4, 2, 3], 'a reset, which unparks events, applies them')
+})
+
+await t.test('a checkpoint passes erased and unrelated events', needsSqlite, async t => {
+  const { define, events, operate, Counted, name } = await openFixture(t, server, CONTEXTS.classic)
+  const db = openSqlite()
+  const running = await events.start(define(db, { parkWhen: () => true }))
+  await events.append([
+    { type: Counted.type, data: 'invalid', aggregate: { type: 'Count', id: name, sequence: 0 } }
+  ])
+  await running.reached()
+  const erase = ['erase', '-a', name, '--yes', '-c', CONTEXTS.classic, '-S', server.url]
+  t.match(await runInProcess(erase), { exitCode: 0 })
+  await operate('reset', '--to', 'tail')
+  await events.append([{ type: 'Unrelated' }])
+  await running.reached()
+  const stored = async () => JSON.parse((await db.store.read(`${CONTEXTS.classic}/${name}-v1`))!)
+  await until('the marker is stored', async () => (await stored()).markers[0][0] === 2)
+  t.strictSame((await stored()).skipped, {})
 })
 
 await t.test('contexts share a database, and a replaced one is never continued', needsSqlite, async t => {
