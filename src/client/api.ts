@@ -22,6 +22,7 @@ import type {
   Schema,
   Snapshot,
   StoredEvent,
+  SubscribeOptions,
   TypedCriterion,
   TypeIn,
   Update
@@ -208,41 +209,6 @@ export type BatchHandler<S = Schema> = (
     readonly memory?: { charge(bytes: number): void; release(bytes: number): void }
   }
 ) => unknown
-
-/** `from`, `segments`, `policy` and `filter` define a new stream. An existing one refuses values that it has never had, with AXONIQ-2311. */
-export interface SubscribeOptions extends Abortable {
-  /** The first position, or `head` for new events only. Defaults to 0. */
-  readonly from?: number | 'head' | undefined
-  /** The number of segments, which are handled in parallel and divided among the subscribers. Defaults to 1. */
-  readonly segments?: number | undefined
-  /**
-   * The sequencing policy, which keeps related events in one segment, such as `{ tag: 'order' }`. In a DCB context, several segments require
-   * one. Defaults to `SequentialPerAggregatePolicy`.
-   */
-  readonly policy?:
-    | { readonly tag: string }
-    | { readonly name: string; readonly parameters?: readonly string[] }
-    | undefined
-  /** A condition in the search language, such as `payloadType = "Enrolled"`. */
-  readonly filter?: string | undefined
-  /** Set it to false to let an existing stream ignore the four options above. */
-  readonly strict?: boolean | undefined
-  /** The history that an earlier run has stored. If it has been replaced, the subscription throws AXONIQ-2020 and creates no stream. */
-  readonly history?: string | undefined
-  /** The maximum number of events per batch. Defaults to 100. */
-  readonly batchSize?: number | undefined
-  /**
-   * Called each time that the handler has failed on a single event. Return true to park the event and continue with the next one. `attempts`
-   * counts those failures since this client was assigned the segment. By default, nothing is parked.
-   */
-  readonly parkWhen?:
-    | ((failure: {
-        readonly event: StoredEvent
-        readonly error: unknown
-        readonly attempts: number
-      }) => boolean)
-    | undefined
-}
 
 export interface Commands<T = CommandTypes<Schema>> {
   /**

@@ -7,8 +7,7 @@ import type {
   ReadOptions,
   ScheduleOptions,
   Sourced,
-  StreamOptions,
-  SubscribeOptions
+  StreamOptions
 } from '../api.js'
 import { Backoff, isTransient, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
@@ -37,7 +36,8 @@ import type {
   Criteria,
   NewEvent,
   Snapshot,
-  StoredEvent
+  StoredEvent,
+  SubscribeOptions
 } from '../types.js'
 import { Append } from './append.js'
 import { encodeCriteria, unionOf } from './criteria.js'

@@ -6,7 +6,7 @@ import type {
   StreamRequest
 } from '../../wire/generated/persistent-streams.js'
 import { rpcs } from '../../wire/generated/rpcs.js'
-import type { BatchHandler, SubscribeOptions } from '../api.js'
+import type { BatchHandler } from '../api.js'
 import type { Call } from '../calls/call.js'
 import { Backoff, EndlessRetry, MovedError, retrying } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
@@ -22,6 +22,7 @@ import {
 } from '../check.js'
 import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
+import type { SubscribeOptions } from '../types.js'
 import { Backlog, BacklogTotals } from './backlog.js'
 import { headOf, readHistory, trackingHistory } from './history.js'
 import { fromTracked } from './stored-events.js'

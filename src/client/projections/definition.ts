@@ -1,8 +1,8 @@
 /** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
-import type { SubscribeOptions } from '../api.js'
+
 import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
 import type { EventReader } from '../model/event.js'
-import type { Abortable, Duration, StoredEvent } from '../types.js'
+import type { Abortable, Duration, StoredEvent, SubscribeOptions } from '../types.js'
 import type { ProjectionStore } from './store.js'
 
 const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen'] as const

@@ -1,8 +1,9 @@
 import { rpcs } from '../../wire/generated/rpcs.js'
 import type { GetProgressResponse } from '../../wire/generated/stream-control.js'
-import type { BatchHandler, SubscribeOptions } from '../api.js'
+import type { BatchHandler } from '../api.js'
 import { retrying, TimedRetry } from '../calls/retry.js'
 import { Subscription, type SubscriptionHooks } from '../events/subscription.js'
+import type { SubscribeOptions } from '../types.js'
 import { EventFailure, Runner, type Status } from './runner.js'
 
 /** Side effects are slow, and a crash repeats those of the running batch. */
