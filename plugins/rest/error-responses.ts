@@ -15,6 +15,9 @@ import { type IncomingRequest, isBrowser, requestPath } from './incoming-request
 // An `import` would evaluate the module's lazy exports too, and loading its WebSocket client adds a tenth to the startup time.
 export const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
+/** No handler was available. The table's statuses for these codes would look like a bug or a rejection. */
+const UNHANDLED_CODES = ['AXONIQ-4000', 'AXONIQ-5000', 'AXONIQ-5002']
+
 export interface ErrorResponseOptions {
   readonly product: string
   readonly version: string
@@ -33,7 +36,7 @@ export const SpringErrorJson = Type.Object({
   product: Type.String({ examples: ['Myelin'] })
 })
 
-/** Builds error responses. A rejection becomes JSON. An error with an error code becomes plain text. Any other error becomes JSON, or HTML for a browser. */
+/** Builds error responses. An error with an `AXONIQ` code becomes plain text, and a rejection JSON. Any other becomes JSON, or HTML for a browser. */
 export class ErrorResponses {
   #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 
@@ -44,11 +47,13 @@ export class ErrorResponses {
 
   /** Returns the response for an error. An error that has neither an error code nor a 4xx `statusCode` is logged and gets status 500. */
   forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
-    if (error instanceof Rejection) {
-      const { statusCode, code, message, data } = error
-      return { status: statusCode, json: { code, message, data } }
-    }
     const code = errorCodeOf(error)
+    if (error instanceof Rejection && code === undefined) {
+      return {
+        status: error.statusCode,
+        json: { code: error.code, message: error.message, data: error.data }
+      }
+    }
     if (code !== undefined) {
       return {
         status: statusOf(error, code),
@@ -106,10 +111,9 @@ function toPattern(path: string): RegExp {
 }
 
 function statusOf(error: Error, code: ErrorCode): number {
-  // The table has what the server means by a code. From a handler, AXONIQ-4002 is no timeout, and AXONIQ-5002 is an outage.
-  const isFromHandler =
-    error instanceof HandlerError || (error instanceof MyelinError && code === 'AXONIQ-5002')
-  return isFromHandler ? error.statusCode : ERROR_CODES[code].httpStatus
+  // The table has what the server means by a code. From a handler, AXONIQ-4002 is no timeout.
+  if (error instanceof HandlerError || error instanceof Rejection) return error.statusCode
+  return error instanceof MyelinError && UNHANDLED_CODES.includes(code) ? 503 : ERROR_CODES[code].httpStatus
 }
 
 function errorCodeOf(error: unknown): ErrorCode | undefined {

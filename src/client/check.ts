@@ -16,6 +16,11 @@ export function checkString(name: string, value: unknown): string {
   return value
 }
 
+/** Replaces lone surrogates, which `checkString` refuses. */
+export function toWellFormed(text: string): string {
+  return LONE_SURROGATE.test(text) ? Buffer.from(text).toString() : text
+}
+
 export function checkName(name: string, value: unknown): string {
   if (typeof value !== 'string' || value === '') throw invalid(name, 'a non-empty string', value)
   return checkString(name, value)

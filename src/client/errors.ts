@@ -8,6 +8,10 @@ export const CONNECTION_FAILED = 'AXONIQ-3001'
 const CONDITION_NOT_MET = 'ConsistencyConditionException: Consistency condition is not met.'
 /** The codes which say that a node or a handler is missing, overloaded or too slow, or that storage is failing. */
 const OUTAGE_CODE = /^AXONIQ-(1100|1400|1500|1900|2011|2100|400[0-3]|500[026]|6000|9100)$/
+/** The codes with which the server reports that an interceptor has refused a message. */
+const REFUSAL_CODE = /^AXONIQ-(300[45]|4004|500[45])$/
+/** The HTTP caller causes these errors: a misused idempotency key, and a duplicate command. */
+const STATUS_CODES: Readonly<Record<string, number>> = { 'AXONIQ-2010': 422, 'AXONIQ-4005': 409 }
 
 /** A failure with an error code, such as `AXONIQ-1001`. All errors of the client extend it, except `TypeError` and an abort's reason. */
 export class MyelinError extends Error {
@@ -21,8 +25,7 @@ export class MyelinError extends Error {
     options?: { readonly cause?: unknown }
   ) {
     super(message, options)
-    // An idempotency key usually comes from the HTTP request.
-    this.statusCode = code === 'AXONIQ-2010' ? 422 : 500
+    this.statusCode = STATUS_CODES[code] ?? 500
   }
 }
 
@@ -93,6 +96,7 @@ export class ConnectionError extends UnavailableError {
 /** A handler has thrown something other than a rejection or an outage, which usually is a bug. `data` has the details of a Java exception. */
 export class HandlerError extends MyelinError {
   override readonly name = 'HandlerError'
+  /** AXONIQ-4004 means that the handler has run into a conflict. */
   override readonly statusCode = this.code === 'AXONIQ-4004' ? 409 : 500
   readonly data: unknown
 
@@ -149,7 +153,11 @@ export function toError({ errorCode, description }: CallFailure): MyelinError {
 }
 
 export function serverError(code: string, message: string): MyelinError {
-  return OUTAGE_CODE.test(code) ? new UnavailableError(message, { code }) : new MyelinError(code, message)
+  if (OUTAGE_CODE.test(code)) return new UnavailableError(message, { code })
+  if (!REFUSAL_CODE.test(code)) return new MyelinError(code, message)
+  // This is how `InterceptedCall` words a `Rejection` that a hook has thrown.
+  const [, ownCode = code, reason = message] = /^Rejected with code (.+?): (.*)/s.exec(message) ?? []
+  return new Rejection(ownCode, undefined, { message: reason, statusCode: 400 })
 }
 
 export function conditionError(): ConflictError {

@@ -192,7 +192,7 @@ export interface Handling {
   readonly consumer?: string
 }
 
-/** Wraps what a client sends and handles. Each method returns the result of `next`, or throws. A query is wrapped until its first result. */
+/** Wraps what a client sends and handles. Each method calls `next` once and returns its result, or throws. A query is wrapped until its first result. */
 export interface Middleware {
   /** `next` adds `metadata` to each message. It overrides the entries of earlier middleware, but not the message's own. */
   send?<Result>(

@@ -2,15 +2,28 @@ import { once } from 'node:events'
 import Fastify from 'fastify'
 import t from 'tap'
 import { ConflictError, connect, HandlerError, Rejection, UnavailableError } from '../../src/client/entry.js'
-import { Clients, contribute, definePlugin, HttpRoutes } from '../../src/plugin-api.js'
+import { systemClock } from '../../src/kernel/index.js'
+import { Clients, contribute, definePlugin, HttpRoutes, Interceptor } from '../../src/plugin-api.js'
 import { testServer } from '../support/test-server.js'
 import { collect, failure } from './support/helpers.js'
+
+function guard(message: { metaData: ReadonlyMap<string, unknown>; refuse(reason: string): never }): void {
+  const hook = message.metaData.get('hook')
+  if (hook === 'refuse') message.refuse('Not today')
+  if (hook === 'reject') throw new Rejection('CLOSED', undefined, { message: 'Not today' })
+}
 
 const shop = definePlugin({
   name: 'shop',
   version: '1.0.0',
   kernel: '*',
   services: [
+    contribute(Interceptor, {}, () => ({
+      name: 'guard',
+      command: guard,
+      query: guard,
+      append: async events => events.forEach(guard)
+    })),
     contribute(HttpRoutes, Clients, clients => ({
       routes: [
         {
@@ -20,7 +33,7 @@ const shop = definePlugin({
           async handle(request) {
             const { commands, queries } = clients.for(request)
             const { kind, outcome } = request.params
-            const message = { type: 'Outer', data: outcome }
+            const message = { type: outcome === 'unhandled' ? 'Unhandled' : 'Outer', data: outcome }
             async function* stream() {
               for await (const { bytes } of queries.query(message)) yield bytes.toString()
             }
@@ -45,6 +58,10 @@ const outcomes: Record<string, () => unknown> = {
   missing: () => Promise.reject(new Rejection('NOT_FOUND', undefined, { statusCode: 404 })),
   impostor: () => Promise.reject(new Rejection('AXONIQ-4001')),
   unserializable: () => Promise.reject(new Rejection('BIG', 1n)),
+  deliberate: () => Promise.reject(new HandlerError('Out of stock', { data: { left: 0 } })),
+  oddStatus: () =>
+    Promise.reject(new HandlerError('No', { data: { code: 'NO', statusCode: { toString: 1 } } })),
+  oddCode: () => Promise.reject(new HandlerError('No', { data: Buffer.from('{"code":"\\ud800"}') })),
   conflict: () => Promise.reject(new ConflictError('Too late')),
   bug: () => Promise.reject(bug),
   outage: () => commands.dispatch({ type: 'Unhandled' }),
@@ -117,6 +134,7 @@ t.test("a plugin's route needs no error handler", async t => {
       [422, 500, kind === 'command' ? 500 : 503],
       kind
     )
+    t.strictSame([(await get('impostor')).status, (await get('unhandled')).status], [422, 503], kind)
   }
 })
 
@@ -132,4 +150,80 @@ t.test('the server counts bugs, but not rejections', async t => {
     (await counts()).map((count, i) => count - before[i]!),
     [1, 1]
   )
+})
+
+const post = (path: string, body: object) =>
+  fetch(server.url + path, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(body)
+  })
+
+t.test('the REST API passes a rejection on', async t => {
+  for (const kind of ['commands', 'queries']) {
+    const response = await post(`/v1/${kind}/run`, {
+      name: 'Outer',
+      payload: { type: 'Outer', data: '"rejection"' },
+      routingKey: 'any',
+      query: 'Outer'
+    })
+    const { payload } = JSON.parse(/{.*}/.exec(await response.text())![0])
+    t.equal(response.status, 200)
+    t.strictSame(JSON.parse(payload.data), { code: 'OUT_OF_STOCK', data: { left: 0 }, statusCode: 422 })
+  }
+})
+
+t.test("an interceptor's refusal is a rejection", async t => {
+  await commands.handle('Store', ({ data }) =>
+    client.events.append([{ type: 'Stored', metadata: { hook: `${data}` } }])
+  )
+  for (const hook of ['refuse', 'reject']) {
+    const message = { type: 'Inner', metadata: { hook } }
+    for (const [code, call] of Object.entries({
+      'AXONIQ-3004': () => callers.command(hook, 'Store'),
+      'AXONIQ-4004': () => commands.dispatch(message),
+      'AXONIQ-5004': () => queries.first(message),
+      'AXONIQ-5005': () => collect(queries.subscribe(message))
+    }))
+      t.has(
+        await failure(call),
+        {
+          name: 'Rejection',
+          code: hook === 'reject' ? 'CLOSED' : code,
+          message: 'Not today',
+          statusCode: 400
+        },
+        `${hook}: ${code}`
+      )
+    const response = await post('/v1/events', {
+      messages: [{ payload: { type: 'Stored', data: '' }, metaData: { hook } }]
+    })
+    t.equal(response.status, 400)
+    t.match(await response.text(), hook === 'reject' ? '"code":"CLOSED"' : '[AXONIQ-3004] Not today')
+  }
+  t.strictSame(reported, [])
+})
+
+t.test('a HandlerError that code for 0.4 throws arrives unchanged, and is reported once', async t => {
+  t.has(await failure(callers.command('deliberate')), {
+    name: 'HandlerError',
+    code: 'AXONIQ-4002',
+    message: 'Out of stock',
+    data: { left: 0 }
+  })
+  t.match(reported, { length: 1, 0: { message: /Inner failed: Out of stock.*throw a Rejection/ } })
+})
+
+t.test('malformed details do not make the outcome unknown', async t => {
+  t.has(await failure(callers.command('oddStatus')), { name: 'Rejection', statusCode: 422 })
+  t.has(await failure(callers.command('oddCode')), { name: 'Rejection' })
+})
+
+t.test('a subscription query is not repeated after a slow rejection', async t => {
+  let calls = 0
+  const clock = { ...systemClock, monotonicMs: () => performance.now() + Math.min(calls, 1) * 60_000 }
+  const caller = await connect({ servers: [server.address], clock, heartbeatMs: 60_000 })
+  t.teardown(() => caller.close())
+  await queries.handle('Slow', () => Promise.reject(new Rejection('NO', ++calls)))
+  t.has(await failure(collect(caller.queries.subscribe({ type: 'Slow' }))), { code: 'NO', data: 1 })
 })

@@ -1,8 +1,11 @@
 import t, { type Test } from 'tap'
+import { z } from 'zod'
 import { originOf } from '../../plugins/dashboard/origin.js'
 import {
   type ClientOptions,
   connect,
+  defineEvent,
+  defineSubscription,
   type Metadata,
   type Middleware,
   Rejection,
@@ -145,3 +148,50 @@ t.test('added metadata neither hides bad input nor drops the getters of an event
     t.equal((await collect(events.source([{ tags: { from: 'getter' } }]))).length, 1)
   })
 )
+
+t.test('middleware must call next once', async t => {
+  const never = await open(t, { middleware: [{ send: async () => undefined as never }] })
+  await t.rejects(never.events.append([{ type: 'Lost' }]), /exactly once/)
+  const twice = await open(t, {
+    middleware: [{ handle: (_handling, next) => next().then(next) }],
+    onError() {}
+  })
+  let calls = 0
+  await twice.commands.handle('Twice', () => ++calls)
+  await t.rejects(commands.dispatch({ type: 'Twice' }), /exactly once/)
+  t.equal(calls, 1)
+})
+
+t.test('middleware that drops the promise of next loses no result and no error', async t => {
+  const drop = async (_operation: unknown, next: () => Promise<unknown>) =>
+    void next().catch(() => {}) as never
+  const careless = await open(t, { middleware: [{ send: drop, handle: drop }] })
+  t.equal((await collect(careless.queries.query({ type: 'Echo' }))).length, 1)
+  await careless.commands.handle('Dropped', () => Promise.reject(new Rejection('NO')))
+  await t.rejects(commands.dispatch({ type: 'Dropped' }), { code: 'NO' })
+})
+
+t.test('an unusable correlation id is not passed on', async t => {
+  for (const correlationId of ['', 'x'.repeat(1025), true, Buffer.from('id')]) {
+    const { data } = await commands.dispatch({ type: 'Note', id: 'c', metadata: { correlationId } })
+    t.strictSame(data, { causationId: 'c', correlationId: 'c' })
+  }
+})
+
+t.test('a retry with another correlation id is still a repeat', async t => {
+  const append = () => events.append([{ type: 'Paid' }], { idempotencyKey: 'payment' })
+  await withCorrelationId('first', append)
+  t.has(await withCorrelationId('second', append), { isRepeat: true })
+})
+
+t.test('the id of an event is passed on without a mark, and within a bound', async t => {
+  const Caused = defineEvent('Caused', { schema: z.null(), tags: () => ({ is: 'caused' }) })
+  const causes: unknown[] = []
+  const running = await events.start(
+    defineSubscription('causes').on(Caused, async () => void causes.push((await note()).causationId))
+  )
+  const ids = [`a~myelin~${'m'.repeat(60)}`, `${'x'.repeat(1023)}😀😀`]
+  await events.append(ids.map(id => ({ ...Caused(null), id })))
+  await running.reached()
+  t.strictSame(causes, ['a', `${'x'.repeat(1023)}\ufffd`])
+})

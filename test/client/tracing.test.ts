@@ -53,7 +53,8 @@ t.test('one trace runs from an HTTP request to the projection and the deadline',
   )
   await events.start(
     defineSubscription('payments')
-      .on(Placed, data => events.schedule(Overdue(data), { after: '2d' }))
+      // Only the server's clock advances, so the timestamp stands in for a deadline that was set long ago.
+      .on(Placed, data => events.schedule({ ...Overdue(data), timestamp: 1 }, { after: '2d' }))
       .on(Overdue, data => events.append([Cancelled(data)]))
   )
   const app = Fastify().post('/', () =>

@@ -130,6 +130,12 @@ t.test('events name an idempotent command without its mark, so that a copy claim
   t.strictSame(event!.metadata, { causationId: 'one', correlationId: 'one' })
 })
 
+t.test('a duplicate that fails has a 4xx status', async t => {
+  const command = { type: await handle('ByKey', ({ type }) => store(type)), metadata: { request: 'one' } }
+  await near.commands.dispatch(command)
+  await t.rejects(far.commands.dispatch(command), { code: 'AXONIQ-4005', statusCode: 409 })
+})
+
 t.test('a rule may take the key from the metadata, and make duplicates fail, also over HTTP', async t => {
   const type = await handle('ByKey', ({ type }) => store(type))
   const run = async (node: string, messageIdentifier: string) => {

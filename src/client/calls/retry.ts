@@ -1,4 +1,4 @@
-import { ClosedError, ConnectionError, HandlerError, hasCode, MyelinError } from '../errors.js'
+import { ClosedError, ConnectionError, HandlerError, hasCode, MyelinError, Rejection } from '../errors.js'
 import type { Call } from './call.js'
 import type { Session } from './session.js'
 import { sleep } from './waiting.js'
@@ -102,7 +102,8 @@ export class EndlessRetry implements RetryPolicy {
     const { clock } = this.session.options
     for (const signal of [this.signal, this.session.closed]) signal?.throwIfAborted()
     const wasWorking = this.#hasProgressed || clock.monotonicMs() - this.#startedMs >= HEALTHY_AFTER_MS
-    const isFromServer = error instanceof MyelinError && !(error instanceof HandlerError)
+    const isFromServer =
+      error instanceof MyelinError && !(error instanceof HandlerError || error instanceof Rejection)
     if (!this.isRetryable(error) && !(wasWorking && isFromServer)) throw error
     if (!(error instanceof MovedError)) this.session.report(error)
     if (wasWorking) this.#backoff.reset()

@@ -2,6 +2,7 @@
 import type { ErrorMessage, SerializedObject } from '../../wire/generated/common.js'
 import type { QueryResponse } from '../../wire/generated/query.js'
 import type { Session } from '../calls/session.js'
+import { toWellFormed } from '../check.js'
 import {
   ClosedError,
   ConflictError,
@@ -30,6 +31,8 @@ const CODES = {
 }
 /** The codes with which a client says that it is overloaded, has no such handler, has reconnected, or ran into an outage. */
 const OUTAGE_CODES = ['AXONIQ-1900', 'AXONIQ-4000', 'AXONIQ-4001', 'AXONIQ-5000', 'AXONIQ-5002']
+/** The errors of other handlers, whose own clients have reported them. */
+const received = new WeakSet<object>()
 
 /** A `CommandResponse` has the same fields as a `QueryResponse`. */
 export type Response = QueryResponse
@@ -68,11 +71,12 @@ export function toFailure(
   let details = error instanceof HandlerError ? error.data : undefined
   if (error instanceof Rejection)
     details = { code: error.code, data: error.data, statusCode: error.statusCode }
-  // A `HandlerError` was reported where it arose. With AXONIQ-4005, another attempt of the command has won.
-  if (outcome === 'bug' && !(error instanceof HandlerError || hasCode(error, 'AXONIQ-4005')))
-    session.report(
-      new HandlerError(`The handler of the ${kind} ${type} failed: ${reasonOf(error)}`, { cause: error })
-    )
+  // AXONIQ-4005 means that another attempt of the command has been applied.
+  if (outcome === 'bug' && !received.has(Object(error)) && !hasCode(error, 'AXONIQ-4005')) {
+    const advice = error instanceof HandlerError ? '. To refuse a request, throw a Rejection' : ''
+    const message = `The handler of the ${kind} ${type} failed: ${reasonOf(error)}${advice}`
+    session.report(new HandlerError(message, { cause: error }))
+  }
   try {
     const payload = details === undefined ? undefined : toPayload(DEFAULT_RESULT_TYPE, details)
     return { ...toErrorResponse(session, id, CODES[kind][outcome], error), payload }
@@ -109,17 +113,18 @@ export function errorIn(
   if (errorMessage?.location === SERVER_LOCATION || OUTAGE_CODES.includes(code))
     return serverError(code, message)
   const details = payload && decodeData(payload.data)
-  return rejectionIn(details, message) ?? new HandlerError(message, { code, data: details })
+  const error = rejectionIn(details, message) ?? new HandlerError(message, { code, data: details })
+  received.add(error)
+  return error
 }
 
 /** Only details with a `code` make a rejection. Axon Framework's error codes do not tell a business exception from a bug. */
 function rejectionIn(details: unknown, message: string): Rejection | undefined {
   if (typeof Object(details).code !== 'string') return undefined
-  const { code, statusCode, ...rest } = details as { code: string; statusCode?: unknown; data?: unknown }
+  const { code, statusCode, ...rest } = Object(details)
   if (code === '') return undefined
+  // A Java exception has its data beside the code.
   const data = Object.keys(rest).every(key => key === 'data') ? rest.data : rest
-  return new Rejection(code, data, {
-    message,
-    statusCode: /^4\d\d$/.test(`${statusCode}`) ? Number(statusCode) : undefined
-  })
+  const isValid = Number.isInteger(statusCode) && statusCode >= 400 && statusCode < 500
+  return new Rejection(toWellFormed(code), data, { message, statusCode: isValid ? statusCode : undefined })
 }

@@ -1,30 +1,33 @@
-/** Tells a message which other message it is sent for, without the handler passing anything on. */
+/** Tracks the message that is being handled, so that the messages that its handler sends can name it as their cause. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { checkName } from '../check.js'
+import { checkName, toWellFormed } from '../check.js'
 import type { Middleware, ReceivedMessage } from '../types.js'
 
 /** What the server adds to the id of a command that an idempotency rule names (ADR 61). */
 const MARK = /~myelin~[\w-]{60}$/
-const STORAGE = Symbol.for('myelin:client:cause')
+/** Every event of a chain repeats the ids, so a huge one could make a handler's appends fail for good. */
+const ID_CHARACTERS_MAX = 1024
+const STORAGE_KEY = Symbol.for('myelin:client:cause')
 
-/** Emptied when its handler returns. Timers that the handler has started inherit its context, but do not work for its message. */
+/** Emptied when its handler returns. Timers that the handler has started inherit its context, but what they send later has no cause. */
 interface Cause {
   markedId?: string | undefined
   metadata?: Record<string, string> | undefined
 }
 
-const shared = globalThis as { [STORAGE]?: AsyncLocalStorage<{ cause?: Cause; correlationId?: string }> }
-shared[STORAGE] ??= new AsyncLocalStorage()
 /**
  * Shared by all clients and all copies of the package, because a handler may send through another one. Before Node.js 24, its first `run`
  * slows down every promise of the process, so it is not entered without need.
  */
-const current = shared[STORAGE]
+const STORAGE: AsyncLocalStorage<{ cause?: Cause; correlationId?: string }> =
+  Reflect.get(AsyncLocalStorage, STORAGE_KEY) ?? new AsyncLocalStorage()
+// Not on `globalThis`, because in Jest a test and `myelin/testing` have different ones.
+Reflect.set(AsyncLocalStorage, STORAGE_KEY, STORAGE)
 
 /** Records `causationId` and `correlationId`, like the `MessageOriginProvider` of Axon Framework 5. */
 export const causation: Middleware = {
   send(_sending, next) {
-    const { cause, correlationId } = current.getStore() ?? {}
+    const { cause, correlationId } = STORAGE.getStore() ?? {}
     return next(correlationId === undefined ? cause?.metadata : { ...cause?.metadata, correlationId })
   },
   handle: ({ message }, next) => causedBy({ markedId: currentCommandId(), metadata: originOf(message) }, next)
@@ -32,7 +35,7 @@ export const causation: Middleware = {
 
 /** Runs `task`, and gives the messages that it sends this `correlationId`, such as the id of an HTTP request. Their handlers pass it on. */
 export function withCorrelationId<Result>(id: string, task: () => Result): Result {
-  return current.run({ ...current.getStore(), correlationId: checkName('id', id) }, task)
+  return STORAGE.run({ ...STORAGE.getStore(), correlationId: checkName('id', id) }, task)
 }
 
 /** Runs the handler of the command that was delivered under `id`. It receives the id that the caller has chosen. */
@@ -42,16 +45,16 @@ export function inCommand(id: string, handler: (originalId: string) => Promise<u
 
 /** Returns the marked id of the command whose handler is running, if there is one. */
 export function currentCommandId(): string | undefined {
-  return current.getStore()?.cause?.markedId
+  return STORAGE.getStore()?.cause?.markedId
 }
 
 export function withoutCause<Result>(task: () => Result): Result {
-  return current.getStore() === undefined ? task() : current.run({}, task)
+  return STORAGE.getStore() === undefined ? task() : STORAGE.run({}, task)
 }
 
 async function causedBy<Result>(cause: Cause, handler: () => Promise<Result>): Promise<Result> {
   try {
-    return await current.run({ cause }, handler)
+    return await STORAGE.run({ cause }, handler)
   } finally {
     cause.markedId = undefined
     cause.metadata = undefined
@@ -62,8 +65,10 @@ function originOf({ id, metadata }: ReceivedMessage): Record<string, string> {
   // Axon Framework 4 calls the cause `correlationId`, and the first message `traceId`.
   const isVersion4 = 'traceId' in metadata && 'correlationId' in metadata && !('causationId' in metadata)
   const first = isVersion4 ? metadata.traceId : metadata.correlationId
-  const correlationId = typeof first === 'string' || typeof first === 'number' ? String(first) : id
+  const inherited = typeof first === 'string' || typeof first === 'number' ? String(first) : ''
   // The server would give the receipt of a command to any event that names its mark as the cause.
-  const origin = { causationId: id.split('~myelin~')[0]!, correlationId }
+  const causationId = toWellFormed(id.slice(0, ID_CHARACTERS_MAX).split('~myelin~')[0]!)
+  const correlationId = inherited === '' || inherited.length > ID_CHARACTERS_MAX ? causationId : inherited
+  const origin = { causationId, correlationId }
   return metadata.traceId === correlationId ? { ...origin, traceId: correlationId } : origin
 }

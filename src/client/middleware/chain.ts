@@ -20,7 +20,7 @@ export async function sending<Sent extends Message, Result>(
     const link = middleware[i]
     if (link === undefined) return send(added ? messages.map(each => withMetadata(each, added)) : messages)
     const next = (more?: Metadata) => step(i + 1, more ? { ...added, ...more } : added)
-    return link.send === undefined ? next() : link.send({ kind, messages }, next)
+    return link.send === undefined ? next() : around(next, once => link.send!({ kind, messages }, once))
   }
   return step(0)
 }
@@ -34,9 +34,29 @@ export function handling<Result>(
   const step = async (i: number): Promise<Result> => {
     const link = middleware[i]
     if (link === undefined) return handler()
-    return link.handle === undefined ? step(i + 1) : link.handle(operation, () => step(i + 1))
+    const next = () => step(i + 1)
+    return link.handle === undefined ? next() : around(next, once => link.handle!(operation, once))
   }
   return step(0)
+}
+
+/**
+ * Runs one middleware, and settles like `next` unless the middleware throws. Otherwise a mistake in it could acknowledge an append that was
+ * never sent, or let a projection skip an event or apply it twice.
+ */
+async function around<Result>(
+  next: (metadata?: Metadata) => Promise<Result>,
+  middleware: (once: typeof next) => Promise<Result>
+): Promise<Result> {
+  const misuse = () => Promise.reject(new TypeError('Middleware must call next exactly once, or throw'))
+  let result: Promise<Result> | undefined
+  await middleware(metadata => {
+    if (result !== undefined) return misuse()
+    result = next(metadata)
+    return result
+  })
+  result ??= misuse()
+  return result
 }
 
 /** Starts long-lived work. If a handler starts it, it would otherwise inherit that handler's cause, trace and receipt. */

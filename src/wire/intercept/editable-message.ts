@@ -97,7 +97,11 @@ export class EditableMessage implements InterceptedMessage {
   }
 
   refuse(reason: string): never {
-    throw new ServerError(this.#format.refusalCode, reason)
+    throw this.refusal(reason)
+  }
+
+  refusal(reason: string): ServerError {
+    return new ServerError(this.#format.refusalCode, reason)
   }
 
   makeReadOnly(): void {

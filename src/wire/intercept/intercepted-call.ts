@@ -155,7 +155,12 @@ export class InterceptedCall {
     }
     const fail = (error: unknown): never => {
       step.stats.durations.record(this.options.clock.monotonicMs() - startedMs)
-      throw this.#toCallError(step, error)
+      throw this.#toCallError(
+        step,
+        isClientRejection(error)
+          ? messages[0]!.refusal(`Rejected with code ${error.code}: ${error.message}`)
+          : error
+      )
     }
     try {
       this.#scope.step = step
@@ -278,6 +283,11 @@ export function waitingBytes(messages: readonly Buffer[]): number {
 /** Continues with a value at once, or with a promise once it has resolved. */
 export function andThen<T, U>(value: MaybePromise<T>, next: (value: T) => MaybePromise<U>): MaybePromise<U> {
   return value instanceof Promise ? value.then(next) : next(value)
+}
+
+/** Recognizes the client's `Rejection`, which this layer cannot import. A failed call has only a text, in which the client finds the code. */
+function isClientRejection(error: unknown): error is Error & { readonly code: string } {
+  return Symbol.for('myelin:client:Rejection') in Object(error)
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

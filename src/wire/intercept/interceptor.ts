@@ -3,7 +3,7 @@ import type { CallRights } from '../access/call-rights.js'
 import type { MetaDataText } from '../scan/meta-data-scan.js'
 import type { ScannedCommand, ScannedQuery } from '../scan/request-scan.js'
 
-/** A hook may be asynchronous. If it throws or misses its deadline, the call fails with AXONIQ-6100. Any other result is ignored. */
+/** A hook may be asynchronous. If it fails or misses its deadline, the call fails with AXONIQ-6100. Any other result is ignored. */
 type Hook<Subject> = (subject: Subject, request: RequestScope) => unknown
 
 /** The hooks of an interceptor. Each is optional, and one that is left out costs nothing. */

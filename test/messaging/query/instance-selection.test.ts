@@ -98,3 +98,16 @@ for (const fault of ['fails', 'hangs'] as const) {
     t.ok(subscribe('works') > 0.35)
   })
 }
+
+t.test('an instance that rejects its queries keeps its share', async t => {
+  const { queries, run } = instances()
+  const share = run(
+    'fails',
+    id => queries.query('default', queryRequest({ id }), new Caller()),
+    (handler, id, errorCode) => {
+      handler.stream.respond(queryResponse(id, { errorCode: errorCode && 'AXONIQ-5003' }))
+      handler.complete(id)
+    }
+  )
+  t.ok(share > 0.35)
+})

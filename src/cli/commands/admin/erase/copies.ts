@@ -1,6 +1,12 @@
 /** Finds and erases the copies of the selected data: snapshots of both kinds, and scheduled events. */
 import { createHash } from 'node:crypto'
-import { type AggregatePosition, type Client, MyelinError, rpcs } from '../../../../client/index.js'
+import {
+  type AggregatePosition,
+  type Client,
+  MyelinError,
+  Rejection,
+  rpcs
+} from '../../../../client/index.js'
 import type { StoredItem } from '../../../../wire/generated/erasure.js'
 import { type EventContent, type InterceptedMessage, READ, readEventContent } from '../../../../wire/index.js'
 import type { Progress } from '../../../progress.js'
@@ -99,7 +105,10 @@ export function eraseCopies(
     responsesOf(client.call(rpc, [item], { signal }))
   const update = (item: StoredItem) =>
     send(UpdateScheduledEvent, item).catch((error: unknown) => {
-      const reason = error instanceof MyelinError ? UPDATE_FAILURES[error.code] : undefined
+      const reason =
+        error instanceof MyelinError
+          ? UPDATE_FAILURES[error instanceof Rejection ? 'AXONIQ-3004' : error.code]
+          : undefined
       if (reason === undefined) throw error
       remaining.add(`scheduled event ${item.scheduleToken} (${reason})`)
     })

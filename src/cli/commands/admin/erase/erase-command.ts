@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Client, isTransient, MyelinError, rpcs } from '../../../../client/index.js'
+import { type Client, isTransient, MyelinError, Rejection, rpcs } from '../../../../client/index.js'
 import { formatList } from '../../../../kernel/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
@@ -32,7 +32,7 @@ const POLL_INTERVAL_MS = 200
 /** How long a step is repeated after a lost connection or a change of leader. */
 const RETRY_MS = 30_000
 /** An event is too large, the upgrade is not complete, or a plugin has refused an event. */
-const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311', 'AXONIQ-3004']
+const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311']
 const POSITIONS_PER_NOTICE = 1000
 const READ_MODELS =
   "Also remove it from your applications' read models and caches; see docs/how-to/forget-a-person.md."
@@ -324,7 +324,8 @@ class EraseRun {
 
   /** An open erasure blocks all other transformations, so one that the server will not accept is not left behind. */
   async #cancelIfRefused(error: unknown): Promise<boolean> {
-    if (!(error instanceof MyelinError && REFUSAL_CODES.includes(error.code))) return false
+    const isInvalid = error instanceof MyelinError && REFUSAL_CODES.includes(error.code)
+    if (!(isInvalid || error instanceof Rejection)) return false
     return this.cancel().then(
       () => true,
       () => false
