@@ -62,12 +62,12 @@ export interface Decider<S = Schema> {
    * Then it starts over, so `decide` should have no side effects. It may return no events, or throw, usually a `Rejection`.
    */
   decide<Values>(
-    states: States<Values>,
+    states: States<Values, S>,
     decide: (values: Values) => Awaitable<readonly Appendable<S>[]>,
     options?: DecideOptions
   ): Promise<Appended & { readonly marker: number }>
   /** Returns the values of the states at one position, which includes all events that were acknowledged before the call. */
-  load<Values>(states: States<Values>, options?: Abortable): Promise<Values>
+  load<Values>(states: States<Values, S>, options?: Abortable): Promise<Values>
 }
 
 export interface Events<S = Schema> extends Decider<S> {

@@ -10,6 +10,8 @@ export interface Channel {
   open(path: string, listener: ChannelListener): Promise<ChannelCall>
   /** Opens an account for a message that the client holds beyond its next read. Only a channel that counts memory has this method. */
   reserve?(): HeldMemory
+  /** Clients of one caller share the snapshots of states only within a scope. Defaults to the client's name. */
+  readonly snapshotScope?: string
   /** Releases the channel. The client has already cancelled its calls, and opens no more. */
   close(): Promise<void>
 }

@@ -26,6 +26,7 @@ export {
 export { type Given, given, type When } from './model/given.js'
 export type { StandardSchema } from './model/schema.js'
 export {
+  type DefinedState,
   defineState,
   type State,
   type StateDefinition,

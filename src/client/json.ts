@@ -30,9 +30,9 @@ function findLoss(value: unknown, restored: unknown): { path: string; value: unk
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
     return undefined
   const isArray = Array.isArray(value)
-  if (!isArray && !hasOnlyData(value))
+  if (!(isArray ? hasOnlyItems(value) : hasOnlyData(value)))
     return restored !== undefined && isDeepStrictEqual(value, restored) ? undefined : { path: '', value }
-  for (const key of isArray ? value.keys() : Object.keys(value)) {
+  for (const key of isArray ? value.keys() : Object.keys(value as Members)) {
     const member = (value as Members)[key]
     if (member === undefined && !isArray) continue
     const loss = findLoss(member, (restored as Members | undefined)?.[key])
@@ -41,8 +41,12 @@ function findLoss(value: unknown, restored: unknown): { path: string; value: unk
   return undefined
 }
 
+function hasOnlyItems(array: readonly unknown[]): boolean {
+  return !('toJSON' in array) && Object.values(array).length <= array.length
+}
+
 /** Accepts plain objects of any realm, and instances of classes without methods or accessors, as web frameworks create for requests. */
-function hasOnlyData(value: unknown): value is Members {
+function hasOnlyData(value: unknown): boolean {
   if (typeof value !== 'object') return false
   let prototype = Object.getPrototypeOf(value)
   while (prototype !== null && Object.getPrototypeOf(prototype) !== null) {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { rightsOfRoles } from '../access/index.js'
 import { type Channel, createClient, HandlerError, type Schema } from '../client/index.js'
 import { type AdmissionControl, type Clock, type Logger, reasonOf } from '../kernel/index.js'
@@ -17,6 +18,8 @@ export interface LocalClientsDeps {
 const HTTP_CLIENT = 'REST'
 /** How long a client does not log an error again that it has just logged. */
 const REPEAT_MS = 60_000
+/** A secret, because a route has its caller's identity. That caller could otherwise save a snapshot that the plugin trusts. */
+const SNAPSHOT_SCOPE = randomUUID()
 
 export class LocalClients implements Clients {
   readonly #open = new Set<Pick<Client, 'close'>>()
@@ -81,6 +84,7 @@ function localChannel(transport: LocalTransport, origin: CallOrigin, onClose = (
   return {
     open: (path, listener) => transport.open(path, origin, listener),
     reserve: () => origin.memory.fork(),
+    snapshotScope: SNAPSHOT_SCOPE,
     close: async () => onClose()
   }
 }

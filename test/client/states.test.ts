@@ -31,7 +31,7 @@ type Fault = (
 ) => Promise<(Buffer | ServerError)[]>
 
 /** Connects clients to the real services, without a network. The entity `a` starts with three events, which is enough for a snapshot. */
-async function setUp(t: Test, cacheBytesMax = 1_000_000) {
+async function setUp(t: Test, cacheBytesMax = 1_000_000, messageBytesMax = 100_000) {
   const history = new GroupHistory()
   const member = await openMember(dcbDisk(history))
   const { eventStore, store } = member
@@ -42,7 +42,7 @@ async function setUp(t: Test, cacheBytesMax = 1_000_000) {
     clock: systemClock,
     stallTimeoutMs: 30_000,
     limits: store.limits,
-    messageBytesMax: 100_000
+    messageBytesMax
   }
   const port = new DcbPort({
     methods: [...dcbServiceOf(eventStore).methods, ...stateService(eventStore, options, cache).methods]
@@ -161,7 +161,7 @@ t.test('several states take one call, share events, and may fold asynchronously'
 t.test('the node reads all states up to the same head', async t => {
   const { port, add } = await setUp(t)
   const state = Array(2).fill({ criterion: [], snapshotKey: '' })
-  const caller = port.open(Load.path, encodeMessage(LoadStatesRequest, { state, ignoresSnapshots: false }))
+  const caller = port.open(Load.path, encodeMessage(LoadStatesRequest, { state }))
   caller.isReading = false
   await pollUntil(() => caller.messages.length > 0)
   await add(1, 'a')
@@ -347,6 +347,9 @@ t.test('limits', async t => {
   const wide = { ...positions('b'), criteria: [{ types: range(6000).map(String) }] }
   await t.rejects(events.load(named([wide, wide])), /max-criteria-terms/)
 
+  const roomy = await setUp(t, 8_000_000, 4_000_000)
+  for (const read of [3, 0]) t.has(await roomy.load(constant('x'.repeat(1_500_000), 'large')), { read })
+
   const disabled = await setUp(t, 0)
   await disabled.load()
   t.strictSame([disabled.calls.paths, disabled.errors], [[Load.path], []])
@@ -404,4 +407,13 @@ t.test('a value that would change is never saved, and is reported once, from the
     t.equal((await load(constant(value, `${i}`))).value, value)
   }
   t.strictSame([errors, cache.bytes], [[], 0])
+})
+
+t.test('only the first loads pay for checking a value that needs no snapshot yet', async t => {
+  const { events, errors } = await setUp(t)
+  const unsupported = { ...positions('empty'), initial: () => new WeakMap(), evolve: () => new WeakMap() }
+  for (const _ of range(100)) await events.load({ value: positions('empty') })
+  await events.load({ unsupported })
+  t.strictSame(errors, [])
+  await t.rejects(events.load({ value: positions('a', '') }), /^snapshot.key must be/)
 })

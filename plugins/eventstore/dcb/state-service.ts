@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import {
   type ContextStore,
   dcbFeature,
@@ -21,11 +21,13 @@ import { SourceField, sequencedIn } from './dcb-event-service.js'
 import type { StateCache, StateSnapshot } from './state-cache.js'
 
 /** Protobuf tags of states.proto. */
-const LoadTag = { ignoresSnapshots: 16, snapshotKey: 26 } as const
+const SNAPSHOT_KEY_TAG = 26
 const SaveTag = { state: 10, generation: 18, marker: 24, data: 34 } as const
 const SAVE_REQUEST = shallowSchema('myelin.SaveStateSnapshotRequest')
 /** Room for everything in `StateSnapshots` but the data. */
 const ENVELOPE_BYTES = 8192
+/** Snapshots up to this total fit into the memory of an ordinary batch. */
+const SMALL_BYTES_MAX = 256 * 1024
 /** Each search has a time slice of its own, so many short ones would never pause. */
 const STATES_PER_TURN = 8
 const EMPTY = Buffer.alloc(0)
@@ -42,13 +44,10 @@ export function stateService(
   async function* load(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
     const { reads } = store.feature(dcbFeature)
     const states = reads.decodeStates(request)
-    const usesSnapshots = new LastFields(request).int64(LoadTag.ignoresSnapshots) === 0
-    const keys = states.map(({ query }) =>
-      usesSnapshots && new LastFields(query).bytes(LoadTag.snapshotKey).length > 0
-        ? keyOf(call, query)
-        : undefined
-    )
+    const keys = states.map(({ query }) => keyOf(call, query))
     const head = await reads.head()
+    // An empty batch asks for the memory of a large one.
+    if (snapshotBytes(store, keys) > SMALL_BYTES_MAX) yield []
     const { batch, markers } = findSnapshots(store, keys, head)
     yield batch
     for (const [i, { criteria }] of states.entries()) {
@@ -56,6 +55,11 @@ export function stateService(
       yield [encodeInt64Fields([head], SourceField.marker)]
       if ((i + 1) % STATES_PER_TURN === 0) await new Promise<void>(resolve => options.clock.defer(resolve))
     }
+  }
+
+  function snapshotBytes(store: ContextStore, keys: readonly (string | undefined)[]): number {
+    const { snapshots } = cache.open(store)
+    return keys.reduce((sum, key = '') => sum + (snapshots.peek(key)?.data.length ?? 0), 0)
   }
 
   /** Only the returned batch refers to the data, so that a slow reader retains none of it. */
@@ -81,12 +85,12 @@ export function stateService(
     const fields = new LastFields(request)
     const [marker, data] = [fields.int64(SaveTag.marker), fields.bytes(SaveTag.data)]
     const key = keyOf(call, fields.bytes(SaveTag.state))
-    if (data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
+    if (key && data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
       cache.save(store, fields.text(SaveTag.generation), key, { marker, data })
     return EMPTY
   }
 
-  const flow = { ...options, heldBytes: estimateQueryMemoryBytes, snapshotsIn: 'firstBatch' } as const
+  const flow = { ...options, heldBytes: estimateQueryMemoryBytes }
   const loading = flowControlledMethod('/myelin.States/Load', 'LIST_EVENTS', flow, (request, call) => {
     const store = eventStore.get(call.context)
     return store.stats.aggregateReads.measureStream(load(store, request, call))
@@ -101,8 +105,12 @@ export function stateService(
   }
 }
 
-/** Includes the caller and its roles, because hooks may show callers different data, and one caller must not mislead another. */
-function keyOf({ rights }: ServerCall, query: Buffer): string {
+/**
+ * Returns the cache key of a `StateQuery`, if it has snapshots. The key includes the caller and its roles, because hooks may show callers
+ * different data, and one caller must not mislead another.
+ */
+function keyOf({ rights }: ServerCall, query: Buffer): string | undefined {
+  if (new LastFields(query).bytes(SNAPSHOT_KEY_TAG).length === 0) return undefined
   const caller = JSON.stringify([rights.identity.id, rights.roles])
-  return createHash('sha256').update(caller).update(query).digest('base64')
+  return hash('sha256', Buffer.concat([Buffer.from(caller), query]), 'base64')
 }

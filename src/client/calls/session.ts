@@ -21,7 +21,7 @@ export class Session {
   #closure: Promise<void> | undefined
 
   constructor(
-    private readonly channel: Channel,
+    readonly channel: Channel,
     readonly options: ResolvedOptions
   ) {
     this.middleware = [

@@ -44,6 +44,7 @@ import { encodeCriteria, unionOf } from './criteria.js'
 import { StateLoader } from './load.js'
 import { Reader } from './reader.js'
 import { type Key, Receipts } from './receipts.js'
+import { changedKeys, RetryQueue } from './retry-queue.js'
 import { cancelSchedule, schedule } from './schedules.js'
 import { Subscription } from './subscription.js'
 import { toClassicEvent, toTransaction } from './transaction.js'
@@ -57,6 +58,7 @@ export class EventsClient {
   readonly #reader: Reader
   readonly #receipts: Receipts
   readonly #states: StateLoader
+  readonly #retries: RetryQueue
   /** Lets concurrent calls of `reached` share their polls. */
   readonly #observers = new WeakMap<Processor, Runner>()
 
@@ -64,6 +66,7 @@ export class EventsClient {
     this.#reader = new Reader(session)
     this.#receipts = new Receipts(session, this.#reader)
     this.#states = new StateLoader(session, this.#reader)
+    this.#retries = new RetryQueue(session)
   }
 
   async append(events: readonly Appendable[], options: AppendOptions = {}): Promise<Appended> {
@@ -105,24 +108,29 @@ export class EventsClient {
     const attempts = checkInteger('attempts', options.attempts ?? 10, 1)
     const key = explicitKey(options.idempotencyKey, true)
     const criteria = unionOf(list.map(state => state.criteria))
-    const backoff = new Backoff(this.session, signal)
-    for (let attempt = 1; ; attempt++) {
+    const attempt = async (): Promise<Appended | { conflict: ConflictError; keys: string[] }> => {
       const { values, marker } = await this.#states.load(list, signal)
       // Looked up after the read, so that `decide` never sees the events of its own request.
       const earlier = key && (await this.#receipts.find(key.key, signal))
       if (earlier !== undefined) return earlier
       const events = checkArray('The result of decide', await decide(byName(values)))
       if (events.length === 0) return { ids: [], marker }
-      try {
-        return await this.#resolving(events, resolved =>
-          this.#append(resolved, { condition: { criteria, marker }, signal }, key)
-        )
-      } catch (error) {
-        // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
-        if (!(error instanceof ConflictError) || attempt === attempts) throw error
-      }
-      await backoff.wait()
+      return this.#resolving(events, resolved =>
+        this.#append(resolved, { condition: { criteria, marker }, signal }, key).catch(error => {
+          // `append` never mistakes its own success for a conflict, so deciding again cannot repeat a decision that was stored.
+          if (!(error instanceof ConflictError)) throw error
+          return { conflict: error, keys: changedKeys(list, resolved) }
+        })
+      )
     }
+    const backoff = new Backoff(this.session, signal)
+    let outcome = await attempt()
+    for (let conflicts = 1; 'conflict' in outcome; conflicts++) {
+      if (conflicts === attempts) throw outcome.conflict
+      await backoff.wait()
+      outcome = await this.#retries.run(outcome.keys, signal, attempt)
+    }
+    return outcome
   }
 
   async load(states: NamedStates, options: Abortable = {}): Promise<unknown> {

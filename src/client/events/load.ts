@@ -3,6 +3,7 @@ import { rpcs } from '../../wire/generated/rpcs.js'
 import type { StateSnapshots } from '../../wire/generated/states.js'
 import { failOnMove, retrying, TimedRetry } from '../calls/retry.js'
 import type { Session } from '../calls/session.js'
+import { checkName } from '../check.js'
 import { ConnectionError, hasCode } from '../errors.js'
 import { isPromise } from '../model/schema.js'
 import { initialOf, type State } from '../model/state.js'
@@ -61,13 +62,14 @@ export class StateLoader {
     signal: AbortSignal | undefined,
     ignoresSnapshots = false
   ): Promise<Loaded> {
+    // Without access control, only the name tells applications apart.
+    const scope = this.session.channel.snapshotScope ?? this.session.options.name
     const queries = states.map(({ criteria, snapshot }) => ({
       criterion: encodeCriteria(criteria),
-      // Without access control, only the name tells applications apart.
-      snapshotKey: snapshot === undefined ? '' : JSON.stringify([this.session.options.name, snapshot.key])
+      snapshotKey: snapshot ? JSON.stringify([scope, checkName('snapshot.key', snapshot.key)]) : ''
     }))
     const call = failOnMove(await this.session.open(rpcs.States.Load, signal))
-    call.write({ state: queries, ignoresSnapshots })
+    call.write({ state: ignoresSnapshots ? queries.map(query => ({ ...query, snapshotKey: '' })) : queries })
     call.end()
     let cache: StateSnapshots | undefined
     let values: unknown[] = []

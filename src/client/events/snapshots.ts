@@ -9,6 +9,8 @@ import { copyOf } from '../model/copy.js'
 
 /** Further snapshots are skipped while this many are being saved. */
 const SAVES_MAX = 16
+/** A check copies the whole value, so only a client's first loads make one. */
+const CHECKS_MAX = 100
 /** Hand-written states may have any number of keys. */
 const REPORTS_MAX = 100
 
@@ -29,13 +31,14 @@ export function decodeSnapshot(data: Buffer): unknown {
 export class SnapshotWriter {
   readonly #reported = new Set<string>()
   #saves = 0
+  #checks = 0
 
   constructor(private readonly session: Session) {}
 
   /** Reports a value that cannot be saved. A developer thus learns of it while histories are still short. */
   check(key: string, value: unknown): void {
     try {
-      copyOf(value)
+      if (this.#checks++ < CHECKS_MAX) copyOf(value)
     } catch (error) {
       this.#report(key, error)
     }

@@ -12,5 +12,5 @@ export const Erased = readerOf<{
 export const Shredded = readerOf<{ readonly subject: string }>('myelin.Shredded')
 
 function readerOf<Data>(type: string): EventReader<Data> {
-  return { type, version: 1, parse: ({ data }) => data as Data }
+  return { type, parse: ({ data }) => data as Data }
 }

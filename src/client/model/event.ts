@@ -1,9 +1,11 @@
 /** Event definitions: how the data of a type is validated and tagged when it is written, and upcast when it is read (ADR 63). */
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
+import { reasonOf } from '../errors.js'
 import { checkJson, stringify } from '../json.js'
 import type { AggregatePosition, Awaitable, Message, NewEvent, ReceivedMessage, Tags } from '../types.js'
-import { type StandardSchema, validate } from './schema.js'
+import { copyOf } from './copy.js'
+import { isPromise, type StandardSchema, validate } from './schema.js'
 
 export interface EventOptions<Input, Data, TagKey extends string> {
   /** Validates the data when it is written, and again when it is read. Its output is stored. */
@@ -12,7 +14,7 @@ export interface EventOptions<Input, Data, TagKey extends string> {
   readonly tags?: ((data: Data) => Readonly<Record<TagKey, string | readonly string[]>>) | undefined
   /** The version that `schema` describes. Defaults to 1. */
   readonly version?: number | undefined
-  /** For each earlier version, a function that converts its data to the next version. */
+  /** For each earlier version, a function that converts its data to the next version. It must be synchronous. */
   // biome-ignore lint/suspicious/noExplicitAny: An earlier version has no schema. The result is validated.
   readonly upcast?: Readonly<Record<number, (data: any) => unknown>> | undefined
 }
@@ -20,7 +22,7 @@ export interface EventOptions<Input, Data, TagKey extends string> {
 /** What states and projections need from an event definition. */
 export interface EventReader<Data = unknown> {
   readonly type: string
-  readonly version: number
+  readonly upcast?: EventOptions<unknown, unknown, never>['upcast']
   /** Returns the data of a stored event in the current version. Throws a `TypeError` if the event is newer, or does not match the schema. */
   parse(
     event: Pick<ReceivedMessage, 'id' | 'type' | 'version' | 'data'> & { readonly position?: number }
@@ -32,6 +34,7 @@ export interface EventDefinition<Type extends string, Input, Data, TagKey extend
   /** Creates an event. It is validated when it is appended or scheduled. */
   (data: Input): DefinedEvent
   readonly type: Type
+  readonly version: number
   readonly schema: StandardSchema<Input, Data>
   readonly tags: EventOptions<Input, Data, TagKey>['tags']
 }
@@ -39,6 +42,7 @@ export interface EventDefinition<Type extends string, Input, Data, TagKey extend
 /** An event that a definition has created. To add members, spread it: `{ ...OrderPlaced(data), metadata }`. */
 export interface DefinedEvent extends Pick<Message, 'data' | 'metadata' | 'id' | 'timestamp'> {
   readonly definition: EventReader & {
+    readonly version: number
     readonly schema: StandardSchema
     readonly tags: ((data: never) => Tags) | undefined
   }
@@ -78,8 +82,15 @@ export function defineEvent<Type extends string, Input, Data, TagKey extends str
       throw new TypeError(
         `${name()} has version ${stored}, but this application knows only up to ${version}. Update the application`
       )
-    let { data } = event
-    for (let from = stored; from < version; from++) data = upcast[from]!(data)
+    // An upcaster may change its argument, and a retry parses the same event again.
+    let data = stored < version ? copyOf(event.data) : event.data
+    for (let from = stored; from < version; from++)
+      try {
+        data = upcast[from]!(data)
+        if (isPromise(data)) throw new TypeError('An upcaster must not be asynchronous')
+      } catch (cause) {
+        throw new TypeError(`${name()} cannot be upcast from version ${from}: ${reasonOf(cause)}`, { cause })
+      }
     return validate(
       schema,
       data,
@@ -87,8 +98,18 @@ export function defineEvent<Type extends string, Input, Data, TagKey extends str
         `${name()} does not match its schema (${issues}). Add a version with an upcaster, or relax the schema, as an erased field requires`
     )
   }
-  const definition = { type, version, schema, tags, parse }
+  const definition = { type, version, schema, tags, upcast, parse }
   return Object.assign((data: Input) => ({ definition, data }), definition)
+}
+
+/** The handlers of a state, a projection or a subscription, by the type of their event. */
+export type Handlers<Handler> = ReadonlyMap<string, { readonly event: EventReader; readonly handle: Handler }>
+
+/** Checks the arguments of a definition's `on`, and returns a copy of its handlers with the new one. */
+export function withHandler<T>(name: string, handlers: Handlers<T>, event: EventReader, handle: T) {
+  if (typeof event?.parse !== 'function') throw invalid('event', 'a result of defineEvent', event)
+  if (handlers.has(event.type)) throw new TypeError(`${name} already has a handler for ${event.type}`)
+  return new Map(handlers).set(event.type, { event, handle: checkFunction('handle', handle) })
 }
 
 export function isDefined(event: NewEvent | DefinedEvent): event is DefinedEvent {

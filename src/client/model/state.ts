@@ -1,34 +1,41 @@
 /** States: what a decision knows, folded from the events that the state's handlers select (ADR 63). */
 import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
-import { checkFunction, checkInteger, checkName, checkObject, checkString, invalid } from '../check.js'
+import { checkInteger, checkName, checkObject, checkString, invalid } from '../check.js'
 import { reasonOf } from '../errors.js'
-import type { Awaitable, Criteria, StoredEvent } from '../types.js'
+import type { Awaitable, Criteria, Schema, StoredEvent } from '../types.js'
 import { copyOf } from './copy.js'
-import type { EventReader } from './event.js'
+import { type EventReader, type Handlers, withHandler } from './event.js'
 import { andThen } from './schema.js'
 
 const EVENTS_PER_SNAPSHOT = 50
+const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null }
 
 /** A fold over the events that match the criteria. `defineState` creates these, but one can also be written by hand. */
-export interface State<T = unknown> {
-  readonly criteria: Criteria
+export interface State<T = unknown, S = Schema> {
+  readonly criteria: Criteria<S>
   /** The value before the first event. Each read gets a copy of it, or calls it if it is a function. */
   readonly initial: T | (() => T)
-  evolve(value: T, event: StoredEvent): Awaitable<T>
+  evolve(value: T, event: StoredEvent<S>): Awaitable<T>
   /** Keeps a snapshot once `every` events follow the previous one. `key` must change whenever the fold does. */
   readonly snapshot?: { readonly key: string; readonly every: number } | undefined
 }
 
-/** A state for each member of `Values`. */
-export type States<Values> = { readonly [Name in keyof Values]: State<Values[Name]> }
+/** A state that a definition has created. */
+export interface DefinedState<T> extends State<T> {
+  // biome-ignore lint/suspicious/noExplicitAny: They follow from event definitions, which a client's schema need not list.
+  readonly criteria: any
+}
+
+/** A state for each member of `Values`, which is an object or an array. */
+export type States<Values, S = Schema> = { readonly [Name in keyof Values]: State<Values[Name], S> }
 
 export interface StateOptions<T, Tag> {
   /** The tag key that identifies an entity, or several that do so together. With `[]`, the state covers all events of its types. */
   readonly tag: Tag
   /** The value before the first event. For an instance of a class, pass a function that creates it. */
   readonly initial: T | (() => T)
-  /** Keeps snapshots of long histories. Raise `version` when you change a schema, an upcaster, or something that a handler calls. */
+  /** Keeps snapshots of long histories. Raise `version` when you change a schema, or something that a handler or an upcaster uses. */
   readonly snapshot?: { readonly version: number; readonly every?: number | undefined } | undefined
 }
 
@@ -37,7 +44,7 @@ type IdOf<Tag> = Tag extends string ? string : Readonly<Record<KeysOf<Tag>, stri
 
 export interface StateDefinition<T, Tag> {
   /** Returns the state of one entity, given the value of its tag, or an object with the values of its tags. */
-  (id: IdOf<Tag>): State<T>
+  (id: IdOf<Tag>): DefinedState<T>
   /** Returns a definition that also handles this type of event, which must have the state's tags. The handler returns the next value. */
   on<Data>(
     event: EventReader<Data> & { readonly tags: ((data: never) => Record<KeysOf<Tag>, unknown>) | undefined },
@@ -45,10 +52,7 @@ export interface StateDefinition<T, Tag> {
   ): StateDefinition<T, Tag>
 }
 
-interface Handling {
-  readonly reader: EventReader
-  handler(value: unknown, data: unknown, context: object): unknown
-}
+type Handler = (value: unknown, data: unknown, context: object) => unknown
 
 /** Defines a state. Add its handlers with `on`. */
 export function defineState<T, const Tag extends string | readonly string[]>(
@@ -63,73 +67,68 @@ export function defineState<T, const Tag extends string | readonly string[]>(
     checkInteger('snapshot.version', snapshot.version, 1)
     checkInteger('snapshot.every', snapshot.every ?? EVENTS_PER_SNAPSHOT, 1)
   }
-  return withHandlers(name, options, new Map()) as StateDefinition<T, Tag>
+  return define(name, options, new Map()) as StateDefinition<T, Tag>
 }
 
-function withHandlers(
+function define(
   name: string,
   options: StateOptions<unknown, string | readonly string[]>,
-  handlers: ReadonlyMap<string, Handling>
+  handlers: Handlers<Handler>
 ): unknown {
   const { tag, initial } = options
+  const keys = [tag].flat()
   const types = [...handlers.keys()]
   const snapshot = options.snapshot && {
     key: `${name} (version ${options.snapshot.version}, code ${fingerprintOf(initial, handlers)})`,
     every: options.snapshot.every ?? EVENTS_PER_SNAPSHOT
   }
 
-  function stateOf(id: unknown): State {
+  function stateOf(entity: unknown): State {
     if (types.length === 0)
       throw new TypeError(`The state ${name} has no handler. Use the definition that on() returns`)
-    const tags = [tag]
-      .flat()
-      .map(key => [key, checkString(`The ${key} of ${name}`, key === tag ? id : Object(id)[key])])
+    const tagOf = (key: string) =>
+      checkString(`The ${key} of ${name}`, key === tag ? entity : Object(entity)[key])
+    const tags = Object.fromEntries(keys.map(key => [key, tagOf(key)]))
+    // Handlers see no other member of `entity`, because only the tags tell snapshots apart.
+    const id = typeof tag === 'string' ? entity : { ...tags }
     return {
-      criteria: [tags.length === 0 ? { types } : { types, tags: Object.fromEntries(tags) }],
+      criteria: [keys.length === 0 ? { types } : { types, tags }],
       initial,
       snapshot,
       evolve(value, event) {
-        const handling = handlers.get(event.type)
+        const handler = handlers.get(event.type)
         // A plugin may rename an event after the server has selected it.
-        if (handling === undefined)
+        if (handler === undefined)
           throw invalid(`The type of event ${event.position}`, `one that ${name} handles`, event.type)
-        return andThen(handling.reader.parse(event), data => handling.handler(value, data, { event, id }))
+        return andThen(handler.event.parse(event), data => handler.handle(value, data, { event, id }))
       }
     }
   }
 
-  function on(reader: EventReader, handler: Handling['handler']) {
-    if (typeof reader?.parse !== 'function') throw invalid('event', 'the result of defineEvent', reader)
-    if (handlers.has(reader.type)) throw new TypeError(`${name} already has a handler for ${reader.type}`)
-    return withHandlers(
-      name,
-      options,
-      new Map(handlers).set(reader.type, { reader, handler: checkFunction('handler', handler) })
-    )
-  }
-
+  const on = (event: EventReader, handle: Handler) =>
+    define(name, options, withHandler(name, handlers, event, handle))
   return Object.assign(stateOf, { on })
 }
 
 /** Hashes the source text of a fold, so that the usual change is safe even if nobody raises the snapshot's version. */
-function fingerprintOf(initial: unknown, handlers: ReadonlyMap<string, Handling>): string {
+function fingerprintOf(initial: unknown, handlers: Handlers<Handler>): string {
   const hash = createHash('sha256').update(
-    typeof initial === 'function' ? `${initial}` : inspect(initial, { depth: null })
+    typeof initial === 'function' ? `${initial}` : inspect(initial, IN_FULL)
   )
-  for (const { reader, handler } of handlers.values()) hash.update(`${reader.version} ${handler}`)
+  for (const { event, handle } of handlers.values())
+    hash.update(`${Object.entries(event.upcast ?? {})} ${handle}`)
   return hash.digest('hex').slice(0, 16)
 }
 
-/** Checks the states of a decision, and returns them as a list, with a function that names a list of their values. */
+/** Checks the states of a decision, and returns them as a list, with a function that gives a list of values the shape of `states`. */
 export function listStates(states: Readonly<Record<string, State>>) {
-  const names = Object.keys(checkObject('states', states))
-  const list = Object.values(states)
+  const list = Object.values(states ?? {})
   if (list.length === 0 || list.some(state => typeof state?.evolve !== 'function'))
     throw invalid('states', 'an object of named states, such as { left: stock(sku) }', states)
-  return {
-    list,
-    byName: (values: readonly unknown[]) => Object.fromEntries(names.map((name, i) => [name, values[i]]))
-  }
+  const names = Object.keys(states)
+  const byName = (values: readonly unknown[]) =>
+    Array.isArray(states) ? values : Object.fromEntries(names.map((name, i) => [name, values[i]]))
+  return { list, byName }
 }
 
 /** Returns a new copy of a state's initial value. */

@@ -1,7 +1,7 @@
 /** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
 
-import { checkFunction, checkInteger, checkName, checkObject, invalid } from '../check.js'
-import type { EventReader } from '../model/event.js'
+import { checkFunction, checkInteger, checkName, checkObject } from '../check.js'
+import { type EventReader, type Handlers, withHandler } from '../model/event.js'
 import type { Abortable, Duration, StoredEvent, SubscribeOptions } from '../types.js'
 import type { ProjectionStore } from './store.js'
 
@@ -28,7 +28,7 @@ export interface Processor<Context = unknown> {
   /** The id of its persistent stream. For a projection with a store, it includes the version, as in `orders-v2`. */
   readonly name: string
   readonly options: SubscriptionOptions & Partial<ProjectionOptions<unknown>> & { initial?(): unknown }
-  readonly handlers: ReadonlyMap<string, { event: EventReader; handle: EventHandler<unknown, unknown> }>
+  readonly handlers: Handlers<EventHandler<unknown, unknown>>
   /** Returns a definition that also handles this type of event. */
   on<Data>(event: EventReader<Data>, handle: EventHandler<Data, Context>): Processor<Context>
 }
@@ -81,11 +81,7 @@ function define(
   handlers: Processor['handlers'] = new Map()
 ): Processor {
   if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
-  const on: Processor['on'] = (event, handler) => {
-    if (typeof event?.parse !== 'function') throw invalid('event', 'a result of defineEvent', event)
-    if (handlers.has(event.type)) throw new TypeError(`${name} already has a handler for ${event.type}`)
-    const handle = checkFunction('handle', handler) as EventHandler<unknown, unknown>
-    return define(name, options, new Map(handlers).set(event.type, { event, handle }))
-  }
+  const on: Processor['on'] = (event, handle) =>
+    define(name, options, withHandler(name, handlers, event, handle as EventHandler<unknown, unknown>))
   return { name, options, handlers, on }
 }

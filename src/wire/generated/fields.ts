@@ -217,7 +217,7 @@ export const messageFields = {
   'myelin.SetSchedulerModeRequest': '1 mode varint32',
   'myelin.SchedulesResponse': '',
   'myelin.StateQuery': '2 criterion event.dcb.Criterion repeated, 3 snapshot_key string',
-  'myelin.LoadStatesRequest': '1 state myelin.StateQuery repeated, 2 ignores_snapshots varint32',
+  'myelin.LoadStatesRequest': '1 state myelin.StateQuery repeated',
   'myelin.LoadStatesResponse': '1 event event.dcb.SequencedEvent, 2 consistency_marker varint64, 3 snapshots myelin.StateSnapshots',
   'myelin.StateSnapshots': '1 data bytes repeated, 2 generation string, 3 bytes_max varint32',
   'myelin.SaveStateSnapshotRequest': '1 state myelin.StateQuery, 2 generation string, 3 consistency_marker varint64, 4 data bytes',

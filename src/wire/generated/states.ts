@@ -17,15 +17,13 @@ export const protobufFileName = "states.proto";
 export interface StateQuery {
   /** Has the same number as in SourceEventsRequest. */
   criterion: Criterion[];
-  /** Identifies the fold. Empty if the state has no snapshots. */
+  /** Identifies the fold. If it is empty, all events are read. */
   snapshotKey: string;
 }
 
 export interface LoadStatesRequest {
   /** At most 1,000. */
   state: StateQuery[];
-  /** Reads all events, for a client that could not decode a snapshot. */
-  ignoresSnapshots: boolean;
 }
 
 /** Extends SourceEventsResponse. */
@@ -117,16 +115,13 @@ export const StateQuery: MessageFns<StateQuery> = {
 };
 
 function createBaseLoadStatesRequest(): LoadStatesRequest {
-  return { state: [], ignoresSnapshots: false };
+  return { state: [] };
 }
 
 export const LoadStatesRequest: MessageFns<LoadStatesRequest> = {
   encode(message: LoadStatesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.state) {
       StateQuery.encode(v!, writer.uint32(10).fork()).join();
-    }
-    if (message.ignoresSnapshots !== false) {
-      writer.uint32(16).bool(message.ignoresSnapshots);
     }
     return writer;
   },
@@ -150,14 +145,6 @@ export const LoadStatesRequest: MessageFns<LoadStatesRequest> = {
             }
 
             message.state.push(StateQuery.decode(reader, reader.uint32()));
-            continue;
-          }
-          case 2: {
-            if (tag !== 16) {
-              break;
-            }
-
-            message.ignoresSnapshots = reader.bool();
             continue;
           }
         }

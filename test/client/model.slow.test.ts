@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import * as yup from 'yup'
 import { z } from 'zod'
+import { connect } from '../../src/client/entry.js'
 import { encodeCriteria } from '../../src/client/events/criteria.js'
 import {
   type Decider,
@@ -14,7 +15,7 @@ import {
 } from '../../src/client/index.js'
 import { decodeData, encodeData } from '../../src/client/messages.js'
 import { startServer } from '../../src/testing.js'
-import { collect, failure, range } from './support/helpers.js'
+import { collect, failure, gate, range } from './support/helpers.js'
 
 const Added = defineEvent('Added', {
   version: 3,
@@ -78,6 +79,10 @@ t.test('data that JSON would lose or change is refused, with its path', async t 
     () => {},
     new Money(),
     Object(1),
+    Object.assign([1], { total: 1 }),
+    new (class extends Array {
+      toJSON() {}
+    })(),
     Object.create({ inherited: 1 })
   ]
   for (const value of values)
@@ -136,6 +141,47 @@ t.test('an incomplete definition is refused at once', async t => {
   t.throws(() => stock.on(Sold, left => left), /already has a handler for Sold/)
 })
 
+t.test('upcasters', async t => {
+  const stored = { id: 'a', type: 'Paid', version: '1', position: 7, data: { amount: 2 } }
+  const parse = (upcaster: (data: { amount: number }) => unknown) =>
+    defineEvent('Paid', {
+      schema: z.object({ amount: z.int().default(0) }),
+      version: 2,
+      upcast: { 1: upcaster }
+    }).parse(stored)
+  for (const _attempt of range(2))
+    t.strictSame(
+      parse(data => Object.assign(data, { amount: 100 * data.amount })),
+      { amount: 200 }
+    )
+  t.throws(
+    () => parse(() => JSON.parse('')),
+    /^The Paid event at position 7 cannot be upcast from version 1: .*JSON/
+  )
+  t.throws(() => parse(async data => data), /must not be asynchronous/)
+})
+
+t.test('folds that differ share no snapshot', async t => {
+  const keyOf = (initial: unknown, upcaster = () => 1) => {
+    const event = defineEvent('E', { schema: z.int(), version: 2, upcast: { 1: upcaster } })
+    return defineState('s', { tag: [], initial, snapshot: { version: 1 } }).on(event, value => value)({})
+      .snapshot!.key
+  }
+  t.equal(keyOf(0), keyOf(0))
+  t.not(
+    keyOf(0),
+    keyOf(0, () => 2)
+  )
+  t.not(keyOf([...range(100), 1]), keyOf([...range(100), 2]))
+  t.not(keyOf('a'.padStart(20_000)), keyOf('b'.padStart(20_000)))
+
+  const request = { sku: 'tea', limit: 5 }
+  const seen = defineState('seen', { tag: ['sku'], initial: {} }).on(Added, (_value, _data, { id }) => id)
+  await given(Added({ sku: 'tea', count: 1 }))
+    .when(async events => t.strictSame(await events.load({ id: seen(request) }), { id: { sku: 'tea' } }))
+    .thenAppends()
+})
+
 t.test('given, when and then', async t => {
   const sale = Sold({ sku: 'tea', buyer: 'ada' })
   const act = (events: Decider) => sell(events, 'tea', 'ada')
@@ -176,6 +222,43 @@ t.test('with a node', async t => {
     const sales = await Promise.all((await collect(events.source([{ types: ['Sold'] }]))).map(Sold.parse))
     t.strictSame(sales.map(({ sku }) => sku).sort(), ['a', 'a', 'b', 'b'])
     t.equal(new Set(sales.map(({ buyer }) => buyer)).size, 4)
+  })
+
+  await t.test('a burst of decisions on one entity succeeds with the default options', async t => {
+    let runs = 0
+    const add = () => {
+      runs++
+      return [Added({ sku: 'hot', count: 1 })]
+    }
+    await Promise.all(range(100).map(i => events.decide({ left: stock('hot'), own: basket(`${i}`) }, add)))
+    t.ok(runs < 300, `${runs} runs`)
+    t.strictSame(await events.load([stock('hot'), stock('none')]), [100, 0])
+  })
+
+  await t.test('a retry that hangs delays only those that change its state, up to the timeout', async t => {
+    for (const [other, retryTimeoutMs] of [
+      ['other', 3_600_000],
+      ['hung', 1]
+    ] as const) {
+      const client = await connect({ servers: [server.address], retryTimeoutMs })
+      t.teardown(() => client.close())
+      const conflictOnce = (sku: string, onRetry = async () => {}) => {
+        let runs = 0
+        return client.events.decide({ left: stock(sku), shared: stock('unchanged') }, async () => {
+          await (runs++ === 0 ? events.append([Added({ sku, count: 1 })]) : onRetry())
+          return [Added({ sku, count: 1 })]
+        })
+      }
+      const [retrying, released] = [gate(), gate()]
+      const hung = conflictOnce('hung', () => {
+        retrying.open()
+        return released.opened
+      })
+      await retrying.opened
+      await t.resolves(conflictOnce(other))
+      released.open()
+      await t.resolves(hung)
+    }
   })
 
   await t.test('earlier versions are upcast, and an unreadable event stops the decision', async t => {
