@@ -288,6 +288,26 @@ for (const [name, change] of Object.entries(CHANGES))
     t.strictSame([racing.cache.bytes, racing.errors], [0, []], 'not even one that was on its way')
   })
 
+t.test('a snapshot of the remaining events does not hide that others were deleted', async t => {
+  const fixture = await setUp(t)
+  const retention = fixture.store.feature(retentionFeature)
+  await retention.sealSegment()
+  await retention.delete(await retention.prepareDeletion(1))
+  await retention.ignoreDeleted(true)
+  await fixture.add(3, 'a')
+  await fixture.load()
+  await retention.ignoreDeleted(false)
+  await t.rejects(fixture.load(), { code: 'AXONIQ-9000' })
+})
+
+t.test('a load ignores a snapshot that has overtaken its head', async t => {
+  const { load, cache, store } = await setUp(t)
+  await load()
+  const { id, snapshots } = cache.open(store)
+  cache.save(store, id, [...snapshots.keys()][0]!, { marker: 4, data: serialize(range(4)) })
+  t.strictSame(await load(), { value: range(3), read: 3 })
+})
+
 t.test('stale snapshots leave the memory within a second, even if nobody reads', async t => {
   const { load, store, member, cache, clock } = await setUp(t)
   for (const change of [() => store.invalidateReads(), () => member.deleteContext()]) {
