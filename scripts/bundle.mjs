@@ -153,6 +153,10 @@ async function bundleClient() {
     outfile,
     bundle: true,
     packages: 'external',
+    // Saves 200 kB. Names are kept and lines are short, so that stack traces remain readable.
+    minifySyntax: true,
+    minifyWhitespace: true,
+    lineLimit: 120,
     format: 'cjs',
     platform: 'node',
     target: 'node20',
