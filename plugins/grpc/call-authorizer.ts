@@ -18,7 +18,7 @@ import type { CallerRegistry } from './caller-registry.js'
 
 const DOUBTS = {
   missing: 'This node belongs to no cluster: run "myelin init-cluster" or "myelin register-node"',
-  stale: 'This node does not hear from the leader of _admin'
+  stale: 'This node may lag behind the leader of _admin'
 }
 
 /** Authorizes the calls of clients and plugins, checks their contexts, and charges their memory to the caller. */

@@ -96,7 +96,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
 
   metadataState(): 'current' | 'stale' | 'missing' {
     if (!this.options.metadata().initialised) return 'missing'
-    return this.options.consensus.isInContact(ADMIN_GROUP) ? 'current' : 'stale'
+    return this.options.consensus.isCaughtUp(ADMIN_GROUP) ? 'current' : 'stale'
   }
 
   /** Returns whether clients may connect to this node to send and handle the context's messages. */

@@ -306,6 +306,13 @@ export class Consensus {
     return this.#groups.get(group)?.replica.isStuck ?? false
   }
 
+  /** Returns whether this node's replica hears from its leader, and shows no sign of lagging. Only `readBarrier` gives certainty. */
+  isCaughtUp(group: number): boolean {
+    if (!this.isInContact(group) || this.isStuck(group)) return false
+    const { applied, core } = this.#groups.get(group)!.replica
+    return applied.term === core.raft.term && applied.index >= core.raft.log.committed
+  }
+
   membershipOf(group: number): Membership | undefined {
     return this.#groups.get(group)?.replica.membership
   }

@@ -9,7 +9,7 @@ export type TrafficKind = 'messages' | 'events'
 export interface ContextGate {
   /** Returns the error with which to reject the call, or undefined if this node serves or forwards it. */
   refusal(context: string, use: TrafficKind): ServerError | undefined
-  /** How well this node knows the cluster's contexts and tokens. It is `stale` while the node does not hear from the leader of `_admin`. */
+  /** How well this node knows the cluster's contexts and tokens. It is `stale` while the node may lag behind the leader of `_admin`. */
   metadataState?(): 'current' | 'stale' | 'missing'
 }
 

@@ -155,8 +155,11 @@ t.test('a member starts even if a full disk keeps it from applying its entries',
   await cluster.until(() => isStarted)
   await starting
   t.equal(c.consensus.isStuck(GROUP), true, 'reads go to other nodes')
+  await cluster.until(() => c.consensus.isInContact(GROUP))
+  t.equal(c.consensus.isCaughtUp(GROUP), false, 'hearing from the leader is not enough')
   freeSpace()
   await cluster.until(() => c.machine.applied.length === 3)
   await cluster.advance(100)
+  t.equal(c.consensus.isCaughtUp(GROUP), true)
   t.equal(c.consensus.isStuck(GROUP), false)
 })
