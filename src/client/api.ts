@@ -114,11 +114,6 @@ export interface Events<S = Schema> extends Decider<S> {
   /** Returns the position that the next event will have. */
   head(options?: Abortable): Promise<number>
   /**
-   * Returns the context's history: an opaque text of under 100 characters that identifies its events so far. Throws AXONIQ-2020 if
-   * `includes` is a history that a purge or a restore has replaced. It changes with each append, so do not compare histories yourself.
-   */
-  history(options?: Abortable & { readonly includes?: string | undefined }): Promise<string>
-  /**
    * Yields the stored events and then new ones, until the client is closed. It resumes after failures, without gaps or duplicates, and
    * throws AXONIQ-2020 if the context has been purged or replaced.
    */
@@ -203,8 +198,6 @@ export type BatchHandler<S = Schema> = (
   events: readonly (StoredEvent<S> & { readonly isReplay: boolean; readonly isRetry?: boolean })[],
   context: {
     readonly segment: number
-    /** A history that includes the batch; see `Events.history`. It is empty until a node of release 0.5 or later has reported one. */
-    readonly history: string
     readonly signal: AbortSignal
     readonly memory?: { charge(bytes: number): void; release(bytes: number): void }
   }

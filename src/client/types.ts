@@ -246,8 +246,6 @@ export interface SubscribeOptions extends Abortable {
   readonly filter?: string | undefined
   /** Set it to false to let an existing stream ignore the four options above. */
   readonly strict?: boolean | undefined
-  /** The history that an earlier run has stored. If it has been replaced, the subscription throws AXONIQ-2020 and creates no stream. */
-  readonly history?: string | undefined
   /** The maximum number of events per batch. Defaults to 100. */
   readonly batchSize?: number | undefined
   /**

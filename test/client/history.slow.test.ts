@@ -2,7 +2,16 @@ import assert from 'node:assert/strict'
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { type Client, connect } from '../../src/client/entry.js'
+import { z } from 'zod'
+import {
+  type Client,
+  connect,
+  defineEvent,
+  defineProjection,
+  type ProjectionStore,
+  rpcs
+} from '../../src/client/entry.js'
+import { HistoryReport } from '../../src/wire/generated/stream-control.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { collect, failure, gate, range, unique } from './support/helpers.js'
@@ -12,6 +21,12 @@ const DEVELOPMENT = { 'axoniq.axonserver.devmode.enabled': 'true' }
 const criteria = [{ types: ['Counted'] }]
 const append = ({ events }: Client, count: number, data: unknown = {}) =>
   events.append(range(count).map(() => ({ type: 'Counted', tags: { counter: 'a' }, data })))
+
+/** Checks `history` unless it is empty, and returns the current one. */
+async function historyOf(client: Client, history = ''): Promise<string> {
+  const rpc = { ...rpcs.EventStore.GetLastToken, response: HistoryReport }
+  return (await collect(client.call(rpc, [{ history }])))[0]!.history
+}
 
 /** Connects to one node. While `outage.until` is pending, the client cannot open a call. */
 async function open(t: Test, cluster: ClusterProcesses, node: string, context: string) {
@@ -68,9 +83,33 @@ t.test('on one node', async t => {
     t.notMatch(await run(`streams -c ${context}`), /stream-/, 'the persistent stream is not created again')
   })
 
+  await t.test('a projection that was set up in an empty context has nothing to rebuild', async t => {
+    const { client, events } = await open(t, cluster, 'a', 'default')
+    let checkpoint: string | undefined
+    const store: ProjectionStore<undefined> = {
+      transaction: async work => work(undefined),
+      async prepare() {},
+      read: async () => checkpoint,
+      lock: async () => checkpoint,
+      async write(_transaction, _key, text) {
+        checkpoint = text
+      }
+    }
+    let count = 0
+    const counter = defineProjection('counter', { store }).on(
+      defineEvent('Counted', { schema: z.unknown() }),
+      () => count++
+    )
+    await (await events.start(counter)).stop()
+    await run('purge-events --yes')
+    await append(client, 3)
+    await (await events.start(counter)).reached()
+    t.equal(count, 3)
+  })
+
   await t.test('readers notice a recreated context that has grown past their position', async t => {
     const { context, writer, client, events, outage } = await setUp(t)
-    const history = await events.history()
+    const history = await historyOf(client)
     const { seen, errors } = await startReaders(client, 3)
     const back = gate()
     outage.until = back.opened
@@ -81,12 +120,8 @@ t.test('on one node', async t => {
     back.open()
     t.match(await errors, [REPLACED, REPLACED, REPLACED])
     t.strictSame(seen, [range(3), range(3), range(3)])
-    await t.rejects(events.history({ includes: history }), REPLACED)
+    await t.rejects(historyOf(client, history), REPLACED)
     await t.rejects(collect(events.stream({ from: 3, history }), 1), REPLACED)
-    await t.rejects(
-      events.subscribe('later', () => {}, { history }),
-      REPLACED
-    )
   })
 
   await t.test('a finite read does not continue in another history', async t => {
@@ -103,19 +138,19 @@ t.test('on one node', async t => {
   await t.test(
     'a history survives an erasure and a restart, but not a rollback or an older backup',
     async t => {
-      const { context, writer, client, events, outage } = await setUp(t)
+      const { context, writer, client, outage } = await setUp(t)
       await append(writer, 300, { name: 'ann', padding: 'x'.repeat(1000) })
-      const beforeErasure = await events.history()
+      const beforeErasure = await historyOf(client)
       const { errors, reach } = await startReaders(client, 303)
       await run(`erase -c ${context} --tag counter=a --field $.name --yes`)
       const directory = cluster.directory('a')
       const copy = cluster.directory('spare')
       await run('backup create backup')
       await restart(() => cp(directory, copy, { recursive: true }))
-      t.equal(await events.history({ includes: beforeErasure }), beforeErasure)
+      t.equal(await historyOf(client, beforeErasure), beforeErasure)
       await append(writer, 2)
       await reach(305)
-      const lost = await events.history()
+      const lost = await historyOf(client)
 
       const back = gate()
       outage.until = back.opened
@@ -125,7 +160,7 @@ t.test('on one node', async t => {
       await append(writer, 10)
       back.open()
       t.match(await errors, [REPLACED, REPLACED, REPLACED])
-      await t.resolves(events.history({ includes: beforeErasure }))
+      await t.resolves(historyOf(client, beforeErasure))
 
       await restart(async () => {
         await rm(join(directory, 'data'), { recursive: true })
@@ -133,14 +168,14 @@ t.test('on one node', async t => {
         assert.equal(exitCode, 0, errors)
       })
       await append(writer, 10)
-      await t.rejects(events.history({ includes: lost }), REPLACED)
-      await t.resolves(events.history({ includes: beforeErasure }), 'the backup has all of these events')
+      await t.rejects(historyOf(client, lost), REPLACED)
+      await t.resolves(historyOf(client, beforeErasure), 'the backup has all of these events')
     }
   )
 
   await t.test('a history survives retention, and belongs to one context', async t => {
-    const { context, writer, events } = await setUp(t)
-    const includes = await events.history()
+    const { context, writer, client, events } = await setUp(t)
+    const includes = await historyOf(client)
     await run(
       `update-context -c ${context} -prop event.retention-time=1ms event.retention-deletes-last-copy=true`
     )
@@ -151,8 +186,8 @@ t.test('on one node', async t => {
       )
     )
     await append(writer, 1)
-    await t.resolves(events.history({ includes }))
-    await t.rejects((await setUp(t)).events.history({ includes }), REPLACED)
+    await t.resolves(historyOf(client, includes))
+    await t.rejects(historyOf((await setUp(t)).client, includes), REPLACED)
   })
 })
 
@@ -171,10 +206,10 @@ t.test('histories hold on every node and across a failover', async t => {
   await cluster.settled('a')
   const clients = await Promise.all(nodes.map(node => open(t, cluster, node, 'default')))
   const { client, events } = clients[3]!
-  const empty = await events.history()
+  const empty = await historyOf(client)
   await append(client, 3)
-  for (const includes of [empty, await events.history()])
-    for (const { events } of clients) await t.resolves(events.history({ includes }))
+  for (const includes of [empty, await historyOf(client)])
+    for (const { client } of clients) await t.resolves(historyOf(client, includes))
   const { seen, errors, reach } = await startReaders(client, 3)
   let position = 0
   const onPosition = (next: number) => (position = next)

@@ -228,11 +228,14 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|another version|different version/
   },
   {
-    name: 'reading the history of a context',
+    name: 'checking the history of a stream',
     since: '0.5.0',
     attempt: server =>
-      withClient(server, 'default', ({ events }) => events.history()).then(() => 'accepted', String),
-    accepted: /^accepted$/,
+      withClient(server, 'default', ({ events }) => collect(events.stream({ history: '1.0.other' }), 1)).then(
+        () => 'ignored',
+        String
+      ),
+    accepted: /was purged, recreated or restored/,
     refused: /Histories and position reports cannot be used.*older version/
   },
   {

@@ -283,7 +283,7 @@ export class OpenStreamCall implements StreamListener {
       this.#checkSelection()
     }
     if (initializationProperties === undefined) await streams.ready()
-    else await streams.create(streamId, initializationProperties, opener)
+    else await streams.create(streamId, initializationProperties, { ...opener, isStrict: !!explicitOptions })
     if (this.#isClosed) return
     // Someone else may have created the stream meanwhile.
     streams.checkAccess(streamId, opener)

@@ -185,11 +185,6 @@ export class EventsClient {
     return this.#reader.head(checkOptions(options).signal)
   }
 
-  async history(options: Abortable & { readonly includes?: string | undefined } = {}): Promise<string> {
-    const { includes = '', signal } = checkOptions(options, 'includes')
-    return this.#reader.history(checkString('includes', includes), signal)
-  }
-
   stream(options: StreamOptions = {}): AsyncIterable<StoredEvent> {
     const { from = 0, criteria } = checkOptions(options, 'from', 'criteria', 'history', 'onPosition')
     checkString('history', options.history ?? '')

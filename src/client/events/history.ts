@@ -32,10 +32,14 @@ export function headOf(history: string): number {
   return Number.parseInt(history, 10) || 0
 }
 
-/** Makes one attempt at `Events.history`. Its success also proves that no node of the context ignores histories or position reports. */
+/**
+ * Returns the context's history (ADR 66), or throws AXONIQ-2020 if it does not continue `includes`. Success also proves that no node of the
+ * context ignores histories or position reports.
+ */
 export async function readHistory(session: Session, includes: string, signal?: AbortSignal): Promise<string> {
   const call = await session.open({ ...rpcs.EventStore.GetLastToken, response: HistoryReport }, signal)
-  call.write({ history: includes })
+  // Nothing can have been built from an empty context.
+  call.write({ history: headOf(includes) === 0 ? '' : includes })
   const { history } = await call.response()
   if (history !== '') return history
   throw new MyelinError(

@@ -24,7 +24,7 @@ import { MyelinError } from '../errors.js'
 import { heldBytesOf } from '../messages.js'
 import type { SubscribeOptions } from '../types.js'
 import { Backlog, BacklogTotals } from './backlog.js'
-import { headOf, readHistory, trackingHistory } from './history.js'
+import { headOf, trackingHistory } from './history.js'
 import { fromTracked } from './stored-events.js'
 
 /** Magic positions of persistent-streams.proto: start at the head, and "nothing of this segment is being processed any more". */
@@ -44,6 +44,8 @@ export interface SubscriptionHooks {
   readonly onOpen?: () => void
   /** Returns whether a handler's error says nothing about the event, which is then not parked. */
   readonly isOutage?: (error: unknown) => boolean
+  /** The history that the context must continue. The subscription updates it, so that it includes every batch. */
+  readonly seen?: { history: string }
   /** Identifies the database that keeps the positions. Each event then has a `link`. */
   readonly storeId?: string
   /** Returns the position at which a segment starts, according to that database. */
@@ -78,22 +80,12 @@ export class Subscription {
     private readonly hooks: SubscriptionHooks = {}
   ) {
     checkFunction('handle', handle)
-    checkOptions(
-      options,
-      'from',
-      'segments',
-      'policy',
-      'filter',
-      'batchSize',
-      'parkWhen',
-      'history',
-      'strict'
-    )
+    checkOptions(options, 'from', 'segments', 'policy', 'filter', 'batchSize', 'parkWhen', 'strict')
     if (options.parkWhen !== undefined) checkFunction('parkWhen', options.parkWhen)
     const { from = 0, segments = 1, filter = '', batchSize = 100 } = options
     this.#batchSize = checkInteger('batchSize', batchSize, 1, 10_000)
     this.#retry = new EndlessRetry(session, this.#stop.signal)
-    this.#seen = { history: checkString('history', options.history ?? '') }
+    this.#seen = hooks.seen ?? { history: '' }
     this.#open = {
       streamId: checkName('name', name),
       clientId: session.options.clientId,
@@ -123,7 +115,6 @@ export class Subscription {
     this.session.closing.throwIfAborted()
     const stopListening = onAbort([this.options.signal, this.session.closing], () => this.#stop.abort())
     try {
-      if (this.#seen.history !== '') await retrying(this.#retry, () => readHistory(this.session, '', stop))
       await retrying(this.#retry, () => this.#consume())
       // The server ends the call of its own accord only when the stream is deleted. Reopening it would create it again.
       if (!stop.aborted)
@@ -253,7 +244,7 @@ export class Subscription {
         attempts > 0 ? undefined : this.session.options.clock.after(SLOW_BATCH_MS, () => report(''))
       const memory = this.session.reserve()
       try {
-        await this.handle(batch, { segment, signal, ...this.#seen, ...(memory && { memory }) })
+        await this.handle(batch, { segment, signal, ...(memory && { memory }) })
       } catch (error) {
         if (signal.aborted) continue
         report(this.#report(error))

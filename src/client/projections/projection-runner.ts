@@ -56,13 +56,15 @@ export class ProjectionRunner extends SubscriptionRunner {
 
   async #consume(signal: AbortSignal, onOpen: () => void): Promise<void> {
     const found = await this.#inspect(signal)
-    const { storeId, history } = found.checkpoint ?? (await this.#setUp(found.history))
+    const { storeId } = found.checkpoint ?? (await this.#setUp(found.history))
     this.#storeId = storeId
     const seek = async (segment: number) => {
       const { progress, checkpoint } = await this.#inspect(signal)
       return startOf(this.#own(checkpoint), segment, progress)
     }
-    const subscribed = this.subscribe(this.#apply, { signal, history }, { onOpen, storeId, seek })
+    const seen = { history: found.history }
+    const apply: BatchHandler = (batch, { signal }) => this.#apply(batch, seen.history, signal)
+    const subscribed = this.subscribe(apply, { signal }, { onOpen, storeId, seek, seen })
     void this.#keepReconciling(signal)
     await subscribed
   }
@@ -81,11 +83,10 @@ export class ProjectionRunner extends SubscriptionRunner {
   }
 
   /** The checkpoint is locked only after the handlers have run, so that segments work in parallel. */
-  readonly #apply: BatchHandler = async (batch, { signal, history }) => {
+  async #apply(batch: readonly StoredEvent[], history: string, signal: AbortSignal): Promise<void> {
     const store = this.#store
     const add = (checkpoint: Checkpoint) =>
-      addBatch(checkpoint, batch as readonly StoredEvent[] as (StoredEvent & LinkedEvent)[], history) ??
-      this.#rewind()
+      addBatch(checkpoint, batch as (StoredEvent & LinkedEvent)[], history) ?? this.#rewind()
     const due = add(this.#own(this.#parse(await store.read(this.#key))))
     const fence = (checkpoint: Checkpoint) => {
       const stillDue = add(checkpoint)

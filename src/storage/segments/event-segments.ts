@@ -281,7 +281,7 @@ export class EventSegments {
     if (token < this.firstToken) return undefined
     if (token >= this.#tail.firstToken) return this.#tail.storedAt(token)
     const segment = this.#list.segmentForToken(token)
-    if (segment.isOffloaded) return undefined
+    if (segment.isOffloaded || segment.corruption !== undefined) return undefined
     try {
       const index = await this.#blocks.index(segment)
       const block = await this.#blocks.block(segment, index, index.blockOfToken(token))

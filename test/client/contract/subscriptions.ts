@@ -2,6 +2,7 @@ import type { Test } from 'tap'
 import { type BatchHandler, type Client, rpcs, type SubscribeOptions } from '../../../src/client/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { until } from '../../support/cluster-processes.js'
+import { streamProperties } from '../../support/stream-client.js'
 import { collect, failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
 
@@ -93,6 +94,22 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
     await t.rejects(join({ from: from + 22 }), /"from"/, 'the list of former values is bounded')
   })
 
+  await t.test(
+    'a stream that an import has created accepts the start that the application names',
+    async t => {
+      const streamId = unique('stream')
+      const initializationProperties = streamProperties({ initialPosition: await client.events.head() })
+      await collect(
+        client.call(rpcs.PersistentStreamService.CreateStream, [{ streamId, initializationProperties }])
+      )
+      await append('unhandled')
+      const handled = new AbortController()
+      await t.resolves(
+        client.events.subscribe(streamId, () => handled.abort(), { from: 'head', signal: handled.signal })
+      )
+    }
+  )
+
   await t.test('a filtered stream reports its position behind handled and unmatched events', async t => {
     const { events } = await open(t, 'dcb')
     const type = unique('Wanted')
@@ -111,7 +128,7 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
       for await (const event of events.stream({ from, criteria, onPosition })) log.push(event.type)
     }, /enough/)
     t.strictSame(log, [type, 2, 3, 4])
-    t.equal(history, await events.history())
+    t.equal(Number.parseInt(history, 10), from + 4)
     t.match(await collect(events.stream({ from, criteria, history }), 1), [{ type }])
     await t.rejects(collect(events.stream({ history: 'nonsense' }), 1), /history is malformed/)
   })

@@ -23,7 +23,7 @@ function deliveryTo(url: string, { payloadBytes = 100, types = [] as string[] } 
       bytes
     }) as Parameters<BatchHandler>[0][number]
   const deliver = async (positions: number[], { signal } = lease) =>
-    handle(positions.map(eventAt) as never, { segment: 0, history: '', signal })
+    handle(positions.map(eventAt) as never, { segment: 0, signal })
   return { deliver, waits, timeOut: () => clock.advance(TIMEOUT_MS) }
 }
 

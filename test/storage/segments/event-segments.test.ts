@@ -404,3 +404,25 @@ t.test('segment summaries are the same after a restart, unless a footer is corru
   t.equal(corrupt.summaries().length, before.length - 1)
   await corrupt.close()
 })
+
+t.test(
+  'each token has the time of its transaction, in memory, across blocks and after a restart',
+  async t => {
+    const disk = newDisk()
+    const model = new Model()
+    const options = { segmentBytesMax: 8 * BLOCK_BYTES }
+    const shapes = [[0], [10, 0, 10], [BLOCK_BYTES], Array<number>(9).fill(BLOCK_BYTES / 4), [100]]
+    let segments = await openEmpty(disk, options)
+    for (let i = 0; i < 40; i++) model.append(segments, shapes[i % shapes.length]!)
+    const expected = model.records.flatMap(({ count, storedAtMs }) => Array<number>(count).fill(storedAtMs))
+    for (const stage of ['unwritten', 'reopened', 'reopened with an empty active segment']) {
+      t.strictSame(await Promise.all(expected.map((_, token) => segments.storedAt(token))), expected, stage)
+      await segments.loadLastStoredAt()
+      t.equal(segments.lastStoredAtMs, expected.at(-1))
+      if (stage === 'reopened') segments.seal()
+      const at = await checkpoint(segments)
+      await segments.close()
+      segments = await reopen(disk, at, options)
+    }
+  }
+)

@@ -1,7 +1,7 @@
 /**
- * A history identifies a context's events up to a head, so that a reader can tell whether its position still means what it did. It has the
- * form `<head>.<storedAtMs>.<context>`. `storedAtMs` is from the stamp of the transaction that ends at the head (ADR 18), which every copy
- * and every rewrite keeps, or 0 if that cannot be read. The id of the context would not suffice, because a rollback keeps it.
+ * A history identifies a context's events up to a head, so that a reader can tell whether its position still means what it did (ADR 66).
+ * It has the form `<head>.<storedAtMs>.<identity>`, where `storedAtMs` belongs to the transaction that ends at the head, or is 0 if that
+ * cannot be read. Applications store histories, so every later release must accept this form.
  */
 
 import type { EventSegments } from '../../../storage/index.js'
@@ -39,12 +39,13 @@ export async function checkHistory(store: Store, history: string): Promise<void>
   if (history === '' || (await continues(store, history))) return
   // This replica may merely lag.
   await store.caughtUp()
-  if (await continues(store, history)) return
+  // A backup without a leader has skipped the read barrier.
   if (store.options.sequencer.isLeaderlessBackup?.(store.options.group))
     throw new ServerError(
       'AXONIQ-2100',
       `Context ${store.name} needs a leader to resume this read. Try again`
     )
+  if (await continues(store, history)) return
   throw new ServerError(
     'AXONIQ-2020',
     `Context ${store.name} was purged, recreated or restored after this reader had started, so its position is no longer valid. Back up what you have built from the earlier events, and rebuild it from the start`

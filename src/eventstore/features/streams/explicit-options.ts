@@ -35,6 +35,7 @@ export function checkExplicitOptions(
   if (initial === undefined) return
   if (explicit.segments && segments !== initial.segments && !known.has(`segments=${segments}`))
     throw refuse('segments', `a segment count of ${positions.length}`, 'run "myelin streams resize" first')
+  if (initial.from === undefined) return
   if (explicit.from && initialPosition !== initial.from && !known.has(`from=${initialPosition}`))
     throw refuse('from', 'another start', 'run "myelin streams reset" first')
 }

@@ -36,6 +36,8 @@ export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'
   readonly isOwner?: boolean
   /** Set if the caller may read events, but not manage the streams of the context. */
   readonly isReader?: boolean
+  /** Set if the caller's options are checked. An import, in contrast, starts a stream where the application has left off. */
+  readonly isStrict?: boolean
 }
 
 interface StreamDeps {
@@ -76,15 +78,16 @@ export class StreamApi {
   async create(
     id: string,
     properties: InitializationProperties,
-    { isOwner, isReader, ...client }: StreamClient = { caller: '' }
+    { isOwner, isReader, isStrict, ...client }: StreamClient = { caller: '' }
   ): Promise<boolean> {
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
+    const initial = { segments, ...(isStrict && { from: initialPosition }) }
     const definition = {
       name: streamName || id,
       policy: sequencingPolicy?.policyName ?? '',
       parameters: sequencingPolicy?.parameter ?? [],
       filter,
-      initial: { from: initialPosition, segments },
+      ...(this.store.featureVersion >= STALL_FEATURE_VERSION && { initial }),
       ...(isOwner && { owner: client.caller })
     }
     await this.ready()

@@ -14,8 +14,8 @@ export interface StreamDefinition {
   readonly filter: string
   /** The identity of the caller that created the stream. Absent without access control, and if an administrator created it. */
   readonly owner?: string
-  /** The options that the stream was created with. Absent if release 0.4 created it. */
-  readonly initial?: { readonly from: number; readonly segments: number }
+  /** The options that the stream was created with. Absent if that was before feature version 7, which records later changes too. */
+  readonly initial?: { readonly from?: number; readonly segments: number }
   /** See `rememberOptions`. */
   readonly formerOptions?: readonly string[]
 }
