@@ -98,6 +98,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     }),
     withHistory(
       eventStore,
+      decodeGetAggregateEventsRequest,
       withReadHooks(
         interception,
         READ.eventOrSnapshot,
@@ -119,6 +120,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     ),
     withHistory(
       eventStore,
+      decodeGetEventsRequest,
       withReadHooks(interception, READ.eventWithToken, {
         path: `${SERVICE}/ListEvents`,
         operation: 'LIST_EVENTS',

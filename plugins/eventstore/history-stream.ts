@@ -20,10 +20,17 @@ const HISTORY_FIELD = 1001
 const HISTORY_BYTES_MAX = 256
 /** The memory of the promises with which a request waits for the check. */
 const WAITING_BYTES = 512
+/** A request of this size cannot have too many fields, so only the service validates it. */
+const UNVALIDATED_BYTES_MAX = 200
 
-/** Makes a read check and report the context's history if its first request asks for that. See `HistoryReport` in stream-control.proto. */
-export function withHistory(eventStore: EventStore, method: StreamMethod): StreamMethod {
-  return { ...method, open: call => new HistoryStream(call, eventStore.get(call.context), method) }
+type Validator = (request: Buffer, store: ContextStore) => unknown
+
+/**
+ * Makes a read check and report the context's history if its first request asks for that. See `HistoryReport` in stream-control.proto.
+ * `validate` throws if a request has so many fields that searching them would stall the node.
+ */
+export function withHistory(eventStore: EventStore, validate: Validator, method: StreamMethod): StreamMethod {
+  return { ...method, open: call => new HistoryStream(call, eventStore.get(call.context), validate, method) }
 }
 
 /** Sits between a service and its call. The service gets no request until the history has passed the check. */
@@ -39,6 +46,7 @@ class HistoryStream extends CallDecorator<StreamCall> implements StreamCall, Str
   constructor(
     call: StreamCall,
     private readonly store: ContextStore,
+    private readonly validate: Validator,
     private readonly method: StreamMethod
   ) {
     super(call)
@@ -72,6 +80,7 @@ class HistoryStream extends CallDecorator<StreamCall> implements StreamCall, Str
   }
 
   onMessage(request: Buffer): void {
+    if (!this.#hasRequest && request.length > UNVALIDATED_BYTES_MAX) this.validate(request, this.store)
     const history = this.#hasRequest ? undefined : readEmbeddedMessage(request, HISTORY_FIELD)
     this.#hasRequest = true
     if (history !== undefined) this.#check = this.#start(history.toString('latin1', 0, HISTORY_BYTES_MAX))

@@ -99,13 +99,14 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       },
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
-    withHistory(eventStore, sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source)),
+    withHistory(eventStore, decodeSelection, sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source)),
     sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, READ.snapshottedSource, sourceFromSnapshot, {
       ...reading,
       snapshotsIn: 'firstBatch'
     }),
     withHistory(
       eventStore,
+      decodeSelection,
       withReadHooks(options.interception, READ.sequencedEvent, {
         path: `${SERVICE}/Stream`,
         operation: 'LIST_EVENTS',
@@ -203,6 +204,10 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
       controller.abort()
     }
   }
+}
+
+function decodeSelection(request: Buffer, store: ContextStore) {
+  return store.feature(dcbFeature).reads.decodeSelection(request)
 }
 
 /** Returns the encoder of position reports, if the request asks for them. */

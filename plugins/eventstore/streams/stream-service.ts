@@ -80,6 +80,7 @@ export function streamService(
     methods: [
       withHistory(
         eventStore,
+        decodeStreamRequest,
         withReadHooks(interception, READ.streamSignal, {
           path: `${SERVICE}/OpenStream`,
           operation: 'LIST_EVENTS',
