@@ -147,8 +147,9 @@ async function bundle() {
  */
 async function bundleClient() {
   const outfile = join(target, 'src/client.cjs')
-  await build({
+  const { metafile } = await build({
     absWorkingDir: root,
+    metafile: true,
     entryPoints: ['src/client/entry.ts'],
     outfile,
     bundle: true,
@@ -163,6 +164,8 @@ async function bundleClient() {
     logLevel: 'warning',
     logOverride: { 'empty-import-meta': 'error' }
   })
+  const foreign = Object.keys(metafile.inputs).filter(path => !/^src\/(client|wire\/generated)\//.test(path))
+  if (foreign.length > 0) throw new Error(`The client must not import the server: ${foreign.join(', ')}`)
   const names = Object.keys(createRequire(import.meta.url)(outfile))
   writeFileSync(join(target, 'src/client.js'), `export {\n  ${names.join(',\n  ')}\n} from './client.cjs'\n`)
 }

@@ -26,7 +26,7 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
   const shell = (command: string) =>
     run(['bash', '-c', command], { cwd: directory, env, deadlineMs: 120_000 })
 
-  await t.test('the client is one file that has nothing of the server', async t => {
+  await t.test('the client is one file that needs only two libraries', async t => {
     const text = readFileSync(bundle, 'utf8')
     const unique = (pattern: RegExp) =>
       [...new Set(Array.from(text.matchAll(pattern), match => match[1]!))].sort()
@@ -34,11 +34,6 @@ t.test('the packed package', { timeout: 300_000 }, async t => {
       name => !name.startsWith('node:')
     )
     t.strictSame(imports, ['@bufbuild/protobuf/wire', '@grpc/grpc-js'])
-    // esbuild names each source file in a comment.
-    t.strictSame(unique(/^\/\/ (src\/client|src\/wire\/generated|\S+\.[cm]?[jt]s$)/gm), [
-      'src/client',
-      'src/wire/generated'
-    ])
   })
 
   await t.test('the demo runs, and comes with its source code', async t => {
