@@ -9,6 +9,7 @@ import {
   type Decider,
   defineEvent,
   defineState,
+  defineSubscription,
   given,
   Rejection,
   type StandardSchema
@@ -282,6 +283,15 @@ t.test('with a node', async t => {
       events.load({ shelf: defineState('shelf', { tag: [], initial }).on(Sold, shelf => shelf)({}) })
     await t.rejects(load(new Shelf()), /an instance of Shelf.*make initial a function/)
     t.ok((await load(() => new Shelf())).shelf instanceof Shelf)
+  })
+
+  await t.test('a handler is never dropped because the result of on() was', async t => {
+    const state = defineState('count', { tag: 'sku', initial: 0 }).on(Added, () => 1)
+    const subscription = defineSubscription('mails').on(Added, () => {})
+    state.on(Sold, () => 0)
+    subscription.on(Sold, () => {})
+    t.throws(() => state('tea'), /^count has no handler for Sold/)
+    await t.rejects(events.start(subscription), /^mails has no handler for Sold/)
   })
 
   await t.test('changed code does not continue from the snapshot of the old', async t => {

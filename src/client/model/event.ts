@@ -102,16 +102,6 @@ export function defineEvent<Type extends string, Input, Data, TagKey extends str
   return Object.assign((data: Input) => ({ definition, data }), definition)
 }
 
-/** The handlers of a state, a projection or a subscription, by the type of their event. */
-export type Handlers<Handler> = ReadonlyMap<string, { readonly event: EventReader; readonly handle: Handler }>
-
-/** Checks the arguments of a definition's `on`, and returns a copy of its handlers with the new one. */
-export function withHandler<T>(name: string, handlers: Handlers<T>, event: EventReader, handle: T) {
-  if (typeof event?.parse !== 'function') throw invalid('event', 'a result of defineEvent', event)
-  if (handlers.has(event.type)) throw new TypeError(`${name} already has a handler for ${event.type}`)
-  return new Map(handlers).set(event.type, { event, handle: checkFunction('handle', handle) })
-}
-
 export function isDefined(event: NewEvent | DefinedEvent): event is DefinedEvent {
   return Object(event).definition !== undefined
 }

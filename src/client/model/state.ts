@@ -5,7 +5,8 @@ import { checkInteger, checkName, checkObject, checkString, invalid } from '../c
 import { reasonOf } from '../errors.js'
 import type { Awaitable, Criteria, Schema, StoredEvent } from '../types.js'
 import { copyOf } from './copy.js'
-import { type EventReader, type Handlers, withHandler } from './event.js'
+import type { EventReader } from './event.js'
+import { checkComplete, type Handlers, withHandler } from './handlers.js'
 import { andThen } from './schema.js'
 
 const EVENTS_PER_SNAPSHOT = 50
@@ -84,8 +85,7 @@ function define(
   }
 
   function stateOf(entity: unknown): State {
-    if (types.length === 0)
-      throw new TypeError(`The state ${name} has no handler. Use the definition that on() returns`)
+    checkComplete(name, handlers)
     const tagOf = (key: string) =>
       checkString(`The ${key} of ${name}`, key === tag ? entity : Object(entity)[key])
     const tags = Object.fromEntries(keys.map(key => [key, tagOf(key)]))

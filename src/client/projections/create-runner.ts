@@ -1,6 +1,7 @@
 import type { Session } from '../calls/session.js'
 import { invalid } from '../check.js'
 import type { Reader } from '../events/reader.js'
+import { checkComplete } from '../model/handlers.js'
 import type { Processor } from './definition.js'
 import { MemoryRunner } from './memory-runner.js'
 import { ProjectionRunner } from './projection-runner.js'
@@ -11,6 +12,7 @@ import { SubscriptionRunner } from './subscription-runner.js'
 export function createRunner(session: Session, reader: Reader, definition: Processor): Runner {
   if (!definition?.handlers?.size)
     throw invalid('definition', 'a projection or subscription with handlers, as on() returns it', definition)
+  checkComplete(definition.name, definition.handlers)
   const { initial, store } = definition.options
   if (initial !== undefined) return new MemoryRunner(session, reader, definition)
   return new (store === undefined ? SubscriptionRunner : ProjectionRunner)(session, reader, definition)

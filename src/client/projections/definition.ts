@@ -1,7 +1,8 @@
 /** Definitions of projections and subscriptions. They are plain data, which `Events.start` runs (ADR 65). */
 
 import { checkFunction, checkInteger, checkName, checkObject } from '../check.js'
-import { type EventReader, type Handlers, withHandler } from '../model/event.js'
+import type { EventReader } from '../model/event.js'
+import { type Handlers, withHandler } from '../model/handlers.js'
 import type { Abortable, Duration, StoredEvent, SubscribeOptions } from '../types.js'
 import type { ProjectionStore } from './store.js'
 

@@ -31,7 +31,7 @@ const DEFAULT_WAIT_SECONDS = 60
 const POLL_INTERVAL_MS = 200
 /** How long a step is repeated after a lost connection or a change of leader. */
 const RETRY_MS = 30_000
-/** An event is too large, the upgrade is not complete, or a plugin has refused an event. */
+/** An event is too large, or the upgrade is not complete. */
 const REFUSAL_CODES = ['AXONIQ-2001', 'AXONIQ-2311']
 const POSITIONS_PER_NOTICE = 1000
 const READ_MODELS =
