@@ -20,8 +20,8 @@ t.test('deterministic code gets time and randomness only through injected interf
 
 t.test('sleeps and mutexes come from src/kernel/async', t => {
   const exempt = /^(src\/kernel\/async|plugins\/dashboard\/page)\//
-  // These must keep the process alive while they wait, which the timers of a Clock do not.
-  const mayUseNodeTimers = /^(src\/cli|plugins\/(journal|rocksdb|[^/]+\/commands))\//
+  // These must keep the process alive while they wait, which the timers of a Clock do not. The client cannot import the kernel.
+  const mayUseNodeTimers = /^(src\/(cli|client)|plugins\/(journal|rocksdb|[^/]+\/commands))\//
   const inlineSleep =
     /new Promise(<\w+>)?\((setImmediate\)|\(?(\w+)\)? =>[\s{]*(void )?[\w.#]*(after|defer|setTimeout|setImmediate)\([^\n]*\b\3\b)/
   const promiseChain = /(#\w+)[^\n]*= Promise\.resolve\(\)\n[\s\S]*this\.\1\s*\.then\(/

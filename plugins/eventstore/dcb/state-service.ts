@@ -5,6 +5,7 @@ import {
   type EventStore,
   estimateQueryMemoryBytes
 } from '../../../src/eventstore/index.js'
+import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { LoadStatesResponse } from '../../../src/wire/generated/states.js'
 import { type GrpcService, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
 import {
@@ -53,7 +54,7 @@ export function stateService(
     for (const [i, { criteria }] of states.entries()) {
       yield* reads.source({ from: markers[i]!, criteria }, sequencedIn(SourceField.event), head, call)
       yield [encodeInt64Fields([head], SourceField.marker)]
-      if ((i + 1) % STATES_PER_TURN === 0) await new Promise<void>(resolve => options.clock.defer(resolve))
+      if ((i + 1) % STATES_PER_TURN === 0) await yieldToEventLoop(options.clock)
     }
   }
 
