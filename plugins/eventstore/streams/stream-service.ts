@@ -209,8 +209,6 @@ export class OpenStreamCall implements StreamListener {
   readonly #memory: StreamMemory
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
-  /** Set for a client with a store. It runs before each seek, because the policy of a stream can change. */
-  #checkSelection: (() => void) | undefined
   #isClosed = false
 
   constructor(
@@ -260,7 +258,6 @@ export class OpenStreamCall implements StreamListener {
       consumer?.reportError(request.value.segment, request.value.error, request.value.suspect)
     else if (request?.$case === 'seek') {
       const { segment, token } = request.value
-      this.#checkSelection?.()
       consumer?.seek(segment, Math.min(Math.max(token, 0) - 1, this.store.lastToken()))
     }
   }
@@ -276,18 +273,15 @@ export class OpenStreamCall implements StreamListener {
     const streams = this.store.feature(streamFeature)
     const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
-    const opener = { ...client, isOwner: rights.isIdentified, isReader: isReader(this.call) }
+    const isProjection = storeId !== undefined
+    const opener = { ...client, isProjection, isOwner: rights.isIdentified, isReader: isReader(this.call) }
     streams.checkAccess(streamId, opener)
-    if (storeId !== undefined) {
-      await streams.requireProjections()
-      this.#checkSelection = () => streams.checkSelection(streamId, initializationProperties)
-      this.#checkSelection()
-    }
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties, { ...opener, isStrict: !!explicitOptions })
     if (this.#isClosed) return
     // Someone else may have created the stream meanwhile.
     streams.checkAccess(streamId, opener)
+    if (isProjection) streams.checkProjection(streamId, initializationProperties)
     const record = streams.records.get(streamId)
     if (record && initializationProperties && explicitOptions)
       checkExplicitOptions(record, initializationProperties, explicitOptions)

@@ -5,8 +5,8 @@ import type { EventLink, GetProgressResponse } from '../../wire/generated/stream
 export interface Checkpoint {
   /** Random. It tells this database from another one, and from itself before it was emptied. */
   readonly storeId: string
-  /** The filter and the sequencing policy, without which the markers mean nothing. */
-  readonly selection: string
+  /** The filter and the sequencing policy, without which the markers mean nothing. Absent until the server has accepted them. */
+  selection?: string
   /** A history of the context that includes the events before all markers. */
   history: string
   /**

@@ -23,6 +23,7 @@ export class ProjectionRunner extends SubscriptionRunner {
   #storeId = ''
   /** Closes the stream. */
   #close = new AbortController()
+  #reconciling: Promise<void> | undefined
 
   /** Once it has started, it never gives up, because opening the stream again is always safe. */
   protected override async run(signal: AbortSignal, onStarted: () => void): Promise<void> {
@@ -43,6 +44,8 @@ export class ProjectionRunner extends SubscriptionRunner {
       } finally {
         stopListening()
         this.#close.abort()
+        // The application may close its database once the projection has stopped.
+        if (signal.aborted) await this.#reconciling
       }
     }
   }
@@ -65,7 +68,7 @@ export class ProjectionRunner extends SubscriptionRunner {
     const seen = { history: found.history }
     const apply: BatchHandler = (batch, { signal }) => this.#apply(batch, seen.history, signal)
     const subscribed = this.subscribe(apply, { signal }, { onOpen, storeId, seek, seen })
-    void this.#keepReconciling(signal)
+    this.#reconciling = this.#keepReconciling(signal)
     await subscribed
   }
 
@@ -76,7 +79,7 @@ export class ProjectionRunner extends SubscriptionRunner {
       if (existing !== undefined) return existing
       await this.definition.options.setup?.(transaction)
       const storeId = this.session.options.randomId()
-      const checkpoint = { storeId, selection: this.#selection, history, markers: [[0]], skipped: {} }
+      const checkpoint = { storeId, history, markers: [[0]], skipped: {} }
       await this.#store.write(transaction, this.#key, JSON.stringify(checkpoint))
       return checkpoint
     })
@@ -147,12 +150,13 @@ export class ProjectionRunner extends SubscriptionRunner {
   async #update(transaction: unknown, change: (checkpoint: Checkpoint) => void): Promise<void> {
     const checkpoint = this.#own(this.#parse(await this.#store.lock(transaction, this.#key)))
     change(checkpoint)
+    checkpoint.selection = this.#selection
     await this.#store.write(transaction, this.#key, JSON.stringify(checkpoint))
   }
 
   #parse(text: string | undefined): Checkpoint | undefined {
     const checkpoint: Checkpoint | undefined = text && JSON.parse(text)
-    if (checkpoint === undefined || checkpoint.selection === this.#selection) return checkpoint
+    if (checkpoint?.selection === undefined || checkpoint.selection === this.#selection) return checkpoint
     throw new MyelinError(
       'AXONIQ-2311',
       `The event types or the policy of ${this.#key} have changed from (${checkpoint.selection}) to (${this.#selection}). Raise its version`

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import t from 'tap'
-import { addBatch, type Checkpoint, startOf } from '../../../src/client/projections/checkpoint.js'
+import {
+  addBatch,
+  addProgress,
+  type Checkpoint,
+  startOf
+} from '../../../src/client/projections/checkpoint.js'
 import { range } from '../support/helpers.js'
 
 const EVENTS = 24
@@ -44,7 +49,17 @@ t.test('each event is applied once, whatever is delivered, and in order unless i
           applied.push(position)
         }
       }
-      deliveries.forEach(deliver)
+      const reportIdle = ({ segments: count, from }: (typeof deliveries)[number]) => {
+        const segments = range(count).map(segment => {
+          const marker = range(EVENTS).find(at => at >= from && hashes[at]! % count === segment) ?? EVENTS
+          return { idleFrom: from, marker, clientId: '', error: '' }
+        })
+        const progress = { context: '', isPaused: false, segments, skipped: [] }
+        addProgress(checkpoint, progress, '')
+        const reached = Math.min(...range(count).map(segment => startOf(checkpoint, segment, progress)))
+        assert(range(reached).every(at => applied.includes(at)))
+      }
+      for (const each of deliveries) (each.length === 0 ? reportIdle : deliver)(each)
       const segments = range(3).map(() => ({ marker: 0, clientId: '', error: '' }))
       for (const segment of range(3)) {
         const from = startOf(checkpoint, segment, {

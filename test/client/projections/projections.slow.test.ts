@@ -1,11 +1,14 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import pg from 'pg'
 import t, { type Test } from 'tap'
 import {
   defineProjection,
   defineSubscription,
+  Erased,
   postgres,
+  Shredded,
   sqlite,
   withCorrelationId
 } from '../../../src/client/entry.js'
@@ -68,7 +71,7 @@ await t.test('PostgreSQL', needsPostgres, async t => {
   const create = async (t: Test, idleTimeout = 60_000): Promise<Database<pg.PoolClient>> => {
     const schema = `test_${schemas++}`
     await database.pool.query(`CREATE SCHEMA ${schema}`)
-    const pool = new pg.Pool({ connectionString: database.url, options: `-c search_path=${schema}`, max: 4 })
+    const pool = new pg.Pool({ connectionString: database.url, options: `-c search_path=${schema}`, max: 3 })
     t.teardown(() => pool.end())
     // Without a contextual type, so that the type of the transaction must be inferred.
     const store = postgres(pool, { idleTimeout })
@@ -200,6 +203,68 @@ await t.test('a skipped event stays due until it is applied or discarded', needs
   t.strictSame(await applied(db), [0, 4, 2, 3], 'a reset, which unparks events, applies them')
 })
 
+await t.test('a retry does not make a rebuild pass over the events before it', needsSqlite, async t => {
+  const { define, append, events, operate } = await openFixture(t, server)
+  const broken = await events.start(
+    define(openSqlite(), { parkWhen: () => true }, n => n === 3 && Promise.reject(new Error('Bug')))
+  )
+  await broken.reached(await append(5))
+  await broken.stop()
+  await operate('retry')
+  const db = openSqlite()
+  await (await events.start(define(db))).reached()
+  t.strictSame(await applied(db), range(5))
+})
+
+await t.test('a definition that the server has refused can be corrected', needsSqlite, async t => {
+  const { define, append, events } = await openFixture(t, server)
+  const db = openSqlite()
+  await t.rejects(events.start(define(db, { segments: 4 })), /requires a sequencing policy/)
+  await (await events.start(define(db, SEGMENTED))).reached(await append(1))
+  t.strictSame(await applied(db), [0])
+})
+
+await t.test('an erasure notice waits for the earlier events of all segments', async t => {
+  for (const Notice of [Erased, Shredded]) {
+    const { name, Counted, append, events, progress } = await openFixture(t, server)
+    const calls: unknown[] = []
+    const thaw = gate()
+    const running = await events.start(
+      defineSubscription(name, { ...SEGMENTED, from: 'head' })
+        .on(Counted, ({ n }) => thaw.opened.then(() => calls.push(n)))
+        .on<unknown>(Notice, () => calls.push('notice'))
+    )
+    // The event belongs to segment 1, and the notice to segment 0.
+    await append(1)
+    await events.append([{ type: Notice.type, data: {} }])
+    const marker = await events.head()
+    await until('the notice has been read', async () => (await progress(name)).segments[2]!.marker === marker)
+    await t.rejects(running.reached(marker, { timeout: 500 }), { code: 'AXONIQ-5006' })
+    thaw.open()
+    await running.reached()
+    await running.stop()
+    t.strictSame(calls, [0, 'notice'])
+  }
+})
+
+await t.test('stop waits until the store is no longer in use', needsSqlite, async t => {
+  const { define, events, name } = await openFixture(t, server)
+  const db = openSqlite()
+  const store = { ...db.store }
+  const running = await events.start(define(db, { store }))
+  const [writing, written] = [gate(), gate()]
+  store.write = () => {
+    writing.open()
+    return written.opened
+  }
+  await events.append([{ type: 'Unrelated', tags: { name } }])
+  await writing.opened
+  const stopped = running.stop().then(() => 'stopped')
+  t.equal(await Promise.race([stopped, setTimeout(500, 'waiting')]), 'waiting')
+  written.open()
+  await stopped
+})
+
 await t.test('a checkpoint passes erased and unrelated events', needsSqlite, async t => {
   const { define, events, operate, Counted, name } = await openFixture(t, server, CONTEXTS.classic)
   const db = openSqlite()
@@ -210,6 +275,7 @@ await t.test('a checkpoint passes erased and unrelated events', needsSqlite, asy
   await running.reached()
   const erase = ['erase', '-a', name, '--yes', '-c', CONTEXTS.classic, '-S', server.url]
   t.match(await runInProcess(erase), { exitCode: 0 })
+  await (await events.start(defineProjection(name, { initial: () => [] }).on(Counted, () => {}))).reached()
   await operate('reset', '--to', 'tail')
   await events.append([{ type: 'Unrelated' }])
   await running.reached()

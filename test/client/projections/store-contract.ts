@@ -94,9 +94,9 @@ export async function testStore(
   })
 
   await t.test('a second database, or another handler or policy in the same version, is refused', async t => {
-    const { define, events } = await openFixture(t, server)
+    const { define, append, events } = await openFixture(t, server)
     const db = await create(t)
-    await events.start(define(db))
+    await (await events.start(define(db))).reached(await append(1))
     await t.rejects(events.start(define(await create(t))), /with a different database/)
     const Added = defineEvent('Added', { schema: z.object({}) })
     await t.rejects(events.start(define(db).on(Added, () => {})), /have changed.*Added.*Raise its version/)

@@ -26,23 +26,39 @@ async function openWithStore({ member }: StreamFixture) {
   }
   await send({
     $case: 'open',
-    value: { streamId: 's', clientId: 'c', storeId: 'db', initializationProperties: streamProperties() }
+    value: {
+      streamId: 's',
+      clientId: 'c',
+      storeId: 'db',
+      initializationProperties: streamProperties({ initialPosition: 4 })
+    }
   })
   await send({ $case: 'requests', value: { segment: 0, requests: 100 } })
-  return { received, seek: (token: number) => send({ $case: 'seek', value: { segment: 0, token } }) }
+  return { call, received, seek: (token: number) => send({ $case: 'seek', value: { segment: 0, token } }) }
 }
 
 t.test('a segment waits for one seek, which may lower its position', async t => {
-  const fixture = await StreamFixture.open({ initialPosition: 4 })
+  const fixture = await StreamFixture.open()
+  await fixture.streams.delete('s')
   await fixture.append(5)
-  const { received, seek } = await openWithStore(fixture)
+  const { call, received, seek } = await openWithStore(fixture)
   t.same(received, ['open'])
   await seek(2)
   t.same(await fixture.positions(), [1])
   await seek(0)
   t.same(received, ['open', 2, 3, 4, 'closed'])
+  call.cancel()
   const change = { $case: 'split' as const, value: { segments: 2, policy: ['FullConcurrencyPolicy'] } }
   await t.rejects(fixture.streams.change({ streamId: 's', change }), /is a projection/)
+})
+
+t.test('a seek cannot reset a stream that is not a projection', async t => {
+  const fixture = await StreamFixture.open({ initialPosition: 4 })
+  await fixture.append(5)
+  const { received, seek } = await openWithStore(fixture)
+  await seek(0)
+  t.match(received, [/is not a projection/])
+  t.same(await fixture.positions(), [3])
 })
 
 for (const [token, expected] of [
@@ -51,6 +67,7 @@ for (const [token, expected] of [
 ] as const)
   t.test(`only a new projection passes over what retention has deleted: from ${token}`, async t => {
     const fixture = await StreamFixture.open()
+    await fixture.streams.delete('s')
     const { store } = fixture.member
     await fixture.append(5)
     await store

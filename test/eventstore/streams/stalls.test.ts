@@ -167,6 +167,22 @@ t.test('after a resize, an event is retried in the segment of its key', async t 
   t.same((await statusOf(fixture)).parked, [])
 })
 
+t.test('a retry does not move a segment that a resize has put behind the event', async t => {
+  const fixture = await StreamFixture.open({ segments: 2 })
+  await fixture.append(10)
+  const client = await fixture.connect()
+  const { segment } = client.events.find(({ token }) => token === 9)!
+  const unhandled = client.events.filter(event => event.segment !== segment).map(({ token }) => token)
+  client.fail(segment, 9)
+  await fixture.streams.skip('s', segment, 9)
+  await fixture.streams.update('s', { name: '', segments: 1 })
+  await change(fixture, { $case: 'retry', value: 9 })
+  client.events.length = 0
+  client.releaseClosed()
+  for (let i = 0; i < 2; i++) await runPendingWork().then(() => client.acknowledgeAll())
+  t.same(client.tokens, [...unhandled, 9])
+})
+
 t.test('parked events are bounded, and a discard or a replay makes room', async t => {
   const { fixture, client } = await withParked([0, 1], { parkedMax: 2 })
   client.fail(0, 2)

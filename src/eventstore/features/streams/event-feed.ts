@@ -1,6 +1,6 @@
 import type { EventCursor, EventRun, EventSegments } from '../../../storage/index.js'
 import { StreamSignal } from '../../../wire/generated/persistent-streams.js'
-import { encodeEventSignal, encodeMessage } from '../../../wire/index.js'
+import { encodeEventSignal, encodeMessage, readPayloadType } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import { readRun } from '../../core/read/event-batch.js'
@@ -23,6 +23,8 @@ export interface EventFeedDeps {
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 256 * 1024
 const ROUNDS_PER_ROTATION = 4
+/** The events that tell applications to delete their copies of personal data. They have no sequence key. */
+const NOTICE_TYPES = ['myelin.Erased', 'myelin.Shredded']
 /** Protobuf merges concatenated messages, so appending this to an encoded signal sets `isRetry`. */
 const IS_RETRY = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRetry: true })
 
@@ -31,6 +33,11 @@ const IS_RETRY = encodeMessage(StreamSignal, { segment: 0, type: undefined, isRe
  * Nothing is queued: a segment without permits falls behind, and its events are read again later.
  */
 export class EventFeed {
+  /**
+   * Whether erasure notices wait for the earlier events of all segments. Otherwise, an event that was sent before the erasure could store the
+   * data again. It makes segments depend on each other, so it applies only to a filter that asks for the notices by name.
+   */
+  readonly ordersNotices: boolean
   readonly #partitioner: EventPartitioner
   readonly #stopped = new AbortController()
   #reader: { readonly segments: EventSegments; readonly cursor: EventCursor } | undefined
@@ -42,11 +49,13 @@ export class EventFeed {
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
       advanced(): void
+      livePositions(record: StreamRecord): number[]
       endRetry(lease: Lease, outcome: RetryOutcome): void
     },
     readonly record: StreamRecord
   ) {
     const { store, options } = deps
+    this.ordersNotices = NOTICE_TYPES.some(type => record.definition.filter.includes(type))
     this.#partitioner = new EventPartitioner(record.definition, options.selector)
     this.#partitioner.onUndecided = token =>
       store.options.log.warn(
@@ -86,13 +95,26 @@ export class EventFeed {
    */
   #choose(): Lease | undefined {
     const lastToken = this.deps.store.lastToken()
+    const noticeTokenMax = this.#noticeTokenMax()
+    const hasEvents = ({ nextToken, noticeToken }: Lease) =>
+      nextToken <= (nextToken === noticeToken ? noticeTokenMax : lastToken)
     const due = [...this.delivery.leases.values()].filter(
-      lease => lease.canReceive && (lease.retry !== undefined || lease.nextToken <= lastToken)
+      lease => lease.canReceive && (lease.retry !== undefined || hasEvents(lease))
     )
     if (due.length <= 1) return due[0]
     if (++this.#rounds % ROUNDS_PER_ROTATION === 0)
       return due[(this.#rounds / ROUNDS_PER_ROTATION) % due.length]
     return due.reduce((last, lease) => (lease.nextToken < last.nextToken ? lease : last))
+  }
+
+  /** Returns the token up to which erasure notices may be sent: that of the first event that is unhandled, or is being retried. */
+  #noticeTokenMax(): number {
+    if (!this.ordersNotices) return Number.POSITIVE_INFINITY
+    const record = this.deps.state.current.records.get(this.record.id) ?? this.record
+    const leases = [...this.delivery.leases.values()]
+    if (leases.some(lease => lease.awaitsSeek)) return 0
+    const retried = leases.flatMap(({ retry }) => retry?.token ?? [])
+    return Math.min(Math.min(...this.delivery.livePositions(record)) + 1, ...retried)
   }
 
   async #serve(lease: Lease): Promise<void> {
@@ -118,7 +140,8 @@ export class EventFeed {
       () => this.deps.state.read(({ context }) => this.#read(context.segments, fromToken)),
       { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
     )
-    if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
+    // A parked event can be ahead of its segment, after a resize or a seek.
+    if (retry === undefined && run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     const isReplay = this.deps.store.lastToken() - run.firstToken >= EVENTS_PER_ROUND
     await this.#queueSend(() => {
       // After an erasure, the next round reads the same events again.
@@ -198,6 +221,7 @@ export class EventFeed {
     const { parked = [], discarded } = this.deps.state.current.records.get(this.record.id) ?? {}
     const skipped = new Set(discarded)
     for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
+    const noticeTokenMax = this.#noticeTokenMax()
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = receivers[segment]
@@ -206,7 +230,10 @@ export class EventFeed {
       const treatment = classifyRedelivery(earlier, token, hashes[i]!)
       // Only a store knows what it has applied.
       if (treatment === 'skip' && lease.committedToken === undefined) return
+      const isEarlyNotice = token > noticeTokenMax && isNotice(asClassicEvent(events[i]!, token))
+      if (isEarlyNotice) lease.noticeToken = token
       if (
+        isEarlyNotice ||
         !lease.isWindowOpen ||
         sentBytes > BYTES_PER_ROUND ||
         !lease.consumer.hasCapacityFor(events[i]!.length)
@@ -231,4 +258,8 @@ export class EventFeed {
     this.deps.store.options.tail.scheduler.sent(sentBytes)
     this.delivery.advanced()
   }
+}
+
+function isNotice(event: Buffer): boolean {
+  return NOTICE_TYPES.includes(readPayloadType(event).toString())
 }

@@ -31,6 +31,8 @@ export class Lease {
   reportedToken: number
   /** The token up to which the client's store has the segment's events. Undefined until it seeks, as only a client with a store does. */
   committedToken: number | undefined
+  /** The token of the latest erasure notice that had to wait for earlier events. */
+  noticeToken: number | undefined
   /** `sentToken` at the latest erasure. The client may have the old content of the events up to this one. */
   sentBeforeErasureToken = -1
   /** Set while the lease is being revoked, during which no events are sent. Ends the lease if the client does not release it in time. */

@@ -62,11 +62,6 @@ export class StreamDelivery {
     return [...this.#consumers].map(({ clientId }) => clientId)
   }
 
-  /** Whether the clients keep their positions in a database. */
-  get hasStore(): boolean {
-    return [...this.#consumers].some(({ storeId }) => storeId !== undefined)
-  }
-
   get storedErrors(): StreamRecord['errors'] {
     return this.deps.state.current.records.get(this.id)?.errors ?? {}
   }
@@ -165,6 +160,7 @@ export class StreamDelivery {
   /** Called when a segment has handled or passed over events. */
   advanced(): void {
     this.progress.watchSkipped()
+    if (this.#feed.ordersNotices) this.wake()
     // Store the progress of a stalled segment at once, even without an acknowledgement, because that ends its finding.
     for (const segment in this.deps.state.current.records.get(this.id)?.stalls) {
       const lease = this.leases.get(+segment)

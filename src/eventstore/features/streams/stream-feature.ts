@@ -36,6 +36,8 @@ export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'
   readonly isOwner?: boolean
   /** Set if the caller may read events, but not manage the streams of the context. */
   readonly isReader?: boolean
+  /** Set if the caller keeps its positions in a database. */
+  readonly isProjection?: boolean
   /** Set if the caller's options are checked. An import, in contrast, starts a stream where the application has left off. */
   readonly isStrict?: boolean
 }
@@ -78,7 +80,7 @@ export class StreamApi {
   async create(
     id: string,
     properties: InitializationProperties,
-    { isOwner, isReader, isStrict, ...client }: StreamClient = { caller: '' }
+    { isOwner, isReader, isStrict, isProjection, ...client }: StreamClient = { caller: '' }
   ): Promise<boolean> {
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
     const initial = { segments, ...(isStrict && { from: initialPosition }) }
@@ -88,8 +90,10 @@ export class StreamApi {
       parameters: sequencingPolicy?.parameter ?? [],
       filter,
       ...(this.store.featureVersion >= STALL_FEATURE_VERSION && { initial }),
-      ...(isOwner && { owner: client.caller })
+      ...(isOwner && { owner: client.caller }),
+      ...(isProjection && { isProjection })
     }
+    if (isProjection) await this.#requireProjections()
     await this.ready()
     const existing = this.state.current.records.get(id)
     if (existing !== undefined) {
@@ -180,10 +184,6 @@ export class StreamApi {
     { segments, policy: [policy = '', ...parameters] }: SplitStream,
     client: StreamClient
   ) {
-    if (this.deliveries.get(id)?.hasStore)
-      throw invalidRequestError(
-        `${quoteTruncated(id)} is a projection. Set its policy in a new version of it`
-      )
     const filter = this.records.get(id)?.definition.filter ?? ''
     await this.#checkPartitioning({ name: id, filter, policy, parameters }, segments, client)
     await this.#administer({ kind: 'split', id, segments, policy, parameters })
@@ -200,7 +200,7 @@ export class StreamApi {
 
   /** Implements StreamControl.GetProgress. */
   async progress(id: string): Promise<GetProgressResponse> {
-    await this.requireProjections()
+    await this.#requireProjections()
     await this.ready()
     const record = this.records.get(id)
     const segments = (record ? this.deliveries.positionsOf(record) : []).map((position, segment) => {
@@ -219,21 +219,22 @@ export class StreamApi {
     return { context: this.store.name, segments, isPaused, skipped }
   }
 
-  requireProjections(): Promise<void> {
+  #requireProjections(): Promise<void> {
     return this.store.requireFeatureVersion(STALL_FEATURE_VERSION, 'Projections and their progress')
   }
 
-  /** Throws unless a stream selects and hashes events exactly as a client with a store expects, whose positions depend on that. */
-  checkSelection(
+  /** Throws unless a stream is a projection with this filter and policy, on which the positions in a client's store depend. */
+  checkProjection(
     id: string,
     { filter = '', sequencingPolicy }: Partial<InitializationProperties> = {}
   ): void {
     const { policyName: policy = '', parameter: parameters = [] } = sequencingPolicy ?? {}
-    // It sends an event to all segments if reading the key takes too long.
-    if (policy === BY_PROPERTY)
-      throw invalidRequestError(`A projection cannot use ${policy}. Use a tag or metadata`)
     const stored = this.records.get(id)?.definition
-    if (stored !== undefined && !isSameSelection(stored, { name: id, filter, policy, parameters }))
+    if (!stored?.isProjection)
+      throw invalidRequestError(
+        `The stream ${quoteTruncated(id)} is not a projection. Use another name, or delete the stream if it was imported or created by hand`
+      )
+    if (!isSameSelection(stored, { name: id, filter, policy, parameters }))
       throw invalidRequestError(
         `The persistent stream ${quoteTruncated(id)} has other event types or another policy than the projection. Raise the projection's version, or delete the stream`
       )
@@ -278,7 +279,7 @@ export class StreamApi {
       }
     })
     const progress = this.monitor.progressOf(record)
-    const { initial: _initial, formerOptions: _former, ...shown } = definition
+    const { initial: _initial, formerOptions: _former, isProjection: _isProjection, ...shown } = definition
     return { id, ...shown, clients: delivery?.clients ?? 0, segments, progress, parked }
   }
 
@@ -376,6 +377,9 @@ function serializeSelection({ policy, parameters, filter }: StreamDefinition): s
 
 function checkDefinition(definition: StreamDefinition): void {
   checkName('name', definition.name)
+  // That policy sends an event to all segments if reading its key takes too long.
+  if (definition.isProjection && definition.policy === BY_PROPERTY)
+    throw invalidRequestError(`A projection cannot use ${BY_PROPERTY}. Use a tag or metadata`)
   if (definition.parameters.length > PARAMETERS_MAX)
     throw invalidRequestError(`A sequencing policy may have at most ${PARAMETERS_MAX} parameters`)
   // Escaping can make the text six times as long, so check it before it is serialized too.

@@ -14,6 +14,8 @@ export interface StreamDefinition {
   readonly filter: string
   /** The identity of the caller that created the stream. Absent without access control, and if an administrator created it. */
   readonly owner?: string
+  /** Set if a client with a store created the stream. Only then may clients seek, and the policy never changes (ADR 65). */
+  readonly isProjection?: boolean
   /** The options that the stream was created with. Absent if that was before feature version 7, which records later changes too. */
   readonly initial?: { readonly from?: number; readonly segments: number }
   /** See `rememberOptions`. */

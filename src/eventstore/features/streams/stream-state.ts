@@ -178,6 +178,8 @@ export class StreamState implements FeatureState<number | undefined> {
   }
 
   #split(record: StreamRecord, { segments, policy, parameters }: Extract<StreamChange, { kind: 'split' }>) {
+    if (record.definition.isProjection)
+      return invalidRequestError('The stream is a projection. Set its policy in a new version of it')
     if (record.positions.length > 1)
       return invalidRequestError(
         'Only a stream with one segment can change its sequencing policy. Resize it to 1 first'
