@@ -23,6 +23,7 @@ import type {
   Snapshot,
   StoredEvent,
   SubscribeOptions,
+  Tags,
   TypedCriterion,
   TypeIn,
   Update
@@ -126,7 +127,7 @@ export interface Events<S = Schema> extends Decider<S> {
    * when `handle` returns, and repeated in halves if it throws, until the failing event is alone.
    * Resolves once the signal is aborted or the client is closed.
    */
-  subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions): Promise<void>
+  subscribe(name: string, handle: BatchHandler<S>, options?: SubscribeOptions<keyof Tags<S>>): Promise<void>
   /**
    * Runs a projection or a subscription until it is stopped, the signal is aborted or the client is closed. Resolves once the server has
    * accepted it, without waiting for it to catch up. Later failures go to `onError`. A projection in memory also has its `state`.

@@ -229,7 +229,7 @@ export interface ClientOptions {
 }
 
 /** `from`, `segments`, `policy` and `filter` define a new stream. An existing one refuses values that it has never had, with AXONIQ-2311. */
-export interface SubscribeOptions extends Abortable {
+export interface SubscribeOptions<TagKey = string> extends Abortable {
   /** The first position, or `head` for new events only. Defaults to 0. */
   readonly from?: number | 'head' | undefined
   /** The number of segments, which are handled in parallel and divided among the subscribers. Defaults to 1. */
@@ -239,7 +239,7 @@ export interface SubscribeOptions extends Abortable {
    * one. Defaults to `SequentialPerAggregatePolicy`.
    */
   readonly policy?:
-    | { readonly tag: string }
+    | { readonly tag: TagKey }
     | { readonly name: string; readonly parameters?: readonly string[] }
     | undefined
   /** A condition in the search language, such as `payloadType = "Enrolled"`. */

@@ -8,9 +8,13 @@ import type { ProjectionStore } from './store.js'
 
 const STREAM_OPTIONS = ['segments', 'policy', 'batchSize', 'parkWhen'] as const
 
-export type SubscriptionOptions = Pick<SubscribeOptions, 'from' | (typeof STREAM_OPTIONS)[number]>
+export type SubscriptionOptions<TagKey = string> = Pick<
+  SubscribeOptions<TagKey>,
+  'from' | (typeof STREAM_OPTIONS)[number]
+>
 
-export interface ProjectionOptions<Transaction> extends Omit<SubscriptionOptions, 'from'> {
+export interface ProjectionOptions<Transaction, TagKey = string>
+  extends Omit<SubscriptionOptions<TagKey>, 'from'> {
   readonly store: ProjectionStore<Transaction>
   /** Each version is built from the first event, and needs tables of its own. Defaults to 1. */
   readonly version?: number | undefined
@@ -25,13 +29,16 @@ export type EventHandler<Data, Context> = (
 ) => unknown
 
 /** A projection or a subscription. `Context` is what its handlers receive besides the event. */
-export interface Processor<Context = unknown> {
+export interface Processor<Context = unknown, TagKey extends string = never> {
   /** The id of its persistent stream. For a projection with a store, it includes the version, as in `orders-v2`. */
   readonly name: string
   readonly options: SubscriptionOptions & Partial<ProjectionOptions<unknown>> & { initial?(): unknown }
   readonly handlers: Handlers<EventHandler<unknown, unknown>>
-  /** Returns a definition that also handles this type of event. */
-  on<Data>(event: EventReader<Data>, handle: EventHandler<Data, Context>): Processor<Context>
+  /** Returns a definition that also handles this type of event, which must have the tag of the policy. */
+  on<Data>(
+    event: EventReader<Data> & { readonly tags?: ((data: never) => Record<TagKey, unknown>) | undefined },
+    handle: EventHandler<Data, Context>
+  ): Processor<Context, TagKey>
 }
 
 export interface ReachedOptions extends Abortable {
@@ -55,10 +62,10 @@ export function defineProjection<State extends object>(
   options: { readonly initial: () => State }
 ): Processor<{ readonly state: State }>
 /** Defines a read model in a database. What a handler does through `transaction` takes effect exactly once. */
-export function defineProjection<Transaction>(
+export function defineProjection<Transaction, TagKey extends string = never>(
   name: string,
-  options: ProjectionOptions<Transaction>
-): Processor<{ readonly transaction: Transaction }>
+  options: ProjectionOptions<Transaction, TagKey>
+): Processor<{ readonly transaction: Transaction }, TagKey>
 export function defineProjection(name: string, options: Processor['options']): Processor {
   checkName('name', name)
   if ('initial' in checkObject('options', options)) {
@@ -72,7 +79,10 @@ export function defineProjection(name: string, options: Processor['options']): P
 }
 
 /** Defines handlers with side effects, such as sending mail. Each event is handled at least once, by one of the instances. */
-export function defineSubscription(name: string, options: SubscriptionOptions = {}): Processor {
+export function defineSubscription<TagKey extends string = never>(
+  name: string,
+  options: SubscriptionOptions<TagKey> = {}
+): Processor<unknown, TagKey> {
   return define(checkName('name', name), checkObject('options', options, ['from', ...STREAM_OPTIONS]))
 }
 

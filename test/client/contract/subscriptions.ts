@@ -74,7 +74,10 @@ export async function testSubscriptions(t: Test, open: OpenClient): Promise<void
     for (const [option, value] of Object.entries(changed))
       await t.rejects(join({ ...original, [option]: value }), {
         code: 'AXONIQ-2311',
-        message: new RegExp(`"${option}" would be ignored. Omit the option, or`)
+        message:
+          option === 'filter'
+            ? /another filter.*Subscribe under a new name/
+            : new RegExp(`"${option}" would be ignored. Omit the option, or`)
       })
     await t.resolves(join({}))
     await t.resolves(join({ ...changed, strict: false }))

@@ -27,10 +27,12 @@ export function checkExplicitOptions(
     invalidRequestError(
       `The persistent stream ${quoteTruncated(record.id)} already exists with ${actual}, so the option "${option}" would be ignored. Omit the option, or ${remedy}`
     )
-  const rename = 'subscribe under a new name'
-  if (explicit.filter && filter !== definition.filter) throw refuse('filter', 'another filter', rename)
+  if (explicit.filter && filter !== definition.filter)
+    throw invalidRequestError(
+      `The persistent stream ${quoteTruncated(record.id)} already exists with another filter or other event types, which cannot change. Subscribe under a new name`
+    )
   if (explicit.policy && !known.has(policyOption(sequencingPolicy?.policyName, sequencingPolicy?.parameter)))
-    throw refuse('policy', 'another sequencing policy', rename)
+    throw refuse('policy', 'another sequencing policy', 'subscribe under a new name')
   // Release 0.4 did not record how a stream was created, so any difference may be an operator's doing.
   if (initial === undefined) return
   if (explicit.segments && segments !== initial.segments && !known.has(`segments=${segments}`))
