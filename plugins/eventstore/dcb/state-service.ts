@@ -45,7 +45,7 @@ export function stateService(
   async function* load(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
     const { reads } = store.feature(dcbFeature)
     const states = reads.decodeStates(request)
-    const keys = states.map(({ query }) => keyOf(call, query))
+    const keys = states.map(({ query }) => (hasSnapshots(query) ? keyOf(call, query) : undefined))
     const head = await reads.head()
     // An empty batch asks for the memory of a large one.
     if (snapshotBytes(store, keys) > SMALL_BYTES_MAX) yield []
@@ -86,7 +86,7 @@ export function stateService(
     const fields = new LastFields(request)
     const [marker, data] = [fields.int64(SaveTag.marker), fields.bytes(SaveTag.data)]
     const key = keyOf(call, fields.bytes(SaveTag.state))
-    if (key && data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
+    if (data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
       cache.save(store, fields.text(SaveTag.generation), key, { marker, data })
     return EMPTY
   }
@@ -106,12 +106,15 @@ export function stateService(
   }
 }
 
+function hasSnapshots(query: Buffer): boolean {
+  return new LastFields(query).bytes(SNAPSHOT_KEY_TAG).length > 0
+}
+
 /**
- * Returns the cache key of a `StateQuery`, if it has snapshots. The key includes the caller and its roles, because hooks may show callers
- * different data, and one caller must not mislead another.
+ * Returns the cache key of a `StateQuery`, which is only hashed and so needs no validation. The key includes the caller and its roles,
+ * because hooks may show callers different data, and one caller must not mislead another.
  */
-function keyOf({ rights }: ServerCall, query: Buffer): string | undefined {
-  if (new LastFields(query).bytes(SNAPSHOT_KEY_TAG).length === 0) return undefined
+function keyOf({ rights }: ServerCall, query: Buffer): string {
   const caller = JSON.stringify([rights.identity.id, rights.roles])
   return hash('sha256', Buffer.concat([Buffer.from(caller), query]), 'base64')
 }
