@@ -108,7 +108,7 @@ t.test('by default, the stack of a bug is printed', async t => {
   t.teardown(() => other.close())
   await other.commands.handle('Buggy', outcomes.bug!)
   const [[warning]] = await Promise.all([once(process, 'warning'), failure(callers.command('', 'Buggy'))])
-  t.match(warning, { message: /command Buggy failed/, detail: /errors\.test\./ })
+  t.match(warning, { message: /command Buggy failed/, detail: /errors\.slow\.test\./ })
 })
 
 t.test('a rejection needs a code, and cannot have a 5xx status', async t => {

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { TestAuthority } from '../support/certificates.js'
@@ -36,7 +36,9 @@ t.test('the samples in the documentation work with a secured node', async t => {
     writeFileSync(join(directory, name), text)
     return join(directory, name)
   }
-  // This sample has no type annotations, and the directory is inside the package that it imports.
+  mkdirSync(join(directory, 'node_modules'))
+  symlinkSync(join(repository, 'packages/client'), join(directory, 'node_modules/myelin-client'))
+  // This sample has no type annotations.
   const client = (port: number, token = TOKEN) =>
     run([process.execPath, write('client.mjs', sample('docs/reference/client.md', 'ts'))], {
       cwd: repository,

@@ -88,7 +88,12 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
     first.program.send('reset')
     await first.program.printed('blocked', 3, DEADLINE_MS)
     const pending = count()
-    t.match(await wait('tally-1'), /tally-1 is 8 events behind/, 'a replay reports its own position')
+    // A reset restarts the processor, so the race that `start` describes applies here too.
+    const state =
+      setup.mode === 'pooled'
+        ? /tally-1 (is 8 events behind|has unclaimed segments)/
+        : /tally-1 is 8 events behind/
+    t.match(await wait('tally-1'), state, 'a replay reports its own position')
     first.unblock()
     t.equal(await pending, 'tally-1 3')
   }

@@ -131,6 +131,8 @@ t.test('backups of one node', async t => {
 
   await t.test('symbolic links in backups never lead to the files of the node', async t => {
     const own = at(FIRST.replace('contexts', 'data'))
+    // The backup must be the first to find it. This postpones the background scrub, which is due five seconds after the start.
+    t.match(await runMyelin(['scrub', '-S', server.url], at()), { exitCode: 0 })
     const before = readdirSync(at('data'))
     mkdirSync(at('linked/1'), { recursive: true })
     writeFileSync(at('linked/1/incomplete'), '')
