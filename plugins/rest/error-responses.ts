@@ -15,7 +15,7 @@ import { type IncomingRequest, isBrowser, requestPath } from './incoming-request
 // An `import` would evaluate the module's lazy exports too, and loading its WebSocket client adds a tenth to the startup time.
 export const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
-/** No handler was available. The table's statuses for these codes would look like a bug or a rejection. */
+/** The codes for an unavailable handler. They get status 503, because their statuses in `ERROR_CODES` suggest a bug or a rejection. */
 const UNHANDLED_CODES = ['AXONIQ-4000', 'AXONIQ-5000', 'AXONIQ-5002']
 
 export interface ErrorResponseOptions {
@@ -111,7 +111,7 @@ function toPattern(path: string): RegExp {
 }
 
 function statusOf(error: Error, code: ErrorCode): number {
-  // The table has what the server means by a code. From a handler, AXONIQ-4002 is no timeout.
+  // `ERROR_CODES` describes the server's errors. AXONIQ-4002 means a timeout there, but a handler sends it for any failure.
   if (error instanceof HandlerError || error instanceof Rejection) return error.statusCode
   return error instanceof MyelinError && UNHANDLED_CODES.includes(code) ? 503 : ERROR_CODES[code].httpStatus
 }

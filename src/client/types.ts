@@ -244,7 +244,7 @@ export interface SubscribeOptions<TagKey = string> extends Abortable {
     | undefined
   /** A condition in the search language, such as `payloadType = "Enrolled"`. */
   readonly filter?: string | undefined
-  /** Set it to false to let an existing stream ignore the four options above. */
+  /** Set it to false to let an existing stream ignore `from`, `segments`, `policy` and `filter`. */
   readonly strict?: boolean | undefined
   /** The maximum number of events per batch. Defaults to 100. */
   readonly batchSize?: number | undefined

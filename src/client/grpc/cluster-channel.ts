@@ -79,7 +79,7 @@ export class ClusterChannel implements Channel {
     return ranked.sort((one, other) => one.rank - other.rank).map(({ endpoint }) => endpoint)
   }
 
-  /** Tries each server. One that is silent does not hold up the others, and a node without a leader is the last resort. */
+  /** Tries each server. One that is silent does not hold up the others, and a node without a leader is chosen last. */
   async #findNode(): Promise<PlatformStream> {
     const { clock } = this.options.client
     const errors: unknown[] = []

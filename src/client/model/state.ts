@@ -18,7 +18,7 @@ export interface State<T = unknown, S = Schema> {
   /** The value before the first event. Each read gets a copy of it, or calls it if it is a function. */
   readonly initial: T | (() => T)
   evolve(value: T, event: StoredEvent<S>): Awaitable<T>
-  /** Keeps a snapshot once `every` events follow the previous one. `key` must change whenever the fold does. */
+  /** Saves a snapshot after a read of `every` events or more. Change `key` whenever you change `initial` or `evolve`. */
   readonly snapshot?: { readonly key: string; readonly every: number } | undefined
 }
 

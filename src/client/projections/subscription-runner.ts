@@ -6,7 +6,7 @@ import { Subscription, type SubscriptionHooks } from '../events/subscription.js'
 import type { SubscribeOptions } from '../types.js'
 import { EventFailure, Runner, type Status } from './runner.js'
 
-/** Side effects are slow, and a crash repeats those of the running batch. */
+/** Small, because the side effects of the current batch are repeated after a crash. */
 const BATCH_SIZE = 10
 
 /** Runs handlers on a persistent stream, whose positions the server keeps. */
