@@ -87,12 +87,7 @@ t.test(
     await Promise.all(applications.map(application => application.printed('poisoned', 1, DEADLINE_MS)))
     for (const stream of STREAMS) await shows(`streams skip ${stream}`, /Parked event 37/)
     await handles(99)
-    for (const stream of STREAMS)
-      t.same(
-        [...new Set(rows(stream))].sort((a, b) => a - b),
-        range(100).toSpliced(37, 1),
-        stream
-      )
+    for (const stream of STREAMS) t.same([...new Set(rows(stream))], range(100).toSpliced(37, 1), stream)
 
     for (const stream of STREAMS) await shows(`streams retry ${stream}`, /Retrying/)
     await append([100, 101])

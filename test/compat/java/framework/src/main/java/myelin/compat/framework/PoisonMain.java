@@ -40,7 +40,12 @@ public final class PoisonMain {
         if (number == 100) {
             Thread.sleep(6000);
         }
-        batch.afterCommit(committed -> rows.print(number + "\n"));
+        // One write per batch, so that a reader never sees a part of it. The framework runs afterCommit handlers in reverse order.
+        batch.getOrComputeResource("rows", key -> {
+            StringBuilder pending = new StringBuilder();
+            batch.afterCommit(committed -> rows.print(pending));
+            return pending;
+        }).append(number).append('\n');
     }
 
     public static void main(String[] arguments) throws Exception {
