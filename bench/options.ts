@@ -24,14 +24,14 @@ export function numberOption(name: string, text: string, min: number): number {
   return Number(text) >= min ? Number(text) : exitWithUsage(`--${name} must be a number of at least ${min}`)
 }
 
-/** Returns the names that `--only` selects, in their original order. An item that is not a name selects those that start with it and a hyphen. */
+/** Returns the names that a list selects, in their original order. An item that is not a name selects those that start with it and a hyphen. */
 export function select<Name extends string>(names: readonly Name[], only: string | undefined): Name[] {
   if (only === undefined) return [...names]
   const selected = only.split(',').flatMap(item => {
     const matches = names.filter(name =>
       names.includes(item as Name) ? name === item : name.startsWith(`${item}-`)
     )
-    return matches.length > 0 ? matches : exitWithUsage(`--only: "${item}" is not one of ${names.join(', ')}`)
+    return matches.length > 0 ? matches : exitWithUsage(`"${item}" is not one of ${names.join(', ')}`)
   })
   return names.filter(name => selected.includes(name))
 }

@@ -48,15 +48,15 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   'contexts-startup': contextsStartup
 }
 
-const { values } = parseArgs({ options: BENCHMARK_OPTIONS })
+const { values } = parseArgs({ options: { ...BENCHMARK_OPTIONS, rows: { type: 'string' } } })
 const names = Object.keys(BENCHMARKS)
 if (values.only === undefined)
   exitWithUsage(
-    `usage: npm run bench -- --only NAME,... [--rounds N] [--seconds S] [--warm-up S] [--events N]\nNames: ${names.join(', ')}`
+    `usage: npm run bench -- --only NAME,... [--rows ROW,...] [--rounds N] [--seconds S] [--warm-up S] [--events N]\nNames: ${names.join(', ')}`
   )
 for (const name of select(names, values.only)) {
   console.log(`== ${name}`)
-  const run = new Run(overrides(values))
+  const run = new Run({ ...overrides(values), rows: values.rows })
   await BENCHMARKS[name]!(run)
   if (run.hasFailed) process.exitCode = 1
 }

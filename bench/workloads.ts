@@ -129,6 +129,7 @@ export const WORKLOADS = {
   'append-256c-tls': connections(256, 'conditional append', APPEND, true),
   'classic-append-1': inFlight(1, 'classic append', { ...APPEND, classic: true }),
   'classic-append-64': inFlight(64, 'classic append', { ...APPEND, classic: true }),
+  'update-1': inFlight(1, 'source, then append', UPDATE),
   'update-64': inFlight(64, 'source, then append', UPDATE),
   bulk: { ...BULK, title: 'bulk append, 16 × 100, per event', inFlight: 16 },
   'classic-bulk': { ...BULK, title: 'classic bulk append, 16 × 100, per event', inFlight: 16, classic: true }

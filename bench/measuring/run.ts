@@ -13,6 +13,8 @@ export type Benchmark = (run: Run) => Promise<void>
 export interface Overrides extends Partial<Schedule> {
   /** The size of the store, for benchmarks that need a large one. */
   readonly events?: number
+  /** The rows to measure in a comparison with peers, separated by commas. The default is all of them. */
+  readonly rows?: string | undefined
 }
 
 const DEFAULT_SCHEDULE: Schedule = { rounds: 7, seconds: 0.5, warmUpSeconds: 1.5 }
