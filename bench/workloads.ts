@@ -217,6 +217,8 @@ export interface Side {
   readonly name: string
   readonly system: Endpoint
   readonly workload: Workload
+  /** Runs before the warm-up and before each measurement, and is not measured. */
+  readonly prepare?: () => Promise<void>
 }
 
 /** Measures the sides that support their workload alternately, and records the results as a row. */
@@ -226,17 +228,21 @@ export async function compareSides(
   sides: readonly Side[],
   defaults?: Partial<Schedule>
 ): Promise<Series[]> {
-  const loads = new Map<string, OpenLoad>()
+  const loads = new Map<Side, OpenLoad>()
   try {
-    for (const { name, system, workload } of sides) {
-      const load = await openLoad(system, workload)
+    for (const side of sides) {
+      const load = await openLoad(side.system, side.workload)
       if (load === undefined) continue
-      loads.set(name, load)
+      loads.set(side, load)
+      await side.prepare?.()
       await warmUp(load, run.schedule(defaults).warmUpSeconds)
     }
-    const subjects = [...loads].map(([name, load]) => ({
+    const subjects = [...loads].map(([{ name, prepare }, load]) => ({
       name,
-      measure: (seconds: number) => closedLoop(load, seconds)
+      async measure(seconds: number) {
+        await prepare?.()
+        return closedLoop(load, seconds)
+      }
     }))
     return await run.compare(title, subjects, defaults)
   } finally {

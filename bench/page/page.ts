@@ -5,13 +5,30 @@ import type { Row } from '../measuring/run.js'
 import type { ScenarioName } from '../scenarios/index.js'
 import { ratioChart } from './chart.js'
 import type { Results, Section } from './results.js'
-import { changeTable, failoverTable, lossesTable, peersTable, rateRatios, seriesTable } from './tables.js'
+import {
+  changeTable,
+  failoverTable,
+  hasPeer,
+  lossesTable,
+  peersTable,
+  rateRatios,
+  seriesTable
+} from './tables.js'
 
 const TEMPLATE = 'bench/page/template.md'
 
 const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> = {
   'one-node': peersTable,
   'three-nodes': peersTable,
+  axon: rows =>
+    seriesTable(rows, ['', 'Runs on'], {
+      perSecond: 'Per second',
+      p50Ms: 'p50 ms',
+      p99Ms: 'p99 ms',
+      elapsedMs: 'Total ms',
+      cpuMicros: 'Servers µs',
+      clientMicros: 'Application µs'
+    }),
   release: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'mainMicros']),
   startup: rows =>
     seriesTable(rows, ['', 'System'], { elapsedMs: 'Start ms', cpuMs: 'CPU ms', megabytes: 'Idle MB' }),
@@ -24,10 +41,12 @@ const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> =
       backgroundPerSecond: 'Heavy events or sources per second'
     }),
   failover: failoverTable,
-  growth: rows => {
+  growth: all => {
+    const rows = all.filter(row => !hasPeer(row))
     const [small, large] = rows.at(-1)!.series.map(({ name }) => name)
     return [
-      `Each cell shows a store of ${small}, one of ${large}, and their ratio. Both servers were restarted after filling.`,
+      ...(all.some(hasPeer) ? [peersTable(all.filter(hasPeer))] : []),
+      `Each cell below shows a store of ${small}, one of ${large}, and their ratio. Both servers were restarted after filling.`,
       changeTable(rows.slice(1), ['mainMicros', 'cpuMicros', 'elapsedMs', 'megabytes']),
       changeTable(rows.slice(0, 1), ['perSecond'])
     ].join('\n\n')
@@ -53,7 +72,8 @@ export function renderPage(results: Results): Record<string, string> {
   const files: Record<string, string> = {}
   const render = (name: ScenarioName): string => {
     const section = results[name]
-    if (section === undefined) return `Not measured yet. Run \`npm run bench:peers -- --only ${name}\`.`
+    if (section === undefined || section.rows.length === 0)
+      return `Not measured yet. Run \`npm run bench:peers -- --only ${name}\`.`
     const blocks = [TABLES[name](section.rows), provenance(name, section)]
     const title = CHARTS[name]
     if (title !== undefined) {
@@ -64,7 +84,9 @@ export function renderPage(results: Results): Record<string, string> {
   }
   const losses = lossesTable({
     'one node': results['one-node']?.rows ?? [],
-    'three nodes': results['three-nodes']?.rows ?? []
+    'three nodes': results['three-nodes']?.rows ?? [],
+    'large store': results.growth?.rows ?? [],
+    'Axon Framework': results.axon?.rows ?? []
   })
   const template = readFileSync(join(repository, TEMPLATE), 'utf8').replaceAll('](../../docs/', '](')
   const page = template.replace(/\{\{([\w-]+)\}\}/g, (_, name) => (name === 'losses' ? losses : render(name)))

@@ -8,14 +8,19 @@ const OWN = 'Myelin'
 const median = (series: Series, metric: Metric) => numberText(medianOf(series, metric))
 const has = (row: Row, metric: Metric) => row.series[0]!.samples[0]![metric] !== undefined
 const own = (row: Row) => row.series.find(({ name }) => name === OWN)!
-const others = (row: Row) => row.series.filter(({ name }) => name !== OWN)
+const others = (row: Row) => row.series.filter(({ name }) => !name.startsWith(OWN))
 const latencies = (series: Series, p50: Metric = 'p50Ms', p99: Metric = 'p99Ms') =>
   `${median(series, p50)} / ${median(series, p99)}`
+
+/** Whether a row compares Myelin with another system, and not two setups of Myelin. */
+export function hasPeer(row: Row): boolean {
+  return row.series.some(({ name }) => name === OWN) && others(row).length > 0
+}
 
 /** Myelin's rate relative to each other system, for the rows that have one. */
 export function rateRatios(rows: readonly Row[]): BarGroup[] {
   return rows
-    .filter(row => has(row, 'perSecond') && others(row).length > 0)
+    .filter(row => has(row, 'perSecond') && hasPeer(row))
     .map(row => ({
       title: row.title,
       bars: others(row).map(other => ({ name: other.name, ratio: ratioOf(own(row), other, 'perSecond') }))
@@ -95,7 +100,7 @@ export function seriesTable(
       i === 0 ? title : '',
       series.name,
       ...(Object.keys(metrics) as Metric[]).map(metric => {
-        const hasRatio = i > 0 && metric !== 'otherMainMicros'
+        const hasRatio = i > 0 && metric !== 'otherMainMicros' && median(series, metric) !== ''
         return `${median(series, metric)}${hasRatio ? ` (${numberText(ratioOf(series, all[0]!, metric))})` : ''}`
       })
     ])

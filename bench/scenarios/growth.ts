@@ -13,6 +13,7 @@ import {
   WORKLOADS,
   type Workload
 } from '../workloads.js'
+import { compareLargeStores } from './large-store.js'
 
 const RATIO_MAX = 1.5
 const FILL_RATIO_MIN = 0.7
@@ -20,7 +21,7 @@ const FILL_RATIO_MIN = 0.7
 const QUIESCE_MS = 15_000
 const ACTIVE_AGGREGATES = 1000
 
-/** Compares a DCB context of 10 million events with one of 100,000. */
+/** Compares a DCB context of 10 million events with one of 100,000, and with PostgreSQL. */
 export function growth(run: Run): Promise<void> {
   return compareSizes(run, false, [WORKLOADS['source-32'], WORKLOADS.replay, WORKLOADS['append-64']])
 }
@@ -51,6 +52,8 @@ function compareSizes(run: Run, classic: boolean, workloads: readonly Workload[]
     ])
     run.atLeast('rate at the end, relative to the start', ratioOf(last!, first!, 'perSecond'), FILL_RATIO_MIN)
     await delay(QUIESCE_MS)
+    // The restarts below undo the warm-up that this gives to the large store alone.
+    if (!classic) await compareLargeStores(run, systems[1]!, sizes[1]!)
 
     const restarts = systems.map(system => ({
       name: system.name,

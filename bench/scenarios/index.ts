@@ -1,4 +1,5 @@
 import type { Benchmark } from '../measuring/run.js'
+import { axon } from './axon.js'
 import { failover } from './failover.js'
 import { growth } from './growth.js'
 import { messagingNodes } from './messaging-nodes.js'
@@ -10,6 +11,7 @@ import { lastRelease, oneNode, threeNodes } from './throughput.js'
 export const SCENARIOS = {
   'one-node': oneNode,
   'three-nodes': threeNodes,
+  axon,
   release: lastRelease,
   startup,
   neighbours,

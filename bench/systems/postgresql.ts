@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chownSync, existsSync, readdirSync } from 'node:fs'
 import pg from 'pg'
 import { freePorts } from '../../test/support/free-ports.js'
-import { type Peer, PeerProcess, systemOf } from './peer.js'
+import { type Peer, PeerProcess, type PeerSystem, systemOf } from './peer.js'
 import { EVENT_TYPE, keyOf, METADATA, newMessageId, PAYLOAD, TENANT } from './sample-event.js'
 import { BATCH_EVENTS, type Batch, type Client, expectCount, retry } from './system.js'
 
@@ -25,8 +25,14 @@ const STATEMENTS = {
   page: `SELECT position, concat(id, type, metadata, payload) FROM events WHERE position > $1 ORDER BY position LIMIT $2`
 }
 
+export interface Postgres extends PeerSystem {
+  readonly jdbcUrl: string
+  /** Does the maintenance that follows a bulk load now, so that it does not run during a measurement. */
+  settle(): Promise<void>
+}
+
 /** PostgreSQL with its default settings, which include `fsync` and `synchronous_commit`. A unique index rejects conflicting appends. */
-export const POSTGRESQL: Peer = {
+export const POSTGRESQL: Peer<Postgres> = {
   name: 'PostgreSQL',
   programs: [
     ...(existsSync(DEBIAN_DIRECTORY) ? readdirSync(DEBIAN_DIRECTORY) : [])
@@ -38,10 +44,16 @@ export const POSTGRESQL: Peer = {
   async start(program) {
     const server = await startPostgres(program)
     const { port } = server
-    const client = new PostgresClient(port)
-    await retry('PostgreSQL creates the table', () => client.pool.query(TABLE))
-    await client.close()
-    return Object.assign(systemOf(this.name, [server]), { connect: async () => new PostgresClient(port) })
+    const execute = async (sql: string) => {
+      const client = new PostgresClient(port)
+      await client.pool.query(sql).finally(() => client.close())
+    }
+    await retry('PostgreSQL creates the table', () => execute(TABLE))
+    return Object.assign(systemOf(this.name, [server]), {
+      jdbcUrl: `jdbc:postgresql://127.0.0.1:${port}/postgres?user=bench`,
+      connect: async () => new PostgresClient(port),
+      settle: () => execute('VACUUM ANALYZE').then(() => execute('CHECKPOINT'))
+    })
   }
 }
 

@@ -72,6 +72,33 @@ t.test(
   }
 )
 
+t.test(
+  'losses in a large store and of an application are listed, but not those of Myelin to itself',
+  async t => {
+    const section = RESULTS['one-node']!
+    const sizes = [series('small', 20), series('large', 10)]
+    const peers = [series('Myelin', 10), series('Fast', 20)]
+    const page = renderPage({
+      growth: {
+        ...section,
+        rows: [
+          { title: 'fill', series: sizes },
+          { title: 'skewed', series: peers },
+          { title: 'replay', series: sizes }
+        ]
+      },
+      axon: { ...section, rows: [{ title: 'commands', series: [...peers, series('Myelin, local bus', 15)] }] }
+    })['docs/benchmarks.md']!
+    t.match(
+      page,
+      '--:|\n| skewed | large store | Fast | 0.50 |\n| commands | Axon Framework | Fast | 0.50 |\n\n'
+    )
+    t.match(page, '| skewed | Myelin | 10.0 |')
+    t.match(page, '--:|\n| replay | 40.0 → 40.0 (1.00) |')
+    t.match(page, '|  | Myelin, local bus | 15.0 (1.50) | 1.00 (1.00) | 20.0 (1.00) |  | 50.0 (1.00) |')
+  }
+)
+
 t.test('a chart draws a loss as long as a win of the same factor, on the other side of the axis', async t => {
   const chart = renderPage(RESULTS)['docs/images/benchmarks-one-node.svg']!
   const axis = Number(/class="axis" d="M(\d+)/.exec(chart)![1])

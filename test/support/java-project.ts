@@ -7,16 +7,25 @@ import { repository } from './repository.js'
 /**
  * Compiles a project in `test/compat/java` and resolves with its class path. `connectorVersion` selects the version of the Java connector.
  */
-export async function javaProject(
+export function javaProject(
   name: 'connector' | 'framework' | 'framework5' | 'interop',
   connectorVersion?: string
 ): Promise<string> {
   const sources = join(repository, 'test', 'compat', 'java', name)
+  return mavenProject(sources, connectorVersion, name === 'framework5' ? java21Home() : undefined)
+}
+
+/** Like `javaProject`, for a project in any directory. */
+export async function mavenProject(
+  sources: string,
+  connectorVersion?: string,
+  javaHome?: string
+): Promise<string> {
   const directory = join(sources, 'target', connectorVersion ?? '')
   const properties = connectorVersion === undefined ? [] : [`-Dconnector.version=${connectorVersion}`]
   const env = {
     MAVEN_OPTS: [process.env.MAVEN_OPTS ?? '', ...JAVA_OPTIONS].join(' '),
-    ...(name === 'framework5' && { JAVA_HOME: java21Home()! })
+    ...(javaHome !== undefined && { JAVA_HOME: javaHome })
   }
   const build = () =>
     succeed(['mvn', '-q', '-B', 'package', ...properties], { cwd: sources, env, deadlineMs: 400_000 })
