@@ -120,10 +120,7 @@ function optionsOf(settings: Settings): EventStoreOptions {
     segmentBytesMax: settings.number(`${PREFIX}.event.segment-size`),
     tailBytesMax: settings.number('myelin.event.tail-cache-size'),
     readCacheBytesMax: settings.number('myelin.event.read-cache-size'),
-    index: {
-      cacheBytesMax: settings.number('myelin.event.index-cache-size'),
-      filterBytesMax: settings.number('myelin.event.aggregate-filter-size')
-    },
+    index: { filterBytesMax: settings.number('myelin.event.aggregate-filter-size') },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
     limits: readAppendLimits(settings),
     tags: readDcbOptions(settings),

@@ -100,15 +100,9 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
 
 function* readCache(eventStore: EventStore): Iterable<Measurement> {
   const { cache, openFiles, readSlots, readScheduler } = eventStore.readResources
-  const { stats, bytesMax } = cache
+  const { stats, bytesMax } = cache.shared
   const prefix = 'myelin.read.cache'
-  yield gauge(
-    `${prefix}.used`,
-    'Memory used by the cache of event and index blocks',
-    stats.bytes,
-    {},
-    'bytes'
-  )
+  yield gauge(`${prefix}.used`, 'Memory used by the read cache', stats.bytes, {}, 'bytes')
   yield gauge(
     `${prefix}.limit`,
     'Capacity of the read cache (myelin.event.read-cache-size)',
@@ -116,9 +110,13 @@ function* readCache(eventStore: EventStore): Iterable<Measurement> {
     {},
     'bytes'
   )
-  yield gauge(`${prefix}.entries`, 'Blocks and block indexes in the read cache', stats.entries)
+  yield gauge(
+    `${prefix}.entries`,
+    'Index entries, blocks and pages of events in the read cache',
+    stats.entries
+  )
   yield counter(`${prefix}.hits`, 'Lookups served from the read cache', stats.hits)
-  yield counter(`${prefix}.misses`, 'Lookups that missed the read cache, and went to the disk', stats.misses)
+  yield counter(`${prefix}.misses`, 'Lookups that missed the read cache', stats.misses)
   yield counter(
     `${prefix}.prefetches`,
     'Blocks read into the read cache before they were needed',
@@ -137,17 +135,14 @@ function* readCache(eventStore: EventStore): Iterable<Measurement> {
 }
 
 function* indexes({
-  indexMemory: { cache, aggregateCacheBudget: known, searchSlots, stats }
+  indexMemory: { aggregateCacheBudget: known, searchSlots, stats }
 }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
-  yield gauge(
-    `${prefix}.cache`,
-    'Memory used by the cache of event positions',
-    cache.calculatedSize,
-    {},
-    'bytes'
+  yield counter(
+    `${prefix}.cache.hits`,
+    'Aggregate reads whose positions were in the read cache',
+    stats.cacheHits
   )
-  yield counter(`${prefix}.cache.hits`, 'Aggregate reads served from the position cache', stats.cacheHits)
   yield counter(`${prefix}.cache.misses`, 'Aggregate reads that queried the state store', stats.cacheMisses)
   yield gauge(
     `${prefix}.known`,

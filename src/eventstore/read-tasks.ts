@@ -1,5 +1,6 @@
+import { storedEventsTask } from '../storage/index.js'
 import { eventBatchTask } from './core/read/event-batch.js'
 import { tableSearchTask } from './features/dcb/index/table-search-task.js'
 
 /** Every task that a read worker can run. */
-export const READ_TASKS = [eventBatchTask, tableSearchTask]
+export const READ_TASKS = [eventBatchTask, storedEventsTask, tableSearchTask]

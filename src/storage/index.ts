@@ -1,3 +1,4 @@
+export { CachePartition, cacheKey } from './cache/read-cache.js'
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
 export {
@@ -75,8 +76,15 @@ export {
   type TransactionHeader
 } from './segments/offline-segments.js'
 export type { EventCursor } from './segments/read/event-cursor.js'
-export { defineEventTask, type EventEncoder, type EventEncoding } from './segments/read/event-task.js'
-export { cacheKey, type ReadCache } from './segments/read/read-cache.js'
+export {
+  defineEventTask,
+  type EventEncoder,
+  type EventEncoding,
+  packEvents,
+  storedEventsTask
+} from './segments/read/event-task.js'
+export { REPLAY_EVENTS_MIN } from './segments/read/job-reader.js'
+export { GUESS_BYTES, readPoints } from './segments/read/point-read.js'
 export { createReadResources, type ReadResources } from './segments/read/read-resources.js'
 export { decodeTransactionId, readFirstTransactionId } from './segments/recovery/segment-identity.js'
 export {

@@ -61,12 +61,13 @@ export class ReadScheduler {
     task,
     input,
     files,
-    control
+    control,
+    cache = this.cache
   }: ReadJob<Input, Output>): Promise<Output> {
     this.#inProcess++
     return task.run(input, {
       files,
-      cache: this.cache,
+      cache,
       allocate: Buffer.allocUnsafe,
       pause: control?.pause ?? NO_PAUSE
     })

@@ -30,7 +30,7 @@ export interface TaskContext {
 
 export interface TaskOutput {
   /** A worker hands these bytes over without copying them. All other fields are cloned. */
-  bytes?: Buffer
+  bytes?: Buffer | undefined
 }
 
 /**
@@ -57,6 +57,8 @@ export interface ReadJob<Input, Output extends TaskOutput> {
   /** Set to keep the job out of the workers, for example because cloning its input would cost more than the job itself. */
   readonly staysInProcess?: boolean
   readonly control?: JobControl | undefined
+  /** The cache to use in process. */
+  readonly cache?: TaskCache
 }
 
 /** For a job that may pause. `pause` is used in process, and `isCancelled` is polled while the job runs in a worker. */

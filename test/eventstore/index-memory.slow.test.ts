@@ -7,20 +7,24 @@ import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { writeIndexes } from '../../src/eventstore/core/index/stored-index.js'
 import { SequenceReserver } from '../../src/eventstore/features/aggregates/sequence-reserver.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
-import { MemoryKeyValueStore } from '../../src/storage/index.js'
+import { createReadResources, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 
 const ids = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}-${i}`)
 
 /** Creates an index whose aggregates exist only in the state store. */
-async function context(indexMemory: IndexMemory, stored: readonly string[]) {
+async function context(
+  indexMemory: IndexMemory,
+  stored: readonly string[],
+  { cache } = createReadResources()
+) {
   const store = new MemoryKeyValueStore()
   await store.open()
   const warnings: string[] = []
   const log: Logger = Object.create(silentLogger, {
     warn: { value: (_: object, message: string) => warnings.push(message) }
   })
-  const options = { name: 'orders', keySpace: 1, store, indexMemory, log, cachedAggregatesMax: 10 }
+  const options = { name: 'orders', keySpace: 1, store, indexMemory, cache, log, cachedAggregatesMax: 10 }
   const index = new AggregateIndex(options, new ExtentIndex(0, NO_TIMESTAMP), false)
   const add = (added: readonly string[]) => {
     for (const [position, id] of added.entries()) index.add(id, 0, 1, position)
@@ -122,13 +126,14 @@ t.test('a filter is never used if its build failed or its context was closed', a
 })
 
 t.test('the cache stays within its size limit and retains a frequently read aggregate', async t => {
-  const memory = new IndexMemory({ cacheBytesMax: 10_000 })
-  const { index } = await context(memory, ['busy', ...ids('a', 200), ...new Array(2000).fill('long')])
+  const memory = new IndexMemory()
+  const shared = createReadResources({ cacheBytesMax: 10_000 })
+  const { index } = await context(memory, ['busy', ...ids('a', 200), ...new Array(2000).fill('long')], shared)
   let bytesMax = 0
   for (const id of ['long', ...ids('a', 200), 'a-0', 'long']) {
     await index.runs('busy', 0)
     await index.runs(id, 0)
-    bytesMax = Math.max(bytesMax, memory.cache.calculatedSize)
+    bytesMax = Math.max(bytesMax, shared.cache.bytes)
   }
   t.ok(bytesMax > 9000 && bytesMax <= 10_000, `${bytesMax} bytes`)
   t.match(memory.stats, { cacheHits: 202, cacheMisses: 204 })

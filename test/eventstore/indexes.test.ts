@@ -18,9 +18,15 @@ import {
   KeyKind
 } from '../../src/eventstore/core/state/keys.js'
 import { silentLogger } from '../../src/kernel/index.js'
-import { MemoryKeyValueStore } from '../../src/storage/index.js'
+import { createReadResources, MemoryKeyValueStore } from '../../src/storage/index.js'
 
-const CONTEXT = { name: 'default', keySpace: 1, indexMemory: new IndexMemory(), log: silentLogger }
+const CONTEXT = {
+  name: 'default',
+  keySpace: 1,
+  indexMemory: new IndexMemory(),
+  cache: createReadResources().cache,
+  log: silentLogger
+}
 
 t.test('a run survives an encoding round trip', t => {
   const run = fc.record({

@@ -45,7 +45,8 @@ class Trial {
   async open(): Promise<void> {
     const event = {
       ...SIZES,
-      index: { missesBeforeFilter: 1 + this.#random.below(4), cacheBytesMax: 100_000 }
+      index: { missesBeforeFilter: 1 + this.#random.below(4) },
+      readCacheBytesMax: 100_000
     }
     const known = this.#history.lastIndex
     this.member = await Member.open(
@@ -76,7 +77,7 @@ class Trial {
 
   /** Receives state from a sender that has no cache or filter, and holds aggregates that the receiver's filter has never seen. */
   async receiveState(): Promise<void> {
-    const event = { ...SIZES, index: { cacheBytesMax: 0, filterBytesMax: 0 } }
+    const event = { ...SIZES, readCacheBytesMax: 0, index: { filterBytesMax: 0 } }
     const sender = await Member.open(disk(this.#history, { known: this.#history.lastIndex, event }))
     for (let i = 0; i < 40; i++) await this.#append(sender)
     await transferState(sender, this.member)

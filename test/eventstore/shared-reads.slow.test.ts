@@ -6,7 +6,12 @@ import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { StoredIndex } from '../../src/eventstore/core/index/stored-index.js'
 import { StateOverlay, waitingRangeReads } from '../../src/eventstore/core/state/state-overlay.js'
 import { systemClock } from '../../src/kernel/index.js'
-import { type KeyRange, MemoryKeyValueStore, type SegmentSummary } from '../../src/storage/index.js'
+import {
+  createReadResources,
+  type KeyRange,
+  MemoryKeyValueStore,
+  type SegmentSummary
+} from '../../src/storage/index.js'
 import { append, dcbDisk, source, untilIndexIdle } from './dcb/dcb-fixture.js'
 import { Member } from './transfer-fixture.js'
 
@@ -39,7 +44,11 @@ async function assertOvertakes(t: Test, floodRead: Read, otherRead: Read): Promi
 }
 
 t.test('contexts take turns to read the aggregate index', async t => {
-  const node = { store: await AsyncStore.create(), indexMemory: new IndexMemory() }
+  const node = {
+    store: await AsyncStore.create(),
+    indexMemory: new IndexMemory(),
+    cache: createReadResources().cache
+  }
   const busy = new StoredIndex({ ...node, keySpace: 1 })
   const other = new StoredIndex({ ...node, keySpace: 2 })
   await assertOvertakes(

@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import type { GroupFoundInLog } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 import {
+  CachePartition,
   CheckpointChain,
   checkDirectoryWritable,
   createReadResources,
@@ -377,6 +378,7 @@ export class EventStore {
       ...deps,
       ...definition,
       ...this.readResources,
+      cache: new CachePartition(this.readResources.cache.shared),
       directory,
       indexMemory: this.indexMemory,
       readOffloaded: this.readOffloaded?.bind(undefined, definition),

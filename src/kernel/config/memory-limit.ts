@@ -18,7 +18,6 @@ type Costs = Partial<Record<PropertyName, number>>
 const NODE_COSTS: Costs = {
   'myelin.admission.memory-max': 2.5,
   'myelin.event.read-cache-size': 1,
-  'myelin.event.index-cache-size': 1,
   'myelin.dcb.state-cache-size': 1,
   'myelin.event.aggregate-filter-size': 1,
   'myelin.event.tail-cache-size': 16,

@@ -9,6 +9,7 @@ import { encodeFooter } from './format/segment-footer.js'
 import { SegmentRetention } from './lifecycle/segment-retention.js'
 import { SegmentVersions } from './lifecycle/segment-versions.js'
 import { BlockReader } from './read/block-reader.js'
+import { CachedReader } from './read/cached-reader.js'
 import { EventCursor } from './read/event-cursor.js'
 import { IndexedReader } from './read/indexed-reader.js'
 import { JobReader } from './read/job-reader.js'
@@ -61,6 +62,7 @@ export class EventSegments {
   readonly integrity: SegmentIntegrity
   readonly views: VirtualSegments
   readonly jobs: JobReader
+  readonly cached: CachedReader
   readonly #list: SegmentList
   readonly #tail: EventTail
   readonly #writer: SegmentWriter
@@ -99,6 +101,7 @@ export class EventSegments {
       recover: (segment, error, known) => this.integrity.recover(segment, error, known)
     }
     this.jobs = new JobReader(this.#source, options)
+    this.cached = new CachedReader(this.#source, this.jobs, options.cache)
     this.#points = new IndexedReader(this.#source, this.jobs)
     this.versions = new SegmentVersions(options, this.#source, () => this.integrity.repairs?.changed())
     this.retention = new SegmentRetention(options, this.#list, this.#blocks)
@@ -207,6 +210,7 @@ export class EventSegments {
     const header = this.#headers.encode(record, this.#frameHeaders.value)
     segment.add(record, header, 0)
     this.#tail.push(record, position)
+    this.cached.appended(segment, position, record)
     this.#writer.add(segment, position, header, record.events)
     return { segment: segment.firstToken, extent: segment.extent, position }
   }
@@ -368,7 +372,7 @@ export class EventSegments {
 
   async #release(segment: Segment): Promise<void> {
     segment.closed = true
-    this.options.cache.evictFile(segment.cacheId)
+    this.options.cache.invalidate()
     await this.options.openFiles.close(segment)
     // A network file system may report a failed write only on close. Checkpointed data is safe, because it has been fsynced.
     await segment.writer?.close().catch((error: unknown) => this.#writer.fail(error))

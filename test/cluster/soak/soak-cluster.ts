@@ -35,7 +35,6 @@ export class SoakCluster extends ManyContexts {
         'axoniq.axonserver.event.segment-size': '64KB',
         'myelin.event.tail-cache-size': '64KB',
         'myelin.event.read-cache-size': '4MB',
-        'myelin.event.index-cache-size': '1MB',
         'myelin.scrub.interval': String(intervalMs)
       })
     })

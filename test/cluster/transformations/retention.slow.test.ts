@@ -70,7 +70,7 @@ t.test('offloaded events stay readable while the SECONDARY replaces their files'
     'the SECONDARY has a new file',
     () => tiered.store('s').state.segments.segmentOf(0).version === 1
   )
-  for (let id = store.options.cache.newId(); id > 0; id--) store.options.cache.evictFile(id)
+  store.options.cache.invalidate()
   t.same(await tiered.read('a'), range(0, COUNT))
   await compact(tiered, ['a', 's'])
 })

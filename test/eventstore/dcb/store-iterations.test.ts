@@ -2,7 +2,7 @@ import t from 'tap'
 import { IndexMemory } from '../../../src/eventstore/core/index/index-memory.js'
 import { StoredIndex } from '../../../src/eventstore/core/index/stored-index.js'
 import { dcbFeature } from '../../../src/eventstore/index.js'
-import { type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
+import { createReadResources, type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { GroupHistory, Member } from '../transfer-fixture.js'
 import { append, dcbDisk } from './dcb-fixture.js'
@@ -45,7 +45,11 @@ t.test("many concurrent checks over changed tags do not exhaust the state store'
 t.test(
   "many readers of old aggregates in other contexts do not exhaust the state store's iterators",
   async t => {
-    const node = { store: new LimitedStore(), indexMemory: new IndexMemory() }
+    const node = {
+      store: new LimitedStore(),
+      indexMemory: new IndexMemory(),
+      cache: createReadResources().cache
+    }
     await node.store.open()
     const reads = Array.from({ length: ITERATIONS_MAX + 50 }, (_, keySpace) =>
       new StoredIndex({ ...node, keySpace }).runs('order', 0, 1)

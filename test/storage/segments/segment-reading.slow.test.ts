@@ -138,7 +138,11 @@ t.test('cursors read all events in order during appends, rollovers, flushes and 
   finished = true
   for (const token of await Promise.all(followers)) t.equal(token, model.events.length)
   t.ok(segments.sealed().length > 3)
-  t.ok(shared.cache.stats.hits > 0 && shared.cache.stats.misses > 0 && shared.cache.stats.bytes <= 600_000)
+  t.ok(
+    shared.cache.shared.stats.hits > 0 &&
+      shared.cache.shared.stats.misses > 0 &&
+      shared.cache.shared.stats.bytes <= 600_000
+  )
   await segments.close()
 })
 
@@ -214,15 +218,15 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
     return cursor.token > i * 4 || i * 4 === model.events.length
   })
   t.ok((await Promise.all(everywhere)).every(Boolean))
-  const { bytes, hits, misses } = shared.cache.stats
+  const { bytes, hits, misses } = shared.cache.shared.stats
   const openFiles = shared.openFiles.open
   const waitingReads = shared.readSlots.waiting
   t.ok(
     bytes <= MIB && openFiles <= 4 + 3 && waitingReads === 0 && hits > 0 && misses > 0,
-    JSON.stringify(shared.cache.stats)
+    JSON.stringify(shared.cache.shared.stats)
   )
   await reopened.close()
-  t.equal(shared.cache.stats.entries, 0)
+  t.equal(shared.cache.shared.stats.entries, 0)
   t.equal(shared.openFiles.open, 0)
 })
 
@@ -244,8 +248,8 @@ t.test('a sequential reader rarely waits, because the next blocks are prefetched
     if ((await next).events.length === 0) break
     await setImmediate()
   }
-  t.ok(waits <= 6, `${waits} waits for ${shared.cache.stats.readsAhead} prefetched blocks`)
-  t.ok(shared.cache.stats.readsAhead > 30)
+  t.ok(waits <= 6, `${waits} waits for ${shared.cache.shared.stats.readsAhead} prefetched blocks`)
+  t.ok(shared.cache.shared.stats.readsAhead > 30)
 })
 
 t.test('nearby events are read together, distant ones separately, and long ones in full', async t => {

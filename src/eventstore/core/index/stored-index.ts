@@ -1,4 +1,4 @@
-import type { KeyValueStore } from '../../../storage/index.js'
+import type { CachePartition, KeyValueStore } from '../../../storage/index.js'
 import {
   bucketForAggregate,
   bucketForContext,
@@ -11,21 +11,36 @@ import {
 } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
 import { type AggregateRun, decodeRun, type ExtentIndex, encodeRun, encodeTimeIndex } from './extent-index.js'
-import type { CachedRuns, IndexMemory } from './index-memory.js'
-import { mapKey } from './map-key.js'
+import type { IndexMemory } from './index-memory.js'
+import { mapKey, retainedLength } from './map-key.js'
 
 export interface StoredIndexOptions {
   readonly keySpace: number
   readonly store: KeyValueStore
   readonly indexMemory: IndexMemory
+  readonly cache: CachePartition
 }
+
+/** One aggregate's stored runs in the extents before `beforeExtent`. Those extents are immutable. */
+interface CachedRuns {
+  readonly beforeExtent: number
+  /** The cached runs cover all sequence numbers from this one onward. */
+  readonly from: number
+  readonly runs: readonly AggregateRun[]
+  readonly byteLength: number
+}
+
+/** Estimated V8 heap usage. */
+const ENTRY_BYTES = 300
+const RUN_BYTES = 200
+const POSITION_BYTES = 8
 
 /** Reads the indexes that checkpoints have written to the state store (see `extentIndexWrites`), and caches the runs that it finds. */
 export class StoredIndex {
   readonly #keyPrefix: string
 
   constructor(private readonly options: StoredIndexOptions) {
-    this.#keyPrefix = options.indexMemory.newKeyPrefix()
+    this.#keyPrefix = `${options.cache.shared.newId()}:`
   }
 
   /** Returns the highest stored sequence number of each aggregate, or -1 for an aggregate that is not in the store. */
@@ -42,17 +57,22 @@ export class StoredIndex {
    * only for the same `beforeExtent`, so the cache never needs to be invalidated.
    */
   async runs(aggregateId: string, from: number, beforeExtent: number): Promise<readonly AggregateRun[]> {
-    const { cache, stats, searchSlots } = this.options.indexMemory
+    const { cache, indexMemory } = this.options
+    const { stats, searchSlots } = indexMemory
+    const { generation } = cache
     const key = mapKey(this.#keyPrefix + aggregateId)
-    const cached = cache.get(key)
+    const cached = cache.get<CachedRuns>(key)
     if (cached?.beforeExtent === beforeExtent && cached.from <= from) {
       stats.cacheHits++
       return cached.runs
     }
     stats.cacheMisses++
-    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforeExtent), this)
-    cache.set(key, found)
-    return found.runs
+    const runs = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforeExtent), this)
+    let byteLength = ENTRY_BYTES + 2 * retainedLength(key)
+    for (const { positions } of runs) byteLength += RUN_BYTES + POSITION_BYTES * positions.length
+    const found: CachedRuns = { beforeExtent, from, runs, byteLength }
+    if (generation === cache.generation) cache.set(key, found)
+    return runs
   }
 
   /** Yields the ids of all aggregates in batches. No iterator stays open between batches. */
@@ -67,7 +87,7 @@ export class StoredIndex {
     }
   }
 
-  async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<CachedRuns> {
+  async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<AggregateRun[]> {
     const gte = bucketForAggregate(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
     const lt = Buffer.concat([gte, encodeSortable(beforeExtent)])
     // Forward iteration is faster, but a read that starts after an aggregate snapshot needs only the last runs.
@@ -79,7 +99,7 @@ export class StoredIndex {
       if (reverse && run.firstSequence <= from) break
     }
     // Copy the array to drop its spare capacity, which would take up memory in the cache.
-    return { beforeExtent, from, runs: reverse ? runs.toReversed() : runs.slice() }
+    return reverse ? runs.toReversed() : runs.slice()
   }
 }
 

@@ -63,7 +63,7 @@ export async function* readAggregateEvents(
       if (sequence < remaining) throw eventsDeletedError(aggregateId, remaining)
     }
     if (sequence !== expected) throw indexGapError(aggregateId, expected, sequence)
-    const reading = state.segments.jobs.points(
+    const reading = state.segments.cached.points(
       batchEncoding(FORMAT),
       locate(slices, next, countMax),
       BYTES_PER_READ

@@ -91,7 +91,7 @@ export interface AggregateStateDeps {
     readonly position: ConditionCheckProgress
     readonly indexesExpiredEvents: boolean
     aggregateType(id: Buffer, token: number, slicer: TimeSlicer): Promise<Buffer | undefined>
-    search(criteria: Criteria, slicer: TimeSlicer): EventSearch
+    search(criteria: Criteria, slicer: TimeSlicer, usesCache?: boolean): EventSearch
     keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]>
   }
   readonly retention: { readonly expiredBefore: number; readonly tombstones: AggregateTombstones }

@@ -158,7 +158,7 @@ export class TaggedAggregate {
   }
 
   #search(types: readonly Buffer[]): EventSearch {
-    return this.state.deps.dcb.search(this.#criteria(types), this.slicer)
+    return this.state.deps.dcb.search(this.#criteria(types), this.slicer, true)
   }
 
   /** Looks up the last deleted event. Call this after searching the remaining events, because retention may delete some in the meantime. */

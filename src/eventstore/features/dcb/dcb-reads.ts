@@ -210,7 +210,7 @@ export class DcbReads {
     const slicer = this.store.createTimeSlicer(caller)
     let next = from
     const read = (state: DcbState) =>
-      state.search(criteria, slicer).batches(format, next, head, async at => {
+      state.search(criteria, slicer, open === undefined).batches(format, next, head, async at => {
         const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, slicer) : undefined
         if (token !== undefined)
           throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)

@@ -119,8 +119,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
   }
 
-  search(criteria: Criteria, slicer: TimeSlicer): TagSearch {
-    return new TagSearch(this, criteria, slicer)
+  search(criteria: Criteria, slicer: TimeSlicer, usesCache = false): TagSearch {
+    return new TagSearch(this, criteria, slicer, usesCache)
   }
 
   /** See `findTagKeysByValue`. */

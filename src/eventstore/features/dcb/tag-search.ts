@@ -1,4 +1,4 @@
-import type { EventSegments } from '../../../storage/index.js'
+import { type EventSegments, REPLAY_EVENTS_MIN } from '../../../storage/index.js'
 import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { withoutFormatByte } from '../../core/append/stored-event.js'
 import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
@@ -36,7 +36,7 @@ import {
   searchedRangeEnd
 } from './index/posting-list.js'
 import { PostingListSearch, pruneCriteria } from './index/posting-list-search.js'
-import { UnusableTableError } from './index/sstable.js'
+import { SSTable, UnusableTableError } from './index/sstable.js'
 import type { TagIndex } from './index/tag-index.js'
 import type { TagChanges } from './tag-changes.js'
 
@@ -61,7 +61,9 @@ export class TagSearch {
   constructor(
     private readonly scope: SearchScope,
     private readonly criteria: Criteria,
-    private readonly slicer: TimeSlicer
+    private readonly slicer: TimeSlicer,
+    /** Whether the criteria select an entity, which is likely to be read again. */
+    private readonly usesCache = false
   ) {}
 
   /** Returns the token of the first match. */
@@ -78,7 +80,9 @@ export class TagSearch {
     try {
       // No loan covers this read, so a permit limits how many of them can be ahead of other reads from the disk.
       if (isLargeEvent(match, UNSCHEDULED_READ_BYTES_MAX)) await this.slicer.pause()
-      return (await this.#read([match], 0))[0]!.event
+      await this.slicer.beforeRead?.(match.token)
+      const batch = await readMatchBatch(this.scope.segments, STORED_FORMAT, [match], this.usesCache)
+      return takeStoredEvents(batch)[0]!.event
     } finally {
       this.slicer.release()
     }
@@ -142,11 +146,12 @@ export class TagSearch {
         continue
       }
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
+      const isEntity = this.usesCache && found.length < REPLAY_EVENTS_MIN
       if (at < segments.firstToken) await onDeleted?.(at)
       while (found.length > 0) {
         if (isLargeEvent(found[0]!)) yield emptyBatch()
         if (this.slicer.beforeRead) await this.slicer.beforeRead(found[0]!.token)
-        const batch = await readMatchBatch(segments, format, found)
+        const batch = await readMatchBatch(segments, format, found, isEntity)
         // The matches of a scan hold their events, which the suspended generator must not retain.
         found.splice(0, batch.count)
         delivered += batch.count
@@ -181,13 +186,30 @@ export class TagSearch {
     if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
     try {
       const hasStaleNames = range.from < this.scope.index.staleNamesBefore && this.#hasNames
-      const page = await (hasStaleNames ? this.#searchWithStaleNames(range) : this.#searchIndex(range))
+      const page = await (hasStaleNames ? this.#searchWithStaleNames(range) : this.#searchCached(range))
       if (changes === undefined || range.from >= changes.unchangedFrom || this.criteria.length === 0)
         return page
       return await this.#applyTagChanges(changes, page.found, { ...range, to: page.next })
     } finally {
       this.slicer.release()
     }
+  }
+
+  /** Like `#searchIndex`, but continues where the last search with the same criteria ended. */
+  async #searchCached(range: SearchRange): Promise<Page> {
+    const { criteria } = this
+    const { index } = this.scope
+    const { matchCache } = index
+    const { generation } = matchCache
+    const isCacheable = this.usesCache && criteria.length > 0
+    if (!isCacheable || !(index.sourceOf(range.from) instanceof SSTable)) return this.#searchIndex(range)
+    const { found, next } = matchCache.get(criteria, range)
+    if (next === range.to || found.length === range.limit || !index.sourceOf(next)) return { found, next }
+    if (index.rulesOut(criteria, next)) return { found, next: range.to }
+    const more = await this.#searchIndex({ from: next, to: range.to, limit: range.limit - found.length })
+    const page = { found: found.concat(more.found), next: more.next }
+    matchCache.set(criteria, range.from, page, generation)
+    return page
   }
 
   /** Queries the index by tags only, and reads the names from the events. */
@@ -240,7 +262,7 @@ export class TagSearch {
         const page =
           source instanceof Memtable
             ? await searchMemtable(source, criteria, rest, slicer)
-            : await index.tableSearcher.search(criteria, rest, slicer)
+            : await index.tableSearcher.search(criteria, rest, slicer, this.usesCache)
         found.push(...page.found)
         next = page.next
         source = index.sourceOf(next)

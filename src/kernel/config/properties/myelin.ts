@@ -236,9 +236,14 @@ export const MYELIN_PROPERTIES = [
       'How long a read of offloaded or corrupt events waits for another node to supply them.',
       { min: 0 }
     ),
-    dataSize('.event.read-cache-size', '32MB', 'Size of the cache for data read from event segments.', {
-      min: 0
-    }),
+    dataSize(
+      '.event.read-cache-size',
+      '64MB',
+      'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used.',
+      {
+        min: 0
+      }
+    ),
     int(
       '.event.read-workers',
       null,
@@ -248,8 +253,8 @@ export const MYELIN_PROPERTIES = [
     dataSize(
       '.event.index-cache-size',
       '32MB',
-      'Size of the cache for the locations of older aggregate events, shared by all contexts. `0` disables the cache.',
-      { min: 0 }
+      'Size of the cache for the locations of older aggregate events.',
+      { noEffect: 'All readers share one cache; see myelin.event.read-cache-size.' }
     ),
     dataSize(
       '.event.aggregate-filter-size',

@@ -178,7 +178,7 @@ export class SegmentRetention {
       for (const segment of this.isHeld ? [] : this.list.removeBefore(token)) {
         segment.closed = true
         await segment.patched
-        cache.evictFile(segment.cacheId)
+        cache.invalidate()
         await openFiles.close(segment)
         await unlinkEventFile(fs, segment.path, {
           kind: 'expired',

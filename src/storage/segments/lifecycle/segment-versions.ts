@@ -66,10 +66,7 @@ export class SegmentVersions {
 
   /** Reads and verifies a segment from other nodes, and visits each record. The remote version may differ from that in the local stub. */
   async scanRemote(summary: SegmentSummary, visit: TransactionVisitor): Promise<void> {
-    const stub = this.#createStub(summary)
-    await scanSealedSegment(stub, this.source.blocks, visit).finally(() =>
-      this.options.cache.evictFile(stub.cacheId)
-    )
+    await scanSealedSegment(this.#createStub(summary), this.source.blocks, visit)
   }
 
   #createStub(summary: SegmentSummary): Segment {
@@ -101,7 +98,7 @@ export class SegmentVersions {
       old.replacement = undefined
       throw error
     }
-    cache.evictFile(old.cacheId)
+    cache.invalidate()
     this.source.segments.replace(old, next)
     this.source.tail.trim(0, next.nextToken)
     if (old.corruption !== undefined) this.onCorruptReplaced()

@@ -21,7 +21,10 @@ export type EventTaskInput<Format> = { readonly format: Format } & (
   | { readonly points: PointPlan; readonly tokens: readonly number[] }
 )
 
-export type EventTask<Format, Output extends TaskOutput> = ReadTask<EventTaskInput<Format>, Output>
+export interface EventTask<Format, Output extends TaskOutput>
+  extends ReadTask<EventTaskInput<Format>, Output> {
+  createEncoder(format: Format): EventEncoder<Output>
+}
 
 /** A task, and the format in which it should encode the events. */
 export interface EventEncoding<Format, Output extends TaskOutput> {
@@ -38,6 +41,7 @@ export function defineEventTask<Format, Output extends TaskOutput>(
 ): EventTask<Format, Output> {
   return {
     name,
+    createEncoder,
     async run(input, context) {
       const encoder = createEncoder(input.format)
       if ('range' in input) await readRange(input.range, context, encoder)
@@ -48,6 +52,26 @@ export function defineEventTask<Format, Output extends TaskOutput>(
       return encoder.finish()
     }
   }
+}
+
+/** Reads events for the cache. */
+export const storedEventsTask = defineEventTask('stored', (_format: undefined) => {
+  const events: Buffer[] = []
+  return {
+    add: (_token, bytes, start, end) => events.push(bytes.subarray(start, end)),
+    finish: () => ({ bytes: packEvents(events) })
+  }
+})
+
+/** Copies events into one buffer, each preceded by its length as a `u32`. */
+export function packEvents(events: readonly Buffer[]): Buffer {
+  const packed = Buffer.allocUnsafe(events.reduce((sum, event) => sum + 4 + event.length, 0))
+  let at = 0
+  for (const event of events) {
+    packed.set(event, packed.writeUInt32BE(event.length, at))
+    at += 4 + event.length
+  }
+  return packed
 }
 
 async function readRange(

@@ -1,5 +1,5 @@
 import type { RunJob } from '../../read-scheduler.js'
-import type { JobKind, TaskOutput } from '../../read-task.js'
+import type { JobFile, JobKind, TaskOutput } from '../../read-task.js'
 import { BLOCK_BYTES } from '../format/block-index.js'
 import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
@@ -25,12 +25,13 @@ export interface EventLocations {
 
 /** The size of a range job: two blocks, each of which may overshoot its target size. */
 const RANGE_BYTES_MAX = 2.5 * BLOCK_BYTES
-/** Limits the files that one job keeps open. */
+/** Limit the files that one job opens, and those that it borrows because they are open anyway. */
 const SEGMENTS_PER_JOB_MAX = 16
+const LENT_SEGMENTS_MAX = 32
 /** A job that reads more events than this is a bulk job. */
 const SHORT_JOB_EVENTS_MAX = 64
 /** A reader with this many events ahead of it is probably a replay. One with fewer may be a command handler or a live stream. */
-const REPLAY_EVENTS_MIN = 512
+export const REPLAY_EVENTS_MIN = 512
 
 /**
  * Turns reads of events into jobs for the read workers. It handles only the common case: events in local files that are believed to be
@@ -55,7 +56,7 @@ export class JobReader {
     toToken: number
   ): Promise<Output | undefined> | undefined {
     const { tail, segments, blocks } = this.source
-    const find = () => (fromToken < tail.firstToken ? this.#readableSegment(fromToken) : undefined)
+    const find = () => (fromToken < tail.firstToken ? this.readableSegment(fromToken) : undefined)
     if (find() === undefined) return undefined
     return this.#schedule('bulk', tail.firstToken - fromToken, async run => {
       const segment = find()
@@ -82,7 +83,7 @@ export class JobReader {
     locations: EventLocations,
     bytesMax: number
   ): Promise<Output | undefined> | undefined {
-    const first = this.#readableSegment(locations.segmentTokens[0]!)
+    const first = this.readableSegment(locations.segmentTokens[0]!)
     // A read that starts in the tail needs no job. One that starts earlier also takes later events from the file, to be done in one batch.
     if (
       first === undefined ||
@@ -107,6 +108,31 @@ export class JobReader {
     })
   }
 
+  /**
+   * Lends the segments of these ascending token ranges to a job that finds the positions of its events by itself. `bounds` has the first
+   * token, the next token and the end of the written records of each file. Only open files are included, since most may not be needed.
+   */
+  withFiles<T>(
+    ranges: readonly Pick<Segment, 'firstToken' | 'nextToken'>[],
+    run: (files: JobFile[], bounds: number[]) => Promise<T>
+  ): Promise<T> {
+    const { openFiles } = this.shared
+    const segments: Segment[] = []
+    const bounds: number[] = []
+    let token = this.source.segments.firstToken
+    for (const range of ranges) {
+      token = Math.max(token, range.firstToken)
+      while (token < range.nextToken && segments.length < LENT_SEGMENTS_MAX) {
+        const segment = this.readableSegment(token)
+        if (segment?.version !== 0 || !openFiles.isOpen(segment) || token >= segment.nextToken) break
+        token = segment.nextToken
+        segments.push(segment)
+        bounds.push(segment.firstToken, token, Math.min(segment.written, segment.dataLength))
+      }
+    }
+    return this.#pin(segments, files => run(files, bounds))
+  }
+
   /** Groups the leading locations by segment, as far as one job can read them. */
   #group({ segmentTokens, positions }: EventLocations) {
     const segments: Segment[] = []
@@ -114,7 +140,7 @@ export class JobReader {
     const dataEnds: number[] = []
     const segmentsMax = this.shared.openFiles.isFullyPinned ? 1 : SEGMENTS_PER_JOB_MAX
     for (let i = 0; i < positions.length && segments.length < segmentsMax; ) {
-      const segment = this.#readableSegment(segmentTokens[i]!)
+      const segment = this.readableSegment(segmentTokens[i]!)
       if (segment === undefined || segment === segments.at(-1)) break
       const dataEnd = Math.min(segment.written, segment.dataLength)
       // A rewritten segment has been written in full, but its positions are yet to be translated.
@@ -129,7 +155,8 @@ export class JobReader {
     return { segments, groupEnds, dataEnds }
   }
 
-  #readableSegment(token: number): Segment | undefined {
+  /** Returns the segment of a token if it is local, believed to be intact, and needs no correction. */
+  readableSegment(token: number): Segment | undefined {
     const { segments, corrections } = this.source
     if (token < segments.all[0]!.firstToken) return undefined
     const segment = segments.segmentForToken(token)
@@ -152,10 +179,12 @@ export class JobReader {
     segments: readonly Segment[],
     input: EventTaskInput<Format>
   ): Promise<Output> {
-    const { blocks } = this.source
-    return this.shared.openFiles.pin(segments, open => {
-      const files = segments.map((segment, i) => blocks.fileOf(segment, open[i]!.descriptor))
-      return run({ task, input, files, staysInProcess })
-    })
+    return this.#pin(segments, files => run({ task, input, files, staysInProcess }))
+  }
+
+  #pin<T>(segments: readonly Segment[], read: (files: JobFile[]) => Promise<T>): Promise<T> {
+    return this.shared.openFiles.pin(segments, open =>
+      read(segments.map((segment, i) => this.source.blocks.fileOf(segment, open[i]!.descriptor)))
+    )
   }
 }

@@ -9,6 +9,7 @@ interface Entry {
   readonly opening: Promise<OpenFile>
   file: OpenFile | undefined
   users: number
+  lastUse: number
   onIdle: (() => void) | undefined
 }
 
@@ -17,6 +18,7 @@ export class OpenFileCache {
   readonly #entries = new Map<Segment, Entry>()
   /** The number of entries that have users. */
   #pinned = 0
+  #uses = 0
 
   constructor(readonly openMax: number) {}
 
@@ -27,6 +29,10 @@ export class OpenFileCache {
   /** Whether as many files are in use as may be open. Further files are opened regardless, so a read should then use only one. */
   get isFullyPinned(): boolean {
     return this.#pinned >= this.openMax
+  }
+
+  isOpen(segment: Segment): boolean {
+    return this.#entries.get(segment)?.file !== undefined
   }
 
   read(segment: Segment, target: Buffer, position: number): Promise<number> {
@@ -77,7 +83,7 @@ export class OpenFileCache {
     assert(!segment.isOffloaded, 'a stub must not be read as a segment')
     const entry = this.#entries.get(segment) ?? this.#open(segment)
     if (entry.users++ === 0) this.#pinned++
-    this.#entries.delete(segment)
+    entry.lastUse = ++this.#uses
     this.#entries.set(segment, entry)
     return entry
   }
@@ -93,6 +99,7 @@ export class OpenFileCache {
       opening: openOwnFile(segment),
       file: undefined,
       users: 0,
+      lastUse: 0,
       onIdle: undefined
     }
     entry.opening.then(
@@ -105,9 +112,9 @@ export class OpenFileCache {
   }
 
   async #evictIdle(): Promise<void> {
-    for (const [segment, entry] of this.#entries) {
+    for (const [segment, entry] of [...this.#entries].sort(([, a], [, b]) => a.lastUse - b.lastUse)) {
       if (this.#entries.size < this.openMax) return
-      if (entry.users > 0 || entry.file === undefined) continue
+      if (entry.users > 0 || entry.file === undefined || this.#entries.get(segment) !== entry) continue
       this.#entries.delete(segment)
       await entry.file.close()
     }

@@ -1,13 +1,14 @@
 import { Semaphore } from '../../../kernel/index.js'
+import { CachePartition, ReadCache } from '../../cache/read-cache.js'
 import { CacheBudget } from '../../cache-budget.js'
 import { ReadScheduler } from '../../read-scheduler.js'
 import type { ReadWorkers } from '../../read-task.js'
 import { OpenFileCache } from './open-file-cache.js'
-import { ReadCache } from './read-cache.js'
 
 /** The bounded resources that the readers of all contexts on a node share. */
 export interface ReadResources {
-  readonly cache: ReadCache
+  /** Each context replaces this with its own partition of `cache.shared`. */
+  readonly cache: CachePartition
   readonly openFiles: OpenFileCache
   /**
    * Limits concurrent reads in the thread pool, so that they never delay an fsync of the journal. The queue is bounded by the number of
@@ -19,7 +20,7 @@ export interface ReadResources {
 }
 
 export interface ReadResourceOptions {
-  /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
+  /** Maximum size of the read cache. Default: 64 MiB. */
   readonly cacheBytesMax?: number
   /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
   readonly tailsBytesMax?: number
@@ -32,7 +33,7 @@ export interface ReadResourceOptions {
 }
 
 export function createReadResources(options: ReadResourceOptions = {}): ReadResources {
-  const cache = new ReadCache(options.cacheBytesMax)
+  const cache = new CachePartition(new ReadCache(options.cacheBytesMax))
   return {
     cache,
     openFiles: new OpenFileCache(options.openFilesMax ?? 128),

@@ -49,7 +49,7 @@ const NO_FOOTER = 'it has no valid footer'
 /** Creates the in-memory state of an empty segment. Its file is created by the first write. */
 export function newSegment(options: SegmentFilesOptions, firstToken: number): Segment {
   const { fs, directory, suffix, cache } = options
-  const segment = new Segment(fs, directory, suffix, firstToken, cache.newId())
+  const segment = new Segment(fs, directory, suffix, firstToken, cache.shared.newId())
   segment.index = new BlockIndex(firstToken)
   segment.extentBytes = options.extentBytes ?? EXTENT_BYTES
   return segment

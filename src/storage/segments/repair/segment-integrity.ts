@@ -189,7 +189,7 @@ export class SegmentIntegrity {
     segment.corruption = corruption
     if (corruption === undefined) this.#corrupt.delete(segment)
     else this.#corrupt.add(segment)
-    cache.evictFile(segment.cacheId)
+    cache.invalidate()
     this.repairs?.changed()
     // The descriptor may refer to a file that has been removed or replaced.
     await openFiles.reopen(segment)

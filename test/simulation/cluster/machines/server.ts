@@ -73,7 +73,8 @@ export class Server extends VirtualNode {
         segmentBytesMax: machine.segmentBytes,
         extentBytes: KiB,
         tailBytesMax: KiB,
-        readCacheBytesMax: 8 * KiB,
+        // A small cache evicts all the time, and a large one keeps what an invalidation would miss.
+        readCacheBytesMax: world.config.seed % 2 === 0 ? 8 * KiB : 256 * KiB,
         checkpointIntervalMs: world.config.checkpointIntervalMs,
         replayBytesMax: 64 * KiB,
         scrub: { intervalMs: 10_000, bytesPerSecondMax: 1024 * KiB }

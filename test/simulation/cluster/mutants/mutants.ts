@@ -8,6 +8,7 @@ import { OUTCOME_MUTANTS } from './outcomes.js'
 import { PARKING_MUTANTS } from './parking.js'
 import type { Patch } from './patch-hook.js'
 import { PLUGIN_MUTANTS } from './plugins.js'
+import { READ_CACHE_MUTANTS } from './read-cache.js'
 import { RECEIPT_MUTANTS } from './receipts.js'
 
 /** A patch that removes a fix or a safety check from the production code. The simulator must catch it. */
@@ -23,6 +24,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...DELETION_RECORD_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...PARKING_MUTANTS,
+  ...READ_CACHE_MUTANTS,
   {
     name: 'founder-removed-early',
     description: 'an initial member is removed before the first election, which needs its vote',

@@ -51,7 +51,8 @@ export async function readMatches(
 export async function readMatchBatch(
   segments: EventSegments,
   format: BatchFormat,
-  matches: readonly IndexMatch[]
+  matches: readonly IndexMatch[],
+  usesCache: boolean
 ): Promise<EventBatch> {
   const tokens: number[] = []
   const positions: number[] = []
@@ -63,9 +64,8 @@ export async function readMatchBatch(
     eventBytesMax = Math.max(eventBytesMax, decodeSizeUpperBound(location))
   }
   const locations = { tokens, segmentTokens: tokens, positions, eventBytesMax }
+  const reader = usesCache ? segments.cached : segments.jobs
   const batch =
-    tokens.length === 0
-      ? undefined
-      : await segments.jobs.points(batchEncoding(format), locations, BYTES_PER_READ)
+    tokens.length === 0 ? undefined : await reader.points(batchEncoding(format), locations, BYTES_PER_READ)
   return batch?.count ? batch : encodeMatches(format, await readMatches(segments, matches, 0))
 }

@@ -131,3 +131,19 @@ export function mergeMatches(
 export function searchedRangeEnd(found: readonly IndexMatch[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }
+
+/** Returns the token and the location of each match. Numbers are cheaper than objects to keep, and to pass between threads. */
+export function packMatches(matches: readonly IndexMatch[]): number[] {
+  const packed = new Array<number>(2 * matches.length)
+  for (const [i, { token, location }] of matches.entries()) {
+    packed[2 * i] = token
+    packed[2 * i + 1] = location!
+  }
+  return packed
+}
+
+export function unpackMatches(packed: readonly number[]): IndexMatch[] {
+  const matches: IndexMatch[] = []
+  for (let i = 0; i < packed.length; i += 2) matches.push({ token: packed[i]!, location: packed[i + 1]! })
+  return matches
+}

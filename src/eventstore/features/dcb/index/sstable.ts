@@ -1,10 +1,10 @@
 import { InFlightTracker, type Limiter, reasonOf } from '../../../../kernel/index.js'
 import {
   type BeforeReadHook,
+  type CachePartition,
   cacheKey,
   type JobFile,
-  type OpenFile,
-  type ReadCache
+  type OpenFile
 } from '../../../../storage/index.js'
 import { WorkCost } from '../../../core/pacing/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
@@ -28,7 +28,7 @@ export interface SSTableOptions extends SSTableRange {
   readonly blocks: number
   /** Each block's checksum is seeded with this value plus the block number. */
   readonly seed: number
-  readonly cache: ReadCache
+  readonly cache: CachePartition
   /** The context's queue for reads from disk. */
   readonly diskReads: Limiter
 }
@@ -59,7 +59,7 @@ export class SSTable implements IndexTable, JobFile, SSTableRange {
     this.firstToken = options.firstToken
     this.nextToken = options.nextToken
     this.level = options.level
-    this.cacheId = options.cache.newId()
+    this.cacheId = options.cache.shared.newId()
   }
 
   static async open(options: SSTableOptions): Promise<SSTable> {
@@ -137,7 +137,6 @@ export class SSTable implements IndexTable, JobFile, SSTableRange {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#reads.idle()
-    this.options.cache.evictFile(this.cacheId)
     await this.options.file.close()
   }
 

@@ -1,7 +1,13 @@
-import type { JobControl, ReadScheduler, RunJob } from '../../../../storage/index.js'
+import type { EventSegments, JobControl, JobFile, ReadResources, RunJob } from '../../../../storage/index.js'
 import { type TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
-import { type IndexMatch, type Page, type SearchRange, searchedRangeEnd } from './posting-list.js'
+import {
+  decodeFileOffset,
+  type Page,
+  type SearchRange,
+  searchedRangeEnd,
+  unpackMatches
+} from './posting-list.js'
 import { pruneCriteria } from './posting-list-search.js'
 import type { SSTable } from './sstable.js'
 import { tableSearchTask } from './table-search-task.js'
@@ -26,20 +32,34 @@ export class TableSearcher {
   readonly #owner: number
 
   constructor(
-    private readonly scheduler: ReadScheduler,
+    private readonly resources: Pick<ReadResources, 'readScheduler' | 'cache'>,
+    private readonly segments: EventSegments,
     private readonly currentTables: () => readonly SSTable[]
   ) {
-    this.#owner = scheduler.newOwner()
+    this.#owner = resources.readScheduler.newOwner()
   }
 
-  /** Searches one or more tables. The first must cover `range.from`. Throws `UnusableTableError` if one is corrupt or has been closed. */
-  async search(criteria: Criteria, range: SearchRange, slicer: TimeSlicer): Promise<Page> {
+  /**
+   * Searches one or more tables. The first must cover `range.from`. With `prefetches`, a job that finds only a few events also reads them
+   * into the cache. Throws `UnusableTableError` if a table is corrupt or has been closed.
+   */
+  async search(
+    criteria: Criteria,
+    range: SearchRange,
+    slicer: TimeSlicer,
+    prefetches = false
+  ): Promise<Page> {
+    const { readScheduler, cache } = this.resources
     const isShort = slicer.isForClient && !slicer.hasPermit && termCount(criteria) <= CLONED_TERMS_MAX
     const query = this.#plan(criteria, range, slicer, isShort ? TABLES_PER_JOB_MAX : 1)
     if (slicer.isSpent) await slicer.pause()
     if (query.tables.length === 0) return { found: [], next: query.end }
+    const ranges = prefetches && cache.shared.bytesMax > 0 ? query.tables : []
     const page =
-      isShort && (await this.scheduler.schedule('short', this.#owner, run => runSearch(run, query)))
+      isShort &&
+      (await readScheduler.schedule('short', this.#owner, run =>
+        this.segments.jobs.withFiles(ranges, (files, bounds) => this.#run(run, query, { files, bounds }))
+      ))
     return page || this.#searchFirstTable(query, slicer)
   }
 
@@ -58,7 +78,7 @@ export class TableSearcher {
   }
 
   async #searchFirstTable({ criteria, range, tables, end }: TableQuery, slicer: TimeSlicer): Promise<Page> {
-    const { scheduler } = this
+    const scheduler = this.resources.readScheduler
     const table = tables[0]!
     const query = {
       criteria: pruneCriteria(table, criteria),
@@ -69,28 +89,38 @@ export class TableSearcher {
     const control = { pause: () => slicer.pause(), isCancelled: () => slicer.isCancelled || table.isClosed }
     // Work that blocks the log must not queue behind the jobs of clients.
     if (!slicer.isForClient || termCount(query.criteria) > CLONED_TERMS_MAX)
-      return (await runSearch(job => scheduler.runInProcess(job), query, control))!
+      return (await this.#run(job => scheduler.runInProcess(job), query, { control }))!
     // The permit limits the long jobs of a context.
     if (!slicer.hasPermit) await slicer.pause()
-    return (await scheduler.schedule('search', this.#owner, run => runSearch(run, query, control)))!
+    return (await scheduler.schedule('search', this.#owner, run => this.#run(run, query, { control })))!
   }
-}
 
-/** Runs one job. Without `control`, it cannot pause, and returns undefined if its first table alone takes too long. */
-async function runSearch(
-  run: RunJob,
-  { criteria, range, tables, end }: TableQuery,
-  control?: JobControl
-): Promise<Page | undefined> {
-  const { from, to, limit } = range
-  const numbers: number[] = []
-  for (const { cacheId, seed, nextToken } of tables) numbers.push(cacheId, seed, nextToken)
-  const input = { criteria, tables: numbers, from, to, limit, mayPause: control !== undefined }
-  const running = run({ task: tableSearchTask, input, files: tables, control })
-  for (const table of tables) table.pinFor(running)
-  const { matches, searched } = await running
-  if (searched === 0) return undefined
-  const found: IndexMatch[] = []
-  for (let i = 0; i < matches.length; i += 2) found.push({ token: matches[i]!, location: matches[i + 1]! })
-  return { found, next: searchedRangeEnd(found, { from, to: tables[searched]?.firstToken ?? end, limit }) }
+  /** Runs one job. Without `control`, it cannot pause, and returns undefined if its first table alone takes too long. */
+  async #run(
+    run: RunJob,
+    { criteria, range, tables, end }: TableQuery,
+    { control, files = [], bounds = [] }: { control?: JobControl; files?: JobFile[]; bounds?: number[] }
+  ): Promise<Page | undefined> {
+    const { from, to, limit } = range
+    const { cache } = this.resources
+    const { generation } = cache
+    const numbers: number[] = []
+    for (const { cacheId, seed, nextToken } of tables) numbers.push(cacheId, seed, nextToken)
+    const input = { criteria, tables: numbers, bounds, from, to, limit, mayPause: control !== undefined }
+    const running = run({ task: tableSearchTask, input, files: [...tables, ...files], control, cache })
+    for (const table of tables) table.pinFor(running)
+    const { matches, searched, bytes } = await running
+    if (searched === 0) return undefined
+    const found = unpackMatches(matches)
+    if (bytes !== undefined) {
+      const positions = found.map(({ location }) => decodeFileOffset(location!))
+      this.segments.cached.add(
+        bytes,
+        { segmentTokens: found.map(({ token }) => token), positions },
+        generation,
+        0
+      )
+    }
+    return { found, next: searchedRangeEnd(found, { from, to: tables[searched]?.firstToken ?? end, limit }) }
+  }
 }

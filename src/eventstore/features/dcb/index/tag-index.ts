@@ -11,6 +11,7 @@ import {
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { appendSlicer, passCost, TimeSlicer, WorkCost } from '../../../core/pacing/time-slicer.js'
 import { type Criteria, matchesCriteria, termCount } from '../../../core/tags/criteria.js'
+import { MatchCache } from './match-cache.js'
 import { Memtable } from './memtable.js'
 import type { IndexTable } from './posting-list.js'
 import { type SSTable, UnusableTableError } from './sstable.js'
@@ -64,6 +65,7 @@ export class TagIndex {
   /** Set while the rest of a large transaction is being indexed. It never rejects. */
   indexing: Promise<void> | undefined
   readonly tableSearcher: TableSearcher
+  matchCache: MatchCache
   #tables: SSTable[] = []
   /** Full memtables waiting to be flushed, oldest first. */
   #immutable: Memtable[] = []
@@ -84,7 +86,8 @@ export class TagIndex {
   ) {
     this.#catchUpSlicer = this.#createSlicer()
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
-    this.tableSearcher = new TableSearcher(options.readScheduler, () => this.#tables)
+    this.tableSearcher = new TableSearcher(options, segments, () => this.#tables)
+    this.matchCache = new MatchCache(options.cache)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
     const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]
@@ -208,6 +211,7 @@ export class TagIndex {
 
   /** Reindexes the events from this token on. Resolves once their old tables are deleted. */
   discardFrom(token: number): Promise<void> {
+    this.matchCache = new MatchCache(this.options.cache)
     const tables = this.#tables.filter(table => table.nextToken > token)
     this.#tables = this.#tables.filter(table => table.nextToken <= token)
     this.#immutable = []

@@ -1,0 +1,91 @@
+import t from 'tap'
+import { CachePartition, ReadCache } from '../../src/storage/cache/read-cache.js'
+import { SeededRandom } from '../../src/storage/testing/seeded-random.js'
+import { eventOf } from './segments/transactions.js'
+
+const MIB = 1024 * 1024
+const EVENT = Buffer.alloc(1000)
+
+/** Reads a file's events with `from` ≤ index < `to` through the cache, and returns the number of hits. */
+function read(partition: CachePartition, file: number, from: number, to: number): number {
+  let hits = 0
+  for (let position = from * EVENT.length; position < to * EVENT.length; position += EVENT.length)
+    if (partition.shared.pages.use(file, position) === undefined) partition.addEvent(file, position, EVENT, 1)
+    else hits++
+  return hits
+}
+
+for (const bytesMax of [0, 100, 8192, MIB])
+  t.test(`a cache of ${bytesMax} bytes stays within its limit, and returns only what was added`, async t => {
+    const random = new SeededRandom(bytesMax)
+    const cache = new ReadCache(bytesMax)
+    const partitions = [0, 1, 2].map(() => new CachePartition(cache))
+    const counts = { wrong: 0, overLimit: 0 }
+    let hits = 0
+    for (let step = 0; step < 30_000; step++) {
+      const file = random.below(partitions.length)
+      const partition = partitions[file]!
+      const item = random.below(1 + random.below(3000))
+      const event = eventOf(item + file + partition.generation, item % 500 === 1 ? 32_747 + file : item % 700)
+      const cached = cache.pages.use(file, 16 * item)
+      if (cached === undefined) partition.addEvent(file, 16 * item, event, 1)
+      else if (event.equals(cached.bytes.subarray(cached.start, cached.end))) hits++
+      else counts.wrong++
+      if (step % 7 === 0) partition.set(`${item}`, { byteLength: 1 + random.below(2000) })
+      if (step % 5000 === 0) partition.invalidate()
+      if (cache.stats.bytes > bytesMax) counts.overLimit++
+    }
+    t.same(counts, { wrong: 0, overLimit: 0 })
+    t.equal(hits > 0, bytesMax > 100)
+    for (const partition of partitions) partition.invalidate()
+    t.same([cache.stats.bytes, cache.stats.entries, cache.partitions.size], [0, 0, 0])
+  })
+
+t.test('scans of events and blocks do not displace hot data', async t => {
+  const partition = new CachePartition(new ReadCache(MIB))
+  let hits = 0
+  for (let round = 0; round < 20; round++) {
+    hits += read(partition, 1, 0, 500)
+    read(partition, 1, 0, 500)
+    read(partition, 2, 1000 * round, 1000 * (round + 1))
+    for (let block = 8 * round; block < 8 * (round + 1); block++) {
+      partition.set(block, { byteLength: 128 * 1024 })
+      partition.get(block)
+    }
+  }
+  t.ok(hits > 8000, `${hits} hits in 10,000 reads, where an LRU cache would have none`)
+})
+
+t.test('data that is no longer hot gives way to a new working set', async t => {
+  const partition = new CachePartition(new ReadCache(MIB))
+  for (const file of [1, 2, 3]) {
+    const hits = Array.from({ length: 20 }, () => read(partition, file, 0, 600))
+    t.equal(hits.at(-1), 600, `${hits}`)
+  }
+})
+
+t.test('a context may use the whole cache, but cannot displace a smaller one', async t => {
+  const cache = new ReadCache(MIB)
+  const [busy, quiet] = [new CachePartition(cache), new CachePartition(cache)]
+  read(busy, 1, 0, 2000)
+  t.ok(busy.bytes > 0.9 * MIB)
+  read(quiet, 2, 0, 400)
+  for (let from = 0; from < 10_000; from += 10) read(busy, 1, from, from + 100)
+  busy.invalidate()
+  t.equal(read(quiet, 2, 0, 400), 400)
+})
+
+t.test('an eviction does not search the whole cache for cold data', async t => {
+  const partition = new CachePartition(new ReadCache(8 * MIB))
+  for (let i = 0; i < 2; i++) read(partition, 1, 0, 4000)
+  read(partition, 2, 0, 3960)
+  t.ok(partition.shared.pages.has(2, 0))
+})
+
+t.test('a load that an invalidation overtakes is not cached', async t => {
+  const partition = new CachePartition(new ReadCache(MIB))
+  const loading = partition.load(1, async () => EVENT, { run: task => task() })
+  partition.invalidate()
+  t.equal(await loading, EVENT)
+  t.equal(partition.bytes, 0)
+})
