@@ -159,7 +159,9 @@ export class Consensus {
     return new Promise((resolve, reject) => {
       const proposedMs = this.#shared.now()
       target.proposals.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })
-      this.loop.wake(target)
+      // Concurrent proposals often come from many sockets. Stepping after each would send every entry in a message of its own.
+      if (target.proposals.count > 1) this.loop.wakeAfterInput(target)
+      else this.loop.wake(target)
     })
   }
 

@@ -63,7 +63,7 @@ export function createSharedResources(options: ConsensusOptions) {
 
 /** Batches the outgoing messages of one loop iteration into a single transport call per node. */
 class Outbox {
-  readonly #byNode = new Map<string, GroupMessage[]>()
+  #byNode = new Map<string, GroupMessage[]>()
 
   constructor(private readonly transport: Transport | undefined) {}
 
@@ -76,7 +76,8 @@ class Outbox {
   flush(): void {
     if (this.#byNode.size === 0) return
     for (const [node, messages] of this.#byNode) this.transport?.send(node, messages)
-    this.#byNode.clear()
+    // `clear` would leave the old table in the old generation, where it keeps the messages alive until a full collection.
+    this.#byNode = new Map()
   }
 }
 

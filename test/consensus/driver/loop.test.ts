@@ -52,6 +52,16 @@ t.test('each group is stepped once per round, and again in the next round if it 
   t.same(order, ['busy', 'other', 'flush', 'busy', 'flush', 'busy', 'flush'])
 })
 
+t.test('a group is queued only once, and not at all after it is forgotten', async t => {
+  const { subject, order, task } = loop()
+  const [a, b, c] = [task('a', 1), task('b', 1), task('c', 1)]
+  for (const woken of [a, b, c, a]) subject.wake(woken)
+  subject.wakeApply(b)
+  subject.forget(b, b)
+  await microtasks()
+  t.same(order, ['a', 'c', 'flush'])
+})
+
 t.test('messages are sent and the write starts before anything is applied', async t => {
   const { subject, order, task } = loop()
   const a = task('a', 1)

@@ -141,6 +141,7 @@ t.test(
     const unknown = [propose(consensus, 1, 'a'), propose(consensus, 1, 'b')].map(outcome)
     await nextTick()
     const waiting = outcome(propose(consensus, 1, 'c'))
+    await nextTick()
     log.refuse(new StorageFullError('the disk is full'))
     for (const error of await Promise.all(unknown)) {
       t.match(error, { code: 'AXONIQ-10003', message: /outcome unknown.*the disk is full/ })

@@ -22,6 +22,23 @@ t.test('three initial members elect a leader, and all of them apply a proposal',
   )
 })
 
+t.test(
+  'a lone proposal is sent at once, and those that follow in the same iteration share a message',
+  async t => {
+    const cluster = await TestCluster.start()
+    const sizes: number[] = []
+    cluster.network.filter = (_from, to, { message }) => {
+      if (to === 'b' && message.entries.length > 0) sizes.push(message.entries.length)
+      return true
+    }
+    cluster.a.log.hold()
+    // Like the input of a socket, each callback is followed by its microtasks.
+    for (let i = 0; i < 10; i++) setImmediate(() => void cluster.propose(cluster.a, `${i}`))
+    await cluster.settle()
+    t.same(sizes, [1, 9])
+  }
+)
+
 t.test('if the leader goes silent, another member is elected after a timeout', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'before')

@@ -1,3 +1,4 @@
+import { Fifo } from '../../../kernel/index.js'
 import type { TaskDeferrer } from '../options.js'
 
 /** The component of a group that drives its core. */
@@ -35,10 +36,11 @@ const apply = (task: ApplyTask, untilMs: number) => task.apply(untilMs)
  */
 export class GroupScheduler {
   yields = 0
-  readonly #dirty = new Set<StepTask>()
-  readonly #applying = new Set<ApplyTask>()
+  readonly #dirty = new RunQueue<StepTask>()
+  readonly #applying = new RunQueue<ApplyTask>()
   #isScheduled = false
   #isRunning = false
+  #isAwaitingInput = false
 
   constructor(private readonly options: GroupSchedulerOptions) {}
 
@@ -53,6 +55,17 @@ export class GroupScheduler {
   wake(task: StepTask): void {
     this.#dirty.add(task)
     this.schedule()
+  }
+
+  /** Like `wake`, but first lets the event loop read the other sockets that have input, unless other work starts a run earlier. */
+  wakeAfterInput(task: StepTask): void {
+    this.#dirty.add(task)
+    if (this.#isAwaitingInput || this.#isScheduled) return
+    this.#isAwaitingInput = true
+    this.options.runtime.defer(() => {
+      this.#isAwaitingInput = false
+      this.run()
+    })
   }
 
   wakeApply(task: ApplyTask): void {
@@ -104,10 +117,14 @@ export class GroupScheduler {
    * Gives each waiting task one time slice, until the deadline `untilMs`. A task with more work moves behind those that have not had their
    * turn, or it would use up every run before they are reached.
    */
-  #runRound<Task>(tasks: Set<Task>, work: (task: Task, untilMs: number) => boolean, untilMs: number): void {
+  #runRound<Task extends object>(
+    tasks: RunQueue<Task>,
+    work: (task: Task, untilMs: number) => boolean,
+    untilMs: number
+  ): void {
     let turns = tasks.size
-    for (const task of tasks) {
-      tasks.delete(task)
+    while (tasks.size > 0) {
+      const task = tasks.shift()
       if (work(task, this.options.now() + this.options.sliceMs)) tasks.add(task)
       if (--turns === 0 || this.options.now() >= untilMs) return
     }
@@ -121,5 +138,35 @@ export class GroupScheduler {
       this.#isScheduled = false
       this.run()
     })
+  }
+}
+
+/** A FIFO queue without duplicates. A `Set` would reallocate its table whenever it runs empty, which is several times per entry. */
+class RunQueue<Task extends object> {
+  readonly #tasks = new Fifo<Task>()
+  readonly #isQueued = new WeakMap<Task, boolean>()
+
+  get size(): number {
+    return this.#tasks.length
+  }
+
+  add(task: Task): void {
+    if (this.#isQueued.get(task)) return
+    this.#isQueued.set(task, true)
+    this.#tasks.push(task)
+  }
+
+  /** Removes the first task. The queue must not be empty. */
+  shift(): Task {
+    const task = this.#tasks.shift()!
+    this.#isQueued.set(task, false)
+    return task
+  }
+
+  delete(task: Task): void {
+    for (let left = this.size; left > 0; left--) {
+      const next = this.shift()
+      if (next !== task) this.add(next)
+    }
   }
 }
