@@ -1,4 +1,4 @@
-import { sleep, yieldToEventLoop } from '../../kernel/index.js'
+import { DelayedTask, sleep, yieldToEventLoop } from '../../kernel/index.js'
 import { type EventSegments, StorageFullError } from '../../storage/index.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { StateOverlay } from './state/state-overlay.js'
@@ -13,6 +13,9 @@ export const UNCHECKPOINTED_BYTES_MAX = 16 * 1024 * 1024
 /** The same limit for aggregate indexes. It is higher because every append adds to them. */
 const UNWRITTEN_INDEX_BYTES_MAX = 64 * 1024 * 1024
 const FULL_DISK_RETRY_MS = 500
+/** A follower combines small writes until they reach this size or age. Readers get the events from memory meanwhile. */
+const COMBINED_BYTES_MAX = 32 * 1024
+const COMBINED_MS_MAX = 20
 
 /**
  * Writes applied transactions to the segment files, and holds up the log when the disk cannot keep up. It counts the bytes that entries
@@ -25,13 +28,16 @@ export class ApplyThrottle {
   #flushing: Promise<void> | undefined
   #isDiskFull = false
   #isClosed = false
+  readonly #delayedFlush: DelayedTask
 
   constructor(
     private readonly segments: EventSegments,
     private readonly overlay: StateOverlay,
     private readonly index: { readonly pendingBytes: number },
     private readonly options: ContextOptions
-  ) {}
+  ) {
+    this.#delayedFlush = new DelayedTask(options.clock, () => void this.#flush())
+  }
 
   eventsStored(bytes: number): void {
     this.#eventBytes += bytes
@@ -68,20 +74,31 @@ export class ApplyThrottle {
    * report I/O errors themselves.
    */
   #flush(): Promise<void> {
-    this.#flushing ??= this.segments
-      .flush()
-      .then(() => this.#setDiskFull(false))
-      .catch((error: unknown) => {
-        if (error instanceof StorageFullError) this.#setDiskFull(true)
-      })
-      .finally(() => {
+    this.#flushing ??= this.segments.flush().then(
+      () => {
         this.#flushing = undefined
-      })
+        this.#setDiskFull(false)
+      },
+      (error: unknown) => {
+        this.#flushing = undefined
+        if (error instanceof StorageFullError) this.#setDiskFull(true)
+      }
+    )
     return this.#flushing
   }
 
-  /** Called after each batch of applied entries. If it returns a promise, the next batch waits for it. */
-  endBatch(): Promise<void> | undefined {
+  /**
+   * Called after each batch of applied entries. If it returns a promise, the next batch waits for it. A leader writes at once, so that
+   * acknowledged events can be recovered from its files if every journal is lost.
+   */
+  endBatch(isFollower = false): Promise<void> | undefined {
+    if (
+      isFollower &&
+      this.segments.unwrittenBytes < Math.min(COMBINED_BYTES_MAX, this.options.unwrittenBytesMax)
+    ) {
+      this.#delayedFlush.schedule(COMBINED_MS_MAX)
+      return undefined
+    }
     const flushing = this.#flush()
     return this.segments.unwrittenBytes > this.options.unwrittenBytesMax
       ? flushing.then(() => this.#awaitDiskSpace())
@@ -90,6 +107,7 @@ export class ApplyThrottle {
 
   close(): Promise<void> {
     this.#isClosed = true
+    this.#delayedFlush.stop()
     return this.segments.close()
   }
 

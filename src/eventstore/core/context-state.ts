@@ -180,12 +180,12 @@ export class ContextState implements StateServices {
     for (const state of this.#opened) state.startWork?.(services)
   }
 
-  endBatch(): Promise<void> | undefined {
+  endBatch(isFollower: boolean): Promise<void> | undefined {
     if (!this.#hasApplied) return undefined
     this.#hasApplied = false
     this.index.trim()
     this.options.tail.notify()
-    return this.applyThrottle.endBatch()
+    return this.applyThrottle.endBatch(isFollower)
   }
 
   /** Returns the checkpoint payload for the current state. */

@@ -140,7 +140,7 @@ export class RunningContext implements StateMachine {
   }
 
   endBatch(): Promise<void> | undefined {
-    return this.state.endBatch()
+    return this.state.endBatch(this.#phase === 'running' && !this.#isLeader)
   }
 
   leaderChanged(isLeader: boolean): void {
