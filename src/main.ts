@@ -8,6 +8,7 @@ import {
   limitBufferPool,
   limitYoungGeneration,
   listenForStop,
+  optimizeEarly,
   PidFile,
   printChunks,
   restrictFilePermissions,
@@ -112,6 +113,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
   const pidFile = PidFile.write(kernel.settings.string('axoniq.axonserver.pid-file-location')!, log)
   try {
     await kernel.start()
+    optimizeEarly()
     if (kernel.settings.boolean('axoniq.axonserver.accesscontrol.enabled'))
       warnIfDataIsWorldReadable(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
     warnIfUnauthenticated(kernel.settings, log)

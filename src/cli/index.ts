@@ -22,6 +22,7 @@ export {
   limitBufferPool,
   limitYoungGeneration,
   listenForStop,
+  optimizeEarly,
   restrictFilePermissions,
   type StopRequest,
   tuneGarbageCollection

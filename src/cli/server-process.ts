@@ -97,6 +97,15 @@ export function limitBufferPool(): void {
   Buffer.poolSize = 8 * 1024
 }
 
+/**
+ * Makes V8 optimize hot code five times as early. By default, much of the path of a call waits for tens of thousands of calls, which takes
+ * an application that makes one at a time a long while. Call it after startup, whose code is not worth optimizing. Node.js 20 lacks the flag.
+ */
+export function optimizeEarly(): void {
+  if (Number.parseInt(process.versions.node, 10) >= 22)
+    setFlagsFromString('--invocation-count-for-turbofan=600')
+}
+
 /** The permission bits for users other than the owner and the group. */
 export const OTHERS = 0o007
 
