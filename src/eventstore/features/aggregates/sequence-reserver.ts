@@ -1,3 +1,4 @@
+import { InFlightMap } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { ApiServices } from '../../core/feature.js'
@@ -20,7 +21,7 @@ interface SequenceReservation {
  */
 export class SequenceReserver {
   /** Sequence numbers reserved by transactions that are proposed but not yet applied. Reservations are local to the proposing node. */
-  readonly #reserved = new Map<MapKey, SequenceReservation>()
+  readonly #reserved = new InFlightMap<MapKey, SequenceReservation>()
 
   constructor(
     private readonly store: Pick<ApiServices, 'caughtUp'>,

@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
+import { InFlightMap } from '../../../kernel/index.js'
 import type {
   BeforeReadHook,
   EventSegments,
@@ -69,7 +70,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly indexes: VersionedTagIndex
   readonly changes: TagChanges
   /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
-  readonly proposed = new Map<Buffer, EventQuery>()
+  readonly proposed = new InFlightMap<Buffer, EventQuery>()
   /** Counts the calls of `eventsLost`. */
   losses = 0
   /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { DelayedTask, Mutex } from '../../../kernel/index.js'
+import { DelayedTask, InFlightMap } from '../../../kernel/index.js'
 import { type CommandLookup, type CommandStatus, ServerError } from '../../../wire/index.js'
 import { encodeEntry } from '../../core/entry.js'
 import type { ReceiptLimits } from '../../core/event-store-options.js'
@@ -49,8 +49,8 @@ type Write<Result> = (propose: Propose) => Promise<Result>
 
 /** Makes appends and commands idempotent (ADR 61). */
 export class ReceiptApi {
-  /** Serializes the attempts of each key, because one would otherwise conflict with another that has no receipt yet. */
-  readonly #running = new Map<string, Mutex>()
+  /** The latest attempt of each key. The next one waits for it, because it would otherwise conflict with one that has no receipt yet. */
+  readonly #running = new InFlightMap<string, Promise<unknown>>()
 
   constructor(
     private readonly store: ApiServices,
@@ -181,12 +181,13 @@ export class ReceiptApi {
     }
     const key = claims.at(-1)?.key
     if (key === undefined) return write(propose)
-    const mutex = this.#running.get(key) ?? new Mutex()
-    this.#running.set(key, mutex)
+    const start = () => this.#attempt(claims, () => write(propose))
+    const attempt = this.#running.get(key)?.then(start, start) ?? start()
+    this.#running.set(key, attempt)
     try {
-      return await mutex.run(() => this.#attempt(claims, () => write(propose)))
+      return await attempt
     } finally {
-      if (mutex.pending === 0) this.#running.delete(key)
+      if (this.#running.get(key) === attempt) this.#running.delete(key)
     }
   }
 

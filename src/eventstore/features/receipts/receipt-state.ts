@@ -1,4 +1,5 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
+import { InFlightMap } from '../../../kernel/index.js'
 import { type MaybePromise, ServerError } from '../../../wire/index.js'
 import { decodeEntryHeader, type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
@@ -41,7 +42,7 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
   /** Empty until the first idempotent command. */
   secret = ''
   /** The entries that this node is proposing. Other features have cached their work under the original inner buffer. */
-  readonly proposed = new Map<Buffer, ClaimedEntry>()
+  readonly proposed = new InFlightMap<Buffer, ClaimedEntry>()
   onReceipt = () => {}
   /** Whether any entry of this feature has been applied. Until then, checkpoints keep the format of release 0.4. */
   #isUsed = false

@@ -77,7 +77,7 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'attempts-overlap',
     description: 'an attempt conflicts with another that is not committed yet',
-    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, mutex)', replace: '' }],
+    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, attempt)', replace: '' }],
     invariant: 'one transaction per key',
     with: ['receipts', 'slowDisk'],
     isExclusive: true,
