@@ -1,4 +1,4 @@
-import { fdatasyncSync, fstatSync, writevSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, writeSync } from 'node:fs'
 import {
   type FileHandle,
   link,
@@ -160,14 +160,10 @@ class NodeFile implements OpenFile {
   }
 
   writeNow(buffers: readonly Buffer[], position: number): void {
-    let rest = buffers
-    let at = position
+    const bytes = buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers)
     try {
-      while (rest.length > 0) {
-        const bytesWritten = writevSync(this.handle.fd, rest.slice(0, VECTORS_MAX), at)
-        at += bytesWritten
-        rest = skip(rest, bytesWritten)
-      }
+      for (let done = 0; done < bytes.length; )
+        done += writeSync(this.handle.fd, bytes, done, bytes.length - done, position + done)
     } catch (error) {
       throw translate(this.path, 'write', error)
     }

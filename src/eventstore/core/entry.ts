@@ -34,10 +34,10 @@ export function writeEntryHeader(header: EntryHeader, target: Buffer): void {
 
 export function decodeEntryHeader(data: Buffer): EntryHeader {
   const format = data.readUInt8(1)
-  assert(
-    format === FORMAT || format > FORMAT_WITH_EPOCH,
-    `log entry has format ${format}, but this version supports only format ${FORMAT}: it was written by a newer version, so upgrade this node`
-  )
+  if (format !== FORMAT && format <= FORMAT_WITH_EPOCH)
+    assert.fail(
+      `log entry has format ${format}, but this version supports only format ${FORMAT}: it was written by a newer version, so upgrade this node`
+    )
   const epoch = format === FORMAT ? 0 : format - FORMAT_WITH_EPOCH
   return {
     kind: data.readUInt8(0),

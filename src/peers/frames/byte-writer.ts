@@ -48,7 +48,8 @@ export class ByteWriter {
       return
     }
     this.#reserve(value.length)
-    this.#length += value.copy(this.#bytes, this.#length)
+    this.#bytes.set(value, this.#length)
+    this.#length += value.length
   }
 
   text(value: string): void {

@@ -127,7 +127,7 @@ export function encodeRecord(
   target.writeUInt32BE(write.serial, RECORD_SERIAL_OFFSET)
   target.writeUInt32BE(write.offset, 13)
   if (hasEntries(record.kind)) encodeEntries(target, record, lastIndex)
-  if (record.kind !== RecordKind.entries) record.body.copy(target, record.bytes - record.body.length)
+  if (record.kind !== RecordKind.entries) target.set(record.body, record.bytes - record.body.length)
   return target
 }
 

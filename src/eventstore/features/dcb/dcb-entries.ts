@@ -36,7 +36,7 @@ export function encodeConditionalAppend(
   entry.writeUIntBE(checked.head, HEAD_OFFSET, 6)
   entry.writeUIntBE(checked.tagChanges, CHANGES_OFFSET, 6)
   entry.writeInt32BE(condition?.length ?? -1, LENGTH_OFFSET)
-  condition?.copy(entry, CONDITION_OFFSET)
+  if (condition !== undefined) entry.set(condition, CONDITION_OFFSET)
   return entry
 }
 

@@ -15,7 +15,7 @@ export function encodeEventFrames(events: readonly Buffer[], reservedBytes = 0):
   for (const event of events) {
     frames.writeUInt32BE(event.length, offset)
     frames.writeUInt32BE(crc32(event, EVENT_CRC_SEED), offset + 4)
-    event.copy(frames, offset + FRAME_HEADER_BYTES)
+    frames.set(event, offset + FRAME_HEADER_BYTES)
     offset += FRAME_HEADER_BYTES + event.length
   }
   return frames
