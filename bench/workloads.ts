@@ -180,6 +180,15 @@ export async function fill(
   return rates
 }
 
+/** Fills a server's cache. Random reads would take five times as many to reach nearly every entity. */
+async function readEveryEntity(client: Client): Promise<void> {
+  let next = 0
+  const loop = async () => {
+    while (next < STORED_EVENTS / EVENTS_PER_ENTITY) await client.source!(next++, EVENTS_PER_ENTITY)
+  }
+  if (client.source) await Promise.all(Array.from({ length: 8 }, loop))
+}
+
 /** Records that a store has been filled, so that workloads read all of it and do not fill it again. */
 export function markFilled(system: Endpoint, events: number, options: ConnectOptions): void {
   filled.set(system, { ...filled.get(system), [contextOf(options)]: events })
@@ -196,7 +205,10 @@ export async function openLoad(system: Endpoint, workload: Workload): Promise<Op
   if (workload.loop(await connect(nodes[0]!), { storedEvents: 0, commandType }) === undefined)
     return void (await close())
   const stored = () => filled.get(system)?.[contextOf(workload)]
-  if (needs === 'events' && stored() === undefined) await fill(system, STORED_EVENTS, workload)
+  if (needs === 'events' && stored() === undefined) {
+    await fill(system, STORED_EVENTS, workload)
+    await readEveryEntity(clients[0]!)
+  }
   while (clients.length < (workload.connections ?? nodes.length))
     await connect(nodes[clients.length % nodes.length]!)
   const operations = Array.from(

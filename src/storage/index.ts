@@ -34,7 +34,7 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
-export type { ReadScheduler, RunJob } from './read-scheduler.js'
+export type { RunJob } from './read-scheduler.js'
 export type {
   Cacheable,
   JobControl,
