@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 'use strict'
-const { existsSync } = require('node:fs')
+const { existsSync, mkdirSync, statSync } = require('node:fs')
+const { enableCompileCache } = require('node:module')
 const { join } = require('node:path')
 
 // File I/O, DNS lookups and scrypt share libuv's thread pool, which reads this variable on first use. It must be set here, in
@@ -13,6 +14,18 @@ const MAIN = 'dist/bundle/src/main.js'
 if (!existsSync(join(root, MAIN))) {
   process.stderr.write(`Myelin is not built: run "npm ci && npm run bundle" in ${root}\n`)
   process.exit(1)
+}
+
+// Whoever can write cached code can run code as the server, so the cache is inside the bundle, and only the bundle's owner uses it (ADR 68).
+// Node.js 20 has no cache. Later versions prefer NODE_COMPILE_CACHE and NODE_DISABLE_COMPILE_CACHE to this call.
+if (enableCompileCache !== undefined && statSync(join(root, MAIN)).uid === process.geteuid?.()) {
+  const directory = join(root, 'dist/bundle/compile-cache')
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+    enableCompileCache(directory)
+  } catch {
+    // The file system is read-only or full, which only makes the start slower.
+  }
 }
 
 import(`../${MAIN}`)

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { bundleDashboard } from './bundle-dashboard.mjs'
 import { bundledLibraries, licenseTexts } from './packaging/libraries.mjs'
+import { dropRedundantImports } from './packaging/redundant-imports.mjs'
 import { copySwaggerUi } from './packaging/swagger-ui.mjs'
 import { vendorEngines } from './packaging/vendor-engines.mjs'
 
@@ -69,8 +70,6 @@ async function bundle() {
     'src/testing',
     // Node loads this file by URL, so it must remain a separate file.
     'src/kernel/loader/myelin-package-hooks',
-    // Searches run this program in child processes.
-    'plugins/search/evaluator-main',
     ...plugins.map(({ name }) => `plugins/${name}/index`)
   ]
   rmSync(target, { recursive: true, force: true })
@@ -91,11 +90,16 @@ async function bundle() {
     minifyWhitespace: true,
     // The package's main file is UMD, whose `require` calls esbuild cannot follow.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
+    // Fastify loads these only for route schemas and `inject`, which the server does not use.
+    external: ['@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler', 'light-my-request'],
     banner: {
       js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
     },
     logLevel: 'warning'
   })
+  dropRedundantImports(metafile, root)
+  // Node.js parses the nearest package.json for each import of a chunk, and a small one takes less time.
+  writeFileSync(join(target, 'src/kernel/loader/package.json'), '{ "type": "module" }\n')
   cpSync(join(root, 'scripts/packaging/testing.cjs'), join(target, 'src/testing.cjs'))
   await bundleClient()
   const demo = await build({
@@ -112,15 +116,12 @@ async function bundle() {
     target: 'node20',
     logLevel: 'warning'
   })
-  // The read worker is built separately too. It starts on demand, so it should load only the few modules that its tasks use.
-  await build({
+  // Read workers and search processes start while a client waits, so each is one file with only the modules that it uses.
+  const workers = await build({
     absWorkingDir: root,
-    entryPoints: {
-      'plugins/eventstore/read-workers/worker-main': join(
-        root,
-        'plugins/eventstore/read-workers/worker-main.ts'
-      )
-    },
+    metafile: true,
+    entryPoints: ['plugins/eventstore/read-workers/worker-main.ts', 'plugins/search/evaluator-main.ts'],
+    outbase: root,
     outdir: target,
     bundle: true,
     plugins: [dropUnusedModules],
@@ -129,7 +130,7 @@ async function bundle() {
     target: 'node20',
     logLevel: 'warning'
   })
-  const libraries = bundledLibraries(metafile, root)
+  const libraries = bundledLibraries({ inputs: { ...metafile.inputs, ...workers.metafile.inputs } }, root)
   writeFileSync(
     join(target, 'THIRD-PARTY-LICENSES.txt'),
     licenseTexts([

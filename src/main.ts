@@ -6,6 +6,7 @@ import {
   type DemoRequest,
   exitOnUnexpectedErrors,
   limitBufferPool,
+  limitOldGeneration,
   limitYoungGeneration,
   listenForStop,
   optimizeEarly,
@@ -16,7 +17,7 @@ import {
   type StartRequest,
   StatusLine,
   type StopRequest,
-  tuneGarbageCollection,
+  saveCompileCache,
   warnIfAdvertisedHostIsClosed,
   warnIfDataIsWorldReadable,
   warnIfUnauthenticated,
@@ -36,7 +37,8 @@ const printError = printerOf(process.stderr)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
-  limitYoungGeneration()
+  // A server does this later, once it has loaded its code.
+  if (argv[0] !== 'start') limitYoungGeneration()
   if (hasProxyVariable()) (await import('./wire/proxy/global-fetch.js')).proxyGlobalFetch()
   process.exitCode = await runCommandLine(argv, createEnvironment())
   statusLine.clear()
@@ -97,7 +99,7 @@ async function runServerProcess(
 
 async function runDemo(request: DemoRequest, stop: StopRequest): Promise<number> {
   const { runDemo } = await import('./demo.js')
-  tuneGarbageCollection()
+  limitOldGeneration()
   return runDemo(request, stop, createEnvironment())
 }
 
@@ -106,7 +108,8 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
   const { publishEndpoint } = await import('./cli/endpoint/publish.js')
   const defaults = loopback ? [{ key: 'myelin.bind-address', value: '127.0.0.1', where: '--loopback' }] : []
   const kernel = await Kernel.prepare({ argv, defaults, ...processInputs(), cancel: stop.signal })
-  tuneGarbageCollection()
+  limitYoungGeneration()
+  limitOldGeneration()
   exitOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)
@@ -125,6 +128,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
     )
     const dashboardUrl = kernel.resolve(optional(DashboardAddress))?.url
     if (dashboardUrl !== undefined) log.info(`Dashboard: ${dashboardUrl}`)
+    saveCompileCache()
     return await runUntilStopped(kernel, stop)
   } finally {
     pidFile.remove()

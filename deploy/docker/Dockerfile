@@ -14,13 +14,18 @@ COPY axonserver.properties /axonserver/
 RUN ln -s /opt/myelin/bin/myelin /usr/local/bin/myelin \
  && useradd --uid 1001 --user-group --no-create-home --home-dir /axonserver myelin \
  && install -d -o 1001 -g 0 -m 770 /axonserver/data \
+ && install -d -o 1001 -m 700 /var/cache/myelin \
  && ln -s data/_security /axonserver/security
 
 # Makes glibc return large buffers to the system. By default, it keeps hundreds of megabytes after a burst.
 ENV MALLOC_MMAP_THRESHOLD_=131072
+# Compiled code must stay out of the data volume, which others may be able to write.
+ENV NODE_COMPILE_CACHE=/var/cache/myelin
 
 USER 1001
 WORKDIR /axonserver
+# Fills that cache, for new containers and read-only root file systems.
+RUN myelin config check
 VOLUME /axonserver/data
 EXPOSE 8024 8124 8224
 STOPSIGNAL SIGTERM

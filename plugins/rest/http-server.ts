@@ -108,6 +108,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
     forceCloseConnections: true,
     trustProxy: trustProxy === 'unlisted' ? PRIVATE_NETWORKS : trustProxy,
     routerOptions: { maxParamLength: PATH_PARAMETER_MAX },
+    schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
     frameworkErrors: sendError
   })
   // Bodies stay unparsed until a route needs them, because clients send empty bodies and wrong content types.
@@ -143,6 +144,11 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
     { prefix: options.contextPath }
   )
   return app
+}
+
+/** Replaces Fastify's schema compilers, which are slow to load. Routes validate their own input. */
+function noCompiler(): never {
+  throw new Error('Routes must not pass a schema to Fastify')
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */

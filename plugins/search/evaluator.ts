@@ -50,12 +50,16 @@ export class Evaluator {
   #reported: ProcessUsage | undefined
   #isUnused = true
 
+  /** If `isUrgent`, the process keeps the node's priority until it has started, which could otherwise take a second on a busy machine. */
   constructor(
     private readonly limits: EvaluatorLimits,
-    private readonly clock: Clock
+    private readonly clock: Clock,
+    isUrgent = false
   ) {
     this.#rssBytesMax = Math.max(limits.rssBytesMax, RSS_BYTES_MIN)
     this.#child = spawnEvaluator(this.#rssBytesMax - OVERHEAD_BYTES)
+    if (isUrgent) this.#child.once('message', () => lowerPriority(this.#child))
+    else lowerPriority(this.#child)
     this.#child.on('message', (message: EvaluatorMessage) => this.#receive(message))
     this.#child.on('error', error => this.kill(processFailed(error.message)))
     this.#child.on('exit', (code, signal) =>
@@ -143,7 +147,7 @@ export class Evaluator {
 
 function spawnEvaluator(heapBytesMax: number): ChildProcess {
   const { TZ, LD_LIBRARY_PATH } = process.env
-  const child = fork(new URL('./evaluator-main.js', import.meta.url), {
+  return fork(new URL('./evaluator-main.js', import.meta.url), {
     // Run single-threaded, so that a search uses at most one core and the process priority applies to all of its work.
     execArgv: [
       `--max-old-space-size=${Math.ceil(heapBytesMax / MIB)}`,
@@ -156,13 +160,15 @@ function spawnEvaluator(heapBytesMax: number): ChildProcess {
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'ignore', 'ipc']
   })
+}
+
+function lowerPriority(child: ChildProcess): void {
   try {
     if (child.pid !== undefined)
       setPriority(child.pid, Math.min(getPriority() + NICE_INCREMENT, constants.priority.PRIORITY_LOW))
   } catch {
     // If the operating system rejects the change, the process keeps the node's priority.
   }
-  return child
 }
 
 function processFailed(reason: string): ServerError {

@@ -152,7 +152,8 @@ export class SearchManager implements MetricsSource {
         )
     }
     this.#starts.owners.push(owner)
-    return new Evaluator(this.limits, this.clock)
+    // Only one start per second is urgent, so that a flood of searches cannot take CPU time from the node.
+    return new Evaluator(this.limits, this.clock, this.#starts.owners.length === 1)
   }
 
   #takeSpare(): Evaluator | undefined {

@@ -14,18 +14,18 @@ export type {
   DemoRequest,
   StartRequest
 } from './environment.js'
+export { limitOldGeneration, limitYoungGeneration } from './heap-limits.js'
 export type { ParsedArguments } from './options.js'
 export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
 export {
   exitOnUnexpectedErrors,
   limitBufferPool,
-  limitYoungGeneration,
   listenForStop,
   optimizeEarly,
   restrictFilePermissions,
   type StopRequest,
-  tuneGarbageCollection
+  saveCompileCache
 } from './server-process.js'
 export {
   warnIfAdvertisedHostIsClosed,
@@ -44,7 +44,8 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   registerStartCommand(program, environment, finish)
   registerDemoCommand(program, environment, finish)
   registerConfigCommand(program, environment, finish)
-  registerAdminCommands(program, environment, finish)
+  // Registering them would only delay a server's start.
+  if (argv[0] !== 'start') registerAdminCommands(program, environment, finish)
   try {
     await addPluginCommands(program, argv, environment, finish)
   } catch (error) {

@@ -1,5 +1,6 @@
+import module from 'node:module'
 import { constants } from 'node:os'
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { setFlagsFromString } from 'node:v8'
 import { escapeControls, type Kernel } from '../kernel/index.js'
 
 /** A shutdown request, triggered by a signal. */
@@ -44,52 +45,10 @@ export function exitOnUnexpectedErrors(kernel: Kernel): void {
   })
 }
 
-/** The heap may grow by about this much between two full collections, within the two percentages. */
-const GROWTH_BYTES = 160 * 1024 * 1024
-/** The maximum that V8 allows. */
-const GROWTH_PERCENT_MAX = 300
-const GROWTH_PERCENT_MIN = 50
-const TUNING_INTERVAL_MS = 100
-
-/**
- * Makes full garbage collections less frequent. V8 counts event buffers towards the heap limit although they live off-heap. The heap itself
- * is small, so by default a few dozen megabytes of short-lived buffers trigger a full collection, several times per second under load.
- *
- * V8 applies the growth rate to the heap that survives the next collection. A flood can fill the heap within a second, so the rate follows
- * the current size of the heap. Otherwise, a full heap would be allowed to quadruple.
- *
- * Call it after the plugins are loaded. Once a flag has changed, V8 rejects all cached code, including that of Node's own modules.
- */
-export function tuneGarbageCollection(): void {
-  let currentPercent = 0
-  const tune = () => {
-    const desired = 10 * Math.round((10 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)
-    const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, desired))
-    if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
-    currentPercent = percent
-  }
-  tune()
-  setInterval(tune, TUNING_INTERVAL_MS).unref()
-}
-
-/** Just below the 16 MiB at which Node.js 20 stops growing each half of the young generation. */
-const SEMI_SPACE_BYTES_MAX = 15 * 1024 * 1024
-
-/**
- * Keeps the young generation as small as on Node.js 20, unless `--max-semi-space-size` is given. Node.js 24 lets it grow four times as large,
- * and dead buffers then wait that much longer to be freed. V8 reads that option only at startup, but the growth factor each time it grows.
- */
-export function limitYoungGeneration(): void {
-  if (/max.semi.space.size/.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) return
-  let currentFactor = 2
-  const tune = () => {
-    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    const bytes = young === undefined ? 0 : young.space_used_size + young.space_available_size
-    const factor = bytes < SEMI_SPACE_BYTES_MAX ? 2 : 1
-    if (factor !== currentFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`)
-    currentFactor = factor
-  }
-  setInterval(tune, TUNING_INTERVAL_MS).unref()
+/** Writes the compile cache, if there is one. Node.js would do so only on exit, which a killed process never reaches. */
+export function saveCompileCache(): void {
+  const { flushCompileCache } = module as { flushCompileCache?: () => void }
+  flushCompileCache?.()
 }
 
 /** Keeps Node's pool of small buffers at 8 KiB, as on Node.js 20. Whatever retains a small buffer pins its whole pool, and is not charged. */

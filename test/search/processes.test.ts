@@ -1,12 +1,13 @@
 import { ChildProcess } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
 import { getPriority } from 'node:os'
 import t from 'tap'
 import { Evaluator } from '../../plugins/search/evaluator.js'
 import { MemoryMonitor } from '../../plugins/search/memory-monitor.js'
 import { PooledEventSelector } from '../../plugins/search/pooled-event-selector.js'
 import { type SearchLimits, SearchManager } from '../../plugins/search/search-manager.js'
-import { AdmissionControl, ManualClock, systemClock } from '../../src/kernel/index.js'
+import { AdmissionControl, ManualClock, SERVER_OWNER, systemClock } from '../../src/kernel/index.js'
 import { testEvent } from '../support/event-client.js'
 
 const LIMITS = { concurrentMax: 2, rssBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
@@ -181,6 +182,27 @@ t.test('an evaluator has a lower priority than the node from the start', async t
   t.teardown(() => evaluator.kill())
   t.equal(getPriority(child!.pid!), Math.min(19, getPriority() + 10))
 })
+
+t.test(
+  "only the first search process of a second starts at the node's priority, and then loses it",
+  async t => {
+    const children: ChildProcess[] = []
+    const onSpawn = (message: unknown) => children.push((message as { process: ChildProcess }).process)
+    subscribe('child_process', onSpawn)
+    t.teardown(() => unsubscribe('child_process', onSpawn))
+    const limits = { ...LIMITS, concurrentMax: 8, concurrentPerCallerMax: 2 } as SearchLimits
+    const searches = new SearchManager(limits, new ManualClock())
+    for (let i = 0; i < 2; i++) {
+      const evaluator = searches.admit({ owner: SERVER_OWNER, waitingRows: 0, end: () => {} })
+      t.teardown(() => evaluator.kill())
+    }
+    const priorities = () => children.map(({ pid }) => getPriority(pid))
+    const low = Math.min(19, getPriority() + 10)
+    t.same(priorities(), [getPriority(), low])
+    await once(children[0]!, 'message')
+    t.same(priorities(), [low, low])
+  }
+)
 
 t.test('memory outside the heap counts against the limit', async t => {
   const add = async (query: string, megabytes: number) => {

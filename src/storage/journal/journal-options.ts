@@ -16,7 +16,7 @@ export interface JournalOptions {
   readonly queueBytesMax: number
   /** Disk space set aside for finishing in-flight work when the disk is full (`myelin.journal.reserve-size`). */
   readonly reserveBytes: number
-  /** Size of the in-memory buffer that serves reads of the most recent writes. Default: 16 MiB. */
+  /** Size of the in-memory buffer that serves reads of the most recent writes. Default: 4 MiB. */
   readonly tailBytesMax?: number
   /** If a file was not preallocated, it is zero-filled this many bytes ahead of the writes. Default: 256 KiB. */
   readonly fillBytes?: number

@@ -24,7 +24,7 @@ import { TailCache } from './tail-cache.js'
 
 export type { JournalOptions }
 
-const TAIL_BYTES_MAX = 16 * 1024 * 1024
+const TAIL_BYTES_MAX = 4 * 1024 * 1024
 
 /** The write-ahead log shared by all groups of a node. For the format, see `block-format.ts`, `record-format.ts` and `manifest.ts`. */
 export class Journal implements LogStorage {

@@ -22,9 +22,6 @@ export class SoakCluster extends ManyContexts {
   constructor(intervalMs: number) {
     super(CONTEXTS, {
       isDcb: index => index % 2 === 1,
-      // Node.js 24 may grow V8's young generation by 50 MiB at any time, which would look like a leak. With the default of Node.js 20,
-      // it reaches its full size within a minute.
-      env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --max-semi-space-size=16` },
       propertiesOf: node => ({
         'axoniq.axonserver.tags.node': node,
         // Clients must be back on their preferred nodes before the descriptors are counted.
