@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { InFlightMap } from '../../src/kernel/in-flight-map.js'
 import { FrameReader } from '../../src/wire/http2/frame-reader.js'
 import { FieldDecoder } from '../../src/wire/http2/hpack/field-decoder.js'
 import {
@@ -75,7 +76,7 @@ export class Connection {
   readonly #headers: RequestHeaders
   readonly #frames = new FrameReader()
   readonly #decoder = new FieldDecoder(HEADER_TABLE_BYTES)
-  readonly #calls = new Map<number, Call>()
+  readonly #calls = new InFlightMap<number, Call>()
   readonly #waiting: Call[] = []
   readonly #blocked = new Set<Call>()
   /** Stands for the handshake, which ends with the server's first SETTINGS. */
@@ -297,9 +298,10 @@ export class Connection {
   #fail(error: Error): void {
     this.#failure ??= error
     this.#socket.destroy()
-    for (const call of [this.#handshake, ...this.#calls.values(), ...this.#waiting.splice(0)])
+    for (const call of [this.#handshake, ...this.#calls.values(), ...this.#waiting.splice(0)]) {
       call.reject(error)
-    this.#calls.clear()
+      this.#calls.delete(call.id)
+    }
   }
 }
 

@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net'
+import { InFlightMap } from '../../src/kernel/in-flight-map.js'
 import { EVENT_TYPE, keyOf, METADATA, newMessageId, PAYLOAD, TENANT } from './sample-event.js'
 import type { Client } from './system.js'
 
@@ -16,7 +17,7 @@ let inboxes = 0
 export class NatsClient implements Client {
   readonly #socket: Socket
   readonly #inbox = `_INBOX.${inboxes++}.`
-  readonly #requests = new Map<number, { resolve(reply: string): void; reject(error: Error): void }>()
+  readonly #requests = new InFlightMap<number, { resolve(reply: string): void; reject(error: Error): void }>()
   /** Requests are numbered from 1. The number 0 stands for a PING. */
   #nextRequest = 1
   #input = ''
