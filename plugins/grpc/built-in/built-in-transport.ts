@@ -20,12 +20,14 @@ export class BuiltInTransport implements Transport {
 
   constructor(private readonly options: TransportOptions) {
     const { clock, keepAliveMs, keepAliveTimeoutMs, sessionCheckMs, streamBufferBytes } = options
+    const flushScheduler = new FlushScheduler()
     this.#options = {
       ...options,
       limits: { ...DEFAULT_LIMITS, streamBufferBytes },
       counters: this.#counters,
       buffers: new BufferPool(),
-      flushScheduler: new FlushScheduler(),
+      flushScheduler,
+      beforeMessage: () => flushScheduler.countMessage(),
       throttle: new UnauthenticatedThrottle(),
       queued: { connections: 0 },
       bulkThrottle: new BulkThrottle(),

@@ -1,4 +1,4 @@
-import type { Reservation } from '../../../kernel/index.js'
+import { InFlightMap, type Reservation } from '../../../kernel/index.js'
 import { unauthenticatedOwner } from '../../admission.js'
 import {
   type CallListener,
@@ -23,13 +23,15 @@ import { errorTrailers, httpStatusHeaders, okTrailers, responseHeaders } from '.
 export interface GrpcOptions extends DeframerOptions, Omit<ConnectionOptions, 'owner'> {
   /** Called for each new call. Invoke `start` on the call to serve it, or `finish` to reject it. */
   readonly onCall: (call: GrpcCall, path: string) => void
+  /** Called before each request message is delivered. It may flush any connection. */
+  readonly beforeMessage?: () => void
 }
 
 /** The server side of one gRPC connection. Turns HTTP/2 requests into calls and enforces their deadlines. */
 export class GrpcConnection implements RequestHandler {
   readonly http2: Http2Connection
   /** Deadlines of the calls that have one, on the `nowMs` clock. */
-  readonly #deadlines = new Map<GrpcCall, number>()
+  readonly #deadlines = new InFlightMap<GrpcCall, { call: GrpcCall; atMs: number }>()
   /** `afterRoundTrip` tasks whose PING has been acknowledged. */
   #ackedTasks: (() => void)[] = []
 
@@ -43,7 +45,7 @@ export class GrpcConnection implements RequestHandler {
 
   /** Expires overdue calls and runs `Http2Connection.tick`. The tick interval determines how precise deadlines are. */
   tick(nowMs: number): void {
-    for (const [call, deadlineMs] of this.#deadlines) if (deadlineMs <= nowMs) call.expire()
+    for (const { call, atMs } of this.#deadlines.values()) if (atMs <= nowMs) call.expire()
     this.http2.tick(nowMs)
   }
 
@@ -58,7 +60,7 @@ export class GrpcConnection implements RequestHandler {
     if (Number.isNaN(head.timeoutMs)) call.finish(GrpcStatus.INTERNAL, 'The grpc-timeout header is malformed')
     else {
       if (head.timeoutMs !== Number.POSITIVE_INFINITY)
-        this.#deadlines.set(call, this.options.nowMs() + head.timeoutMs)
+        this.#deadlines.set(call, { call, atMs: this.options.nowMs() + head.timeoutMs })
       this.options.onCall(call, head.path)
     }
   }
@@ -184,6 +186,7 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
   }
 
   onMessage(message: Buffer): void {
+    this.connection.options.beforeMessage?.()
     this.#listener?.onMessage(message)
   }
 
