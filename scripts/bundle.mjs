@@ -88,6 +88,7 @@ async function bundle() {
     platform: 'node',
     target: 'node20',
     minifyWhitespace: true,
+    inject: ['./scripts/packaging/hot-globals.mjs'],
     // The package's main file is UMD, whose `require` calls esbuild cannot follow.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     // Fastify loads these only for route schemas and `inject`, which the server does not use.

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../kernel/index.js'
+import { type Clock, InFlightMap, type Logger } from '../kernel/index.js'
 import {
   type AccessGate,
   type Credentials,
@@ -49,7 +49,7 @@ export class AccessControl implements AccessGate {
   readonly #throttle: LoginThrottle
   /** The password checks in progress, by credentials. The hash queue and the authenticators' limits bound their number. */
   readonly #pendingLogins = new Map<string, Promise<Identity>>()
-  readonly #watchedCalls = new Set<RevocableCall>()
+  readonly #watchedCalls = new InFlightMap<RevocableCall, RevocableCall>()
   /** Rate-limits log lines about unauthenticated callers. It is a separate limiter so that a flood of them cannot hide other rejections. */
   readonly #unauthenticatedLog: LogRateLimiter
   /** Rate-limits log lines about authenticated callers that lack a permission. */
@@ -137,13 +137,13 @@ export class AccessControl implements AccessGate {
   }
 
   hold(call: RevocableCall): () => void {
-    this.#watchedCalls.add(call)
-    return () => void this.#watchedCalls.delete(call)
+    this.#watchedCalls.set(call, call)
+    return () => this.#watchedCalls.delete(call)
   }
 
   /** Terminates open calls whose callers are no longer authorized. Must be called after every change to applications or users. */
   changed(): void {
-    for (const call of [...this.#watchedCalls]) {
+    for (const call of [...this.#watchedCalls.values()]) {
       const { identity, operation, context } = call
       if (this.may(identity, operation, context)) continue
       this.#watchedCalls.delete(call)
@@ -154,7 +154,8 @@ export class AccessControl implements AccessGate {
   /** Revalidates the caller of each open call, and terminates the call if the authenticators reject the caller. Run every few seconds. */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
-    for (const { identity } of this.#watchedCalls) if (identity.roles !== undefined) identities.add(identity)
+    for (const { identity } of this.#watchedCalls.values())
+      if (identity.roles !== undefined) identities.add(identity)
     if (identities.size === 0) return
     // Callers that have expired, or that an unfinished round has revoked, must not wait for a slow authenticator.
     this.changed()

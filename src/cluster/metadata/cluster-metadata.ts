@@ -39,7 +39,8 @@ import { applyTemplate, assignPlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
 const NO_DELETIONS: readonly DeletionRecord[] = []
-const findByName = lookupBy('name')
+const findContext = lookupBy('name')
+const findGroup = lookupBy('name')
 const findByContextId = lookupBy('contextId')
 
 /** The desired state of the cluster, as a deterministic state machine over the committed entries of the `_admin` log. */
@@ -99,7 +100,7 @@ export class ClusterMetadata {
   }
 
   find(name: string): ContextRecord | undefined {
-    return findByName(this.#state.contexts, name)
+    return findContext(this.#state.contexts, name)
   }
 
   findById(contextId: number): ContextRecord | undefined {
@@ -185,7 +186,7 @@ export class ClusterMetadata {
   }
 
   groupOf({ replicationGroup }: Pick<ContextRecord, 'replicationGroup'>): GroupRecord {
-    return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
+    return findGroup(this.#state.groups, replicationGroup) ?? NO_GROUP
   }
 
   /** Returns the desired members of a context's Raft group. For `_admin` this includes every node, because all nodes replicate its log. */
@@ -365,8 +366,13 @@ function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
 /** Creates a function that finds an item in an immutable list by the field `key`. Each list is indexed on first use, for O(1) lookups. */
 function lookupBy<Key extends string>(key: Key) {
   const indexes = new WeakMap<object, ReadonlyMap<unknown, unknown>>()
+  // Every call looks up its context several times.
+  let last: { records: object; value: unknown; found: unknown } | undefined
   return <T extends Record<Key, unknown>>(records: readonly T[], value: T[Key]) => {
-    const index = getOrCreate(indexes, records, () => new Map(records.map(record => [record[key], record])))
-    return index.get(value) as T | undefined
+    if (last?.records !== records || last.value !== value) {
+      const index = getOrCreate(indexes, records, () => new Map(records.map(record => [record[key], record])))
+      last = { records, value, found: index.get(value) }
+    }
+    return last.found as T | undefined
   }
 }

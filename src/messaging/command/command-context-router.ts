@@ -1,3 +1,4 @@
+import { InFlightMap } from '../../kernel/index.js'
 import {
   isRejection,
   retainableSlice,
@@ -34,7 +35,7 @@ import {
 /** Routes the commands of one context, and tracks each command from its arrival until its response. */
 export class CommandContextRouter extends PerContextRouter<CommandHandler, CommandHandlerStream> {
   /** The commands in progress by message id, in arrival order. */
-  readonly pending = new Map<string, PendingCommand>()
+  readonly pending = new InFlightMap<string, PendingCommand>()
   readonly routes: CommandRoutes
   readonly awaited: HandlerWaitQueue<PendingCommand>
   /** The commands of lost handlers, with the next one last, and the new commands that wait behind them. */

@@ -43,6 +43,6 @@ export class InboundCommandRelay implements RemoteCommandCaller {
   /** Abandons all commands from the other node after the link has closed. The other node reports the errors to the callers. */
   close(): void {
     this.context.observers.delete(this.streams)
-    for (const messageId of this.context.pending.keys()) this.abandon(messageId)
+    for (const { head } of this.context.pending.values()) this.abandon(head.messageIdentifier)
   }
 }

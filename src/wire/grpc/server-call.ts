@@ -174,7 +174,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
     this.#close()
     if (status !== GrpcStatus.OK) this.counters.errors++
     this.transport.finish(status, description, errorCode, cause)
-    detachFromService(this.transport)
+    if (!this.memory.isClosed) detachFromService(this.transport)
   }
 
   /** Fails the call for a reason that did not originate in the service, then notifies the service. */

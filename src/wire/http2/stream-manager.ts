@@ -1,4 +1,4 @@
-import type { Owner, SharedResource } from '../../kernel/index.js'
+import { InFlightMap, type Owner, type Reservation, type SharedResource } from '../../kernel/index.js'
 import type { Http2Counters, RefusalReason } from './counters.js'
 import type { FloodGuard } from './flood-guard.js'
 import type { Frame } from './frame-reader.js'
@@ -34,11 +34,13 @@ const STREAM_BYTES = 5 * 1024
 
 /** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
 export class StreamManager implements Http2StreamOwner {
-  readonly streams = new Map<number, Http2Stream>()
+  readonly streams = new InFlightMap<number, Http2Stream>()
   /** After GOAWAY, streams with a higher identifier are refused (RFC 9113 §6.8). */
   lastIdMax = 2 ** 31 - 1
   lastId = 0
   readonly #received: ReceiveWindow
+  /** Stays empty. Forking it is cheaper than looking up the owner's account for each stream. */
+  readonly #memory: Reservation
   #heldBytes = 0
   /** Number of closed streams whose handlers are still running. */
   #abandoned = 0
@@ -56,7 +58,8 @@ export class StreamManager implements Http2StreamOwner {
     private readonly floodGuard: FloodGuard,
     readonly evict: () => void
   ) {
-    const { limits } = options
+    const { limits, memory, owner } = options
+    this.#memory = memory.reserve(owner)
     this.#received = new ReceiveWindow(limits.connectionWindowBytes)
     this.#blocks = new HeaderBlockAssembler(limits.headerBytesMax)
     this.#reader = new RequestHeaderDecoder(limits)
@@ -147,6 +150,7 @@ export class StreamManager implements Http2StreamOwner {
   /** Aborts all streams because the connection has closed. */
   end(): void {
     for (const stream of this.streams.values()) stream.abort()
+    this.#memory.close()
   }
 
   onStreamClosed(stream: Http2Stream): void {
@@ -208,7 +212,7 @@ export class StreamManager implements Http2StreamOwner {
   }
 
   #admit(streamId: number, headers: DecodedHeaders, hasEnded: boolean): Http2Stream | undefined {
-    const { limits, memory, owner } = this.options
+    const { limits } = this.options
     if (headers === 'tooLarge') {
       this.#reject(streamId, 'headers')
       this.scheduler.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, HEADERS_TOO_LARGE)
@@ -219,7 +223,7 @@ export class StreamManager implements Http2StreamOwner {
     if (streamId > this.lastIdMax) return this.reset(streamId, Http2ErrorCode.REFUSED_STREAM)
     if (this.streams.size + this.#abandoned >= limits.streamsMax)
       return this.#reject(streamId, 'tooMany', Http2ErrorCode.REFUSED_STREAM)
-    const stream = new Http2Stream(streamId, this, limits.streamWindowBytes, memory.reserve(owner))
+    const stream = new Http2Stream(streamId, this, limits.streamWindowBytes, this.#memory.fork())
     // The caller is not known yet. If this could be refused, unauthenticated clients could lock everyone out.
     stream.memory.charge(STREAM_BYTES + headers.bytes)
     stream.memory.onEvict(this.evict)

@@ -35,7 +35,8 @@ export function wrapMessage(field: number, payload: Buffer, instructionId?: Inst
   const idFieldSize = idSize === 0 ? 0 : varintSize(idTag) + varintSize(idSize) + idSize
   const bytes = Buffer.allocUnsafe(wrappedSize(field, payload.length) + idFieldSize)
   let at = writeVarint(bytes, payload.length, writeVarint(bytes, tag, 0))
-  at += payload.copy(bytes, at)
+  bytes.set(payload, at)
+  at += payload.length
   if (instructionId !== undefined && idSize > 0) {
     at = writeVarint(bytes, idSize, writeVarint(bytes, idTag, at))
     bytes.write(instructionId.value, at)

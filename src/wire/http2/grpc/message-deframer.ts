@@ -110,7 +110,8 @@ export class MessageDeframer {
   close(): void {
     if (this.#isDone) return
     this.#isDone = true
-    this.#chunks.length = 0
+    // Setting the length calls into V8's runtime, and most calls have buffered nothing.
+    if (this.#chunks.length > 0) this.#chunks.length = 0
     this.#joined = undefined
     this.#bufferedBytes = 0
     this.#chargeBuffered()
