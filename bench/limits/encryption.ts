@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { ratioOf } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { withMyelin } from '../systems/myelin.js'
 import { EVENT_TYPE } from '../systems/sample-event.js'
@@ -8,6 +9,7 @@ import { compareSides, fill, replayOf, WORKLOADS } from '../workloads.js'
 
 const CONTEXTS = ['plain', 'encrypted']
 const EVENTS = 10_000
+const REPLAY_RATIO_MIN = 0.35
 const FIELDS = `fields=${EVENT_TYPE}:$.from:$.to,${EVENT_TYPE}:$.from:$.description`
 
 /** Measures what the plugin `encryption` costs. Every event has two encrypted fields, and all belong to one subject. */
@@ -31,7 +33,9 @@ export function encryption(run: Run): Promise<void> {
     const replay = { ...WORKLOADS.replay, ...replayOf(EVENTS) }
     for (const workload of [WORKLOADS['source-32'], replay, WORKLOADS['append-1'], WORKLOADS['append-64']]) {
       const sides = CONTEXTS.map(context => ({ name: context, system, workload: { ...workload, context } }))
-      await compareSides(run, workload.title, sides)
+      const [plain, encrypted] = await compareSides(run, workload.title, sides)
+      if (workload === replay)
+        run.atLeast('rate ratio of a replay', ratioOf(encrypted!, plain!, 'perSecond'), REPLAY_RATIO_MIN)
     }
   })
 }

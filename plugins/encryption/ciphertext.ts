@@ -28,7 +28,6 @@ const ALGORITHM = 'aes-256-gcm'
 const IV_BYTES = 12
 const TAG_BYTES = 16
 const MARKER = /^enc1:[\w-]{16}$/
-const QUOTE = 0x22
 
 /** Encrypts with a random IV, and returns IV, ciphertext and tag in base64url. `binding` is the additional authenticated data. */
 export function seal(key: Buffer, plaintext: Buffer, binding: string): string {
@@ -77,10 +76,12 @@ export function findEncryptedFields(data: Buffer, marker: string): EncryptedFiel
   if (!MARKER.test(marker)) return []
   const prefix = `"${marker}:`
   const fields: EncryptedField[] = []
-  for (let start = data.indexOf(prefix); start >= 0; start = data.indexOf(prefix, fields.at(-1)!.end)) {
-    const closing = data.indexOf(QUOTE, start + 1)
+  // In latin1, the position of a character is that of its byte.
+  const text = data.toString('latin1')
+  for (let start = text.indexOf(prefix); start >= 0; start = text.indexOf(prefix, fields.at(-1)!.end)) {
+    const closing = text.indexOf('"', start + 1)
     if (closing < 0) break
-    const content = data.toString('latin1', start + prefix.length, closing)
+    const content = text.slice(start + prefix.length, closing)
     const [keyId, sealed] = [content.slice(0, KEY_ID_LENGTH), content.slice(KEY_ID_LENGTH + 1)]
     fields.push({ start, end: closing + 1, keyId, sealed })
   }
@@ -93,9 +94,12 @@ export function replaceFields(
   fields: readonly EncryptedField[],
   decrypt: (field: EncryptedField, index: number) => Buffer
 ): Buffer {
-  const chunks = fields.flatMap((field, i) => [
-    data.subarray(fields[i - 1]?.end ?? 0, field.start),
-    decrypt(field, i)
-  ])
-  return Buffer.concat([...chunks, data.subarray(fields.at(-1)?.end ?? 0)])
+  const chunks: Buffer[] = []
+  let copiedTo = 0
+  for (const [i, field] of fields.entries()) {
+    chunks.push(data.subarray(copiedTo, field.start), decrypt(field, i))
+    copiedTo = field.end
+  }
+  chunks.push(data.subarray(copiedTo))
+  return Buffer.concat(chunks)
 }

@@ -94,7 +94,8 @@ async function decrypt(events: InterceptedEvent[], options: HookOptions, forEach
     const marker = event.metaData.get(MARKER_KEY) ?? ''
     return { event, marker, fields: findEncryptedFields(event.payload.data, marker) }
   })
-  const ids = new Set(found.flatMap(({ fields }) => fields.map(({ keyId }) => keyId)))
+  const ids = new Set<string>()
+  for (const { fields } of found) for (const { keyId } of fields) ids.add(keyId)
   const keys = await options.keyStore.find(ids, forEach)
   await forEach(found, ({ event, marker, fields }) => {
     let replacements: (Buffer | undefined)[] | undefined

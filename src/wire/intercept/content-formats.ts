@@ -1,6 +1,7 @@
 import { decodeMessage, encodeMessage } from '../codec.js'
 import { MetaDataValue, SerializedObject } from '../generated/common.js'
 import {
+  FieldReader,
   lengthDelimitedTag,
   readEmbeddedMessage,
   readRepeated,
@@ -15,7 +16,9 @@ export interface ContentFormat {
   readonly metaDataField: number
   /** Returns a payload that shares no memory with the message. */
   readPayload(message: Buffer): Payload
-  withPayload(message: Buffer, payload: Payload): Buffer
+  /** `previous` is the payload that the message has now. */
+  withPayload(message: Buffer, payload: Payload, previous: Payload): Buffer
+  /** Returns a new map. */
   readMetaData(message: Buffer): MetaDataText
   /** Encodes the value of a metadata entry. */
   encodeValue(value: string | number | boolean): Buffer
@@ -34,7 +37,7 @@ export function serializedContentFormat(payloadField: number, metaDataField: num
       decodeMessage(SerializedObject, readEmbeddedMessage(message, payloadField) ?? EMPTY),
     withPayload: (message, payload) =>
       withEmbeddedMessage(message, payloadField, encodeMessage(SerializedObject, payload)),
-    readMetaData: message => scanMetaData(message, lengthDelimitedTag(metaDataField)),
+    readMetaData: message => new Map(scanMetaData(message, lengthDelimitedTag(metaDataField))),
     encodeValue: value => encodeMessage(MetaDataValue, { data: toMetaDataValue(value) })
   }
 }
@@ -54,23 +57,35 @@ export function dcbContentFormat(nameField: number, metaDataField: number): Cont
       // A copy, because the message may be a view of the cache of stored events.
       data: Buffer.from(readRepeated(message, dataField).at(-1) ?? EMPTY)
     }),
-    withPayload(message, { type, revision, data }) {
-      const named = withEmbeddedMessage(message, nameField, Buffer.from(type))
-      return withEmbeddedMessage(
-        withEmbeddedMessage(named, versionField, Buffer.from(revision)),
-        dataField,
-        data
-      )
+    withPayload(message, { type, revision, data }, previous) {
+      let edited = message
+      if (type !== previous.type) edited = withEmbeddedMessage(edited, nameField, Buffer.from(type))
+      if (revision !== previous.revision)
+        edited = withEmbeddedMessage(edited, versionField, Buffer.from(revision))
+      return withEmbeddedMessage(edited, dataField, data)
     },
-    readMetaData: message =>
-      new Map(
-        readRepeated(message, metaDataField).map(entry => [
-          readStringField(entry, MAP_KEY_FIELD),
-          readStringField(entry, MAP_VALUE_FIELD)
-        ])
-      ),
+    readMetaData(message) {
+      const entries = new Map<string, string>()
+      for (const reader = new FieldReader(message); reader.find(lengthDelimitedTag(metaDataField)); ) {
+        const entry = reader.message()
+        const key = readMapKey(entry)
+        let value = ''
+        while (entry.find(lengthDelimitedTag(MAP_VALUE_FIELD))) value = entry.string()
+        entries.set(key, value)
+      }
+      return entries
+    },
     encodeValue: value => Buffer.from(String(value))
   }
+}
+
+/** Returns the key of a map entry, and leaves the reader where it was. */
+export function readMapKey(entry: FieldReader): string {
+  const { position } = entry
+  let key = ''
+  while (entry.find(lengthDelimitedTag(MAP_KEY_FIELD))) key = entry.recurringString()
+  entry.position = position
+  return key
 }
 
 function toMetaDataValue(value: unknown): MetaDataValue['data'] {

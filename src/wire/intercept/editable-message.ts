@@ -5,7 +5,7 @@ import type { MetaDataText } from '../scan/meta-data-scan.js'
 import { replaceFields, wrapMessage } from '../scan/splice.js'
 import { type MessageSchema, validateMessage } from '../scan/validation.js'
 import { ServerError } from '../server-error.js'
-import { type ContentFormat, MAP_KEY_FIELD, MAP_VALUE_FIELD } from './content-formats.js'
+import { type ContentFormat, MAP_KEY_FIELD, MAP_VALUE_FIELD, readMapKey } from './content-formats.js'
 import type { InterceptedEvent, InterceptedMessage, Payload } from './interceptor.js'
 
 /** Describes one kind of intercepted message. */
@@ -69,7 +69,7 @@ export class EditableMessage implements InterceptedMessage {
   }
 
   get metaData(): MetaDataText {
-    this.#metaData ??= Object.assign(new Map(this.#format.content.readMetaData(this.#validBytes)), READ_ONLY)
+    this.#metaData ??= Object.assign(this.#format.content.readMetaData(this.#validBytes), READ_ONLY)
     return this.#metaData
   }
 
@@ -81,19 +81,20 @@ export class EditableMessage implements InterceptedMessage {
         ? EMPTY
         : wrapMessage(field, encodeKeyValuePair(Buffer.from(key), encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
-      tag === lengthDelimitedTag(field) && readStringField(entry.view(), MAP_KEY_FIELD) === key
+      tag === lengthDelimitedTag(field) && readMapKey(entry.message()) === key
     this.#bytes = replaceFields(this.#validBytes, isReplaced, added)
     this.#metaData = undefined
   }
 
   setPayload(changes: Partial<Payload>): void {
     this.#requireEditable()
-    const { type = this.payload.type, revision = this.payload.revision, data = this.payload.data } = changes
+    const previous = this.payload
+    const { type = previous.type, revision = previous.revision, data = previous.data } = changes
     if (!Buffer.isBuffer(data)) throw new TypeError('The payload data must be a Buffer')
-    if (this.#format.hasFixedType && type !== this.payload.type)
+    if (this.#format.hasFixedType && type !== previous.type)
       throw new TypeError('The type of a DCB event cannot be changed, because conditions depend on it')
     this.#payload = Object.freeze({ type, revision, data })
-    this.#bytes = this.#format.content.withPayload(this.#validBytes, this.#payload)
+    this.#bytes = this.#format.content.withPayload(this.#validBytes, this.#payload, previous)
   }
 
   refuse(reason: string): never {

@@ -93,7 +93,7 @@ export class InterceptedCall {
     steps: readonly Step[] = [],
     opened: readonly OpenedEnvelope[] = []
   ): MaybePromise<void> {
-    const messages = Object.freeze(opened.flatMap(({ message }) => message ?? []))
+    const messages = Object.freeze(opened.map(({ message }) => message).filter(one => one !== undefined))
     if (messages.length === 0) return undefined
     const isBatch = BATCH_HOOKS.includes(hook)
     const count = steps.length * (isBatch ? 1 : messages.length)
