@@ -120,7 +120,6 @@ export {
   scanSubscriptionQueryResponse
 } from './scan/response-scan.js'
 export {
-  encodeEventSignal,
   encodeInt64Fields,
   eventWithToken,
   replaceFields,

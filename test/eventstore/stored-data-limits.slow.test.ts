@@ -2,6 +2,7 @@ import t from 'tap'
 import { schedulerService } from '../../plugins/eventstore/schedules/scheduler-service.js'
 import { DELIVERY_BYTES_MAX } from '../../src/eventstore/core/append/append-limits.js'
 import { UNCHECKPOINTED_BYTES_MAX } from '../../src/eventstore/core/apply-throttle.js'
+import { encodeEventSignals } from '../../src/eventstore/features/streams/event-signals.js'
 import {
   aggregateFeature,
   type ContextStore,
@@ -14,10 +15,10 @@ import {
 import { Event as DcbEvent } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { StreamRequest } from '../../src/wire/generated/persistent-streams.js'
+import { splitBatch } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   ENTRIES_MAX,
-  encodeEventSignal,
   encodeMessage,
   readEventContent,
   toClassicEvent,
@@ -115,7 +116,9 @@ t.test('an event must fit in a message in every form that a reader gets', async 
   const event = field(6, field(3, text(3 * MiB)))
   const token = 2 ** 35 - 1
   const numbered = withInt64(event, 24, token)
-  const signal = encodeEventSignal(numbered, { segment: 255, token, isReplay: true })
+  const signal = splitBatch(
+    encodeEventSignals([{ event: numbered, segment: 255, token, isReplay: true }])
+  )[0]!
   t.ok(signal.length - event.length <= DELIVERY_BYTES_MAX, 'the largest envelope is accounted for')
 
   const { store } = await Member.open(dcbDisk())

@@ -33,7 +33,8 @@ import {
   listStreamMethod,
   type ServerCall,
   type StreamCall,
-  type StreamListener
+  type StreamListener,
+  writeBatch
 } from '../../../src/wire/grpc/index.js'
 import {
   admit,
@@ -186,6 +187,7 @@ const CONTROL_BYTES_MAX = 8
  * enough: Axon Framework would keep processing its buffered events concurrently with the segment's next owner.
  */
 export class OpenSegmentTracker implements FinalResponseTracker {
+  readonly notedBytesMax = CONTROL_BYTES_MAX
   readonly #segments = new Set<number>()
 
   note(response: Buffer): void {
@@ -288,7 +290,7 @@ export class OpenStreamCall implements StreamListener {
     this.#consumer = streams.deliveries.join(streamId, clientId, {
       ...client,
       storeId,
-      send: signal => this.call.write(signal),
+      send: signals => (Buffer.isBuffer(signals) ? this.call.write(signals) : writeBatch(this.call, signals)),
       hasCapacityFor: bytes => this.#memory.hasCapacityFor(bytes),
       batchSent: () => this.#memory.batchSent(),
       end: error => this.#end(error)

@@ -4,8 +4,7 @@ import {
   type MessageBatch,
   type StreamCall,
   splitBatch,
-  writeBatch,
-  writeEach
+  writeBatch
 } from '../../wire/grpc/index.js'
 
 /** A stream decorator that runs `onEnded` when the service ends or fails the stream. It sends any `finalResponses` before an error. */
@@ -29,7 +28,10 @@ export class ObservedStream extends CallDecorator<StreamCall> implements StreamC
   }
 
   writeBatch(batch: MessageBatch): boolean {
-    return this.finalResponses ? writeEach(this, splitBatch(batch)) : writeBatch(this.call, batch)
+    const tracker = this.finalResponses
+    if (tracker !== undefined)
+      for (const message of splitBatch(batch, tracker.notedBytesMax)) tracker.note(message)
+    return writeBatch(this.call, batch)
   }
 
   end(): void {

@@ -5,13 +5,13 @@ export const MESSAGE_PREFIX_BYTES = 5
 
 const EMPTY = Buffer.alloc(0)
 
-/** Returns the messages of a batch, as views of its buffer. */
-export function splitBatch({ bytes }: MessageBatch): Buffer[] {
+/** Returns the messages of a batch, as views of its buffer. Omits those that are longer than `bytesMax`. */
+export function splitBatch({ bytes }: MessageBatch, bytesMax = bytes.length): Buffer[] {
   const messages: Buffer[] = []
   for (let at = 0; at < bytes.length; ) {
     const start = at + MESSAGE_PREFIX_BYTES
     at = start + bytes.readUInt32BE(at + 1)
-    messages.push(bytes.subarray(start, at))
+    if (at - start <= bytesMax) messages.push(bytes.subarray(start, at))
   }
   return messages
 }

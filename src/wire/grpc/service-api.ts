@@ -139,6 +139,8 @@ export interface StreamMethod extends MethodBase {
 
 /** Tracks the responses that a client must receive before its stream fails. They are sent even if the serving node is lost. */
 export interface FinalResponseTracker {
+  /** If set, `note` need not be called with responses that are longer than this. */
+  readonly notedBytesMax?: number
   /** Observes each response that is sent to the client. */
   note(response: Buffer): void
   due(): Buffer[]

@@ -1,4 +1,4 @@
-import { FieldReader, WireType } from './field-reader.js'
+import { FieldReader, lengthDelimitedTag, WireType } from './field-reader.js'
 import { copyRange } from './field-writer.js'
 import { PROCESSING_KEYS, scanProcessingInstruction } from './instruction-scan.js'
 import { VALUE_TAGS } from './meta-data-scan.js'
@@ -85,7 +85,13 @@ export function encodeInt64Fields(values: readonly number[], firstField = 1): Bu
 
 /** Returns a copy of the message with `embedded` as the only value of field number `field`. */
 export function withEmbeddedMessage(message: Buffer, field: number, embedded: Buffer): Buffer {
-  return replaceFields(message, tag => tag >>> 3 === field, wrapMessage(field, embedded))
+  const target = copyWithout(message, tag => tag >>> 3 === field, wrappedSize(field, embedded.length))
+  const at = target.length - wrappedSize(field, embedded.length)
+  target.set(
+    embedded,
+    writeVarint(target, embedded.length, writeVarint(target, lengthDelimitedTag(field), at))
+  )
+  return target
 }
 
 export interface QueryInstructionChanges {
@@ -117,7 +123,18 @@ export function replaceFields(
   isReplaced: (tag: number, value: FieldReader) => boolean,
   added: Buffer
 ): Buffer {
-  const target = Buffer.allocUnsafe(message.length + added.length)
+  const target = copyWithout(message, isReplaced, added.length)
+  target.set(added, target.length - added.length)
+  return target
+}
+
+/** Returns a copy of the message that omits some fields, and ends with `spareBytes` uninitialized bytes, which the caller must fill. */
+function copyWithout(
+  message: Buffer,
+  isReplaced: (tag: number, value: FieldReader) => boolean,
+  spareBytes: number
+): Buffer {
+  const target = Buffer.allocUnsafe(message.length + spareBytes)
   const reader = new FieldReader(message)
   const value = new FieldReader(message)
   let at = 0
@@ -130,9 +147,8 @@ export function replaceFields(
     at += copyRange(message, copyFrom, fieldStart, target, at)
     copyFrom = reader.position
   }
-  at += message.copy(target, at, copyFrom)
-  at += added.copy(target, at)
-  return target.subarray(0, at)
+  at += copyRange(message, copyFrom, message.length, target, at)
+  return target.subarray(0, at + spareBytes)
 }
 
 function numberInstruction(key: number, value: number): Buffer {
@@ -148,30 +164,4 @@ function booleanInstruction(key: number, value: boolean): Buffer {
 
 function instruction(key: number, value: Buffer): Buffer {
   return Buffer.concat([Buffer.of(INSTRUCTION_TAG, 4 + value.length, 8, key, 18, value.length), value])
-}
-
-/** Tags from persistent-streams.proto, where a `StreamSignal` contains a `PersistentStreamEvent`, which contains an `EventWithToken`. */
-const TAGS = { segment: 8, streamEvent: 18, withToken: 10, replay: 16, token: 8, event: 18 }
-
-/** Wraps an encoded `Event` in a `StreamSignal`, copying the event only once. */
-export function encodeEventSignal(
-  event: Buffer,
-  { segment, token, isReplay }: { segment: number; token: number; isReplay: boolean }
-): Buffer {
-  const withTokenSize = 2 + varintSize(token) + varintSize(event.length) + event.length
-  const streamEventSize = (isReplay ? 3 : 1) + varintSize(withTokenSize) + withTokenSize
-  const bytes = Buffer.allocUnsafe(2 + varintSize(segment) + varintSize(streamEventSize) + streamEventSize)
-  let at = 0
-  const write = (tag: number, value: number) => {
-    bytes[at] = tag
-    at = writeVarint(bytes, value, at + 1)
-  }
-  write(TAGS.segment, segment)
-  write(TAGS.streamEvent, streamEventSize)
-  if (isReplay) write(TAGS.replay, 1)
-  write(TAGS.withToken, withTokenSize)
-  write(TAGS.token, token)
-  write(TAGS.event, event.length)
-  bytes.set(event, at)
-  return bytes
 }

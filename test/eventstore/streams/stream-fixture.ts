@@ -7,6 +7,7 @@ import {
   type StreamOptions,
   streamFeature
 } from '../../../src/eventstore/index.js'
+import { unlimitedReservation } from '../../../src/kernel/index.js'
 import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
 import { Caller } from '../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
@@ -85,10 +86,11 @@ export class StreamFixture {
 export function connectTo(
   store: ContextStore,
   id: string,
-  { permits = 10_000 } = {}
+  { permits = 10_000, memory = unlimitedReservation() } = {}
 ): StreamClient & { call: Caller } {
   const call = new Caller('', opened => new OpenStreamCall(opened, store))
   const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
+  call.memory = memory
   call.write = signal => {
     client.receive(signal)
     return call.isReading

@@ -228,7 +228,7 @@ function withTokenBytes(token: number, eventBytes: number): number {
 }
 
 /** Writes a one-byte tag and a varint, and returns the offset after them. */
-function writeHead(bytes: Buffer, tag: number, value: number, at: number): number {
+export function writeHead(bytes: Buffer, tag: number, value: number, at: number): number {
   bytes[at] = tag
   return writeVarint(bytes, value, at + 1)
 }

@@ -1,4 +1,5 @@
 import type { Clock, Reservation, Timer } from '../../../kernel/index.js'
+import type { MessageBatch } from '../../../wire/grpc/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
 import { ERASED_TEXT, PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
@@ -13,8 +14,8 @@ export interface ConsumerSink {
   readonly storeId?: string | undefined
   /** The memory of the client's call. */
   readonly memory?: Reservation
-  /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
-  send(signal: Buffer): boolean
+  /** Sends one encoded `StreamSignal`, or a batch of them. Returns false to apply backpressure: further events must wait for `resume`. */
+  send(signals: Buffer | MessageBatch): boolean
   /** Returns whether this many bytes of events may be held for the client until `batchSent`. If not, wait for `resume`. */
   hasCapacityFor(bytes: number): boolean
   batchSent?(): void
@@ -143,9 +144,9 @@ export class Consumer implements LeaseHolder {
     this.delivery.remove(this, 'lost')
   }
 
-  send(signal: Buffer): void {
+  send(signals: Buffer | MessageBatch): void {
     if (this.isDisconnected) return
-    if (!this.sink.send(signal)) this.isBlocked = true
+    if (!this.sink.send(signals)) this.isBlocked = true
     else if (this.isBlocked) this.resume()
   }
 

@@ -1,12 +1,13 @@
-import type { EventCursor, EventRun, EventSegments } from '../../../storage/index.js'
+import type { EventRun } from '../../../storage/index.js'
 import { StreamSignal } from '../../../wire/generated/persistent-streams.js'
-import { encodeEventSignal, encodeMessage, readPayloadType } from '../../../wire/index.js'
+import { encodeMessage, readPayloadType } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
-import { readRun } from '../../core/read/event-batch.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from './event-partitioner.js'
-import type { Lease } from './lease.js'
+import { type EventSignal, encodeEventSignals } from './event-signals.js'
+import { BATCH_BYTES, BATCH_BYTES_MAX, FeedReader } from './feed-reader.js'
+import type { Lease, LeaseHolder } from './lease.js'
 import { DELETED_TEXT } from './retained-text.js'
 import { invalidRequestError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
@@ -20,8 +21,8 @@ export interface EventFeedDeps {
   readonly counts: { events: number }
 }
 
-const EVENTS_PER_ROUND = 500
-const BYTES_PER_ROUND = 256 * 1024
+/** A segment that is this many events behind is replaying, and yields to live streams. */
+const REPLAY_EVENTS_MIN = 500
 const ROUNDS_PER_ROTATION = 4
 /** The events that tell applications to delete their copies of personal data. They have no sequence key. */
 const NOTICE_TYPES = ['myelin.Erased', 'myelin.Shredded']
@@ -40,7 +41,7 @@ export class EventFeed {
   readonly ordersNotices: boolean
   readonly #partitioner: EventPartitioner
   readonly #stopped = new AbortController()
-  #reader: { readonly segments: EventSegments; readonly cursor: EventCursor } | undefined
+  readonly #reader: FeedReader
   #rounds = 0
   #isRunning = false
 
@@ -56,6 +57,7 @@ export class EventFeed {
   ) {
     const { store, options } = deps
     this.ordersNotices = NOTICE_TYPES.some(type => record.definition.filter.includes(type))
+    this.#reader = new FeedReader(deps)
     this.#partitioner = new EventPartitioner(record.definition, options.selector)
     this.#partitioner.onUndecided = token =>
       store.options.log.warn(
@@ -72,6 +74,7 @@ export class EventFeed {
 
   stop(): void {
     this.#stopped.abort()
+    this.#reader.pause()
     this.#partitioner.close()
     this.deps.store.options.tail.forget(this.wake)
   }
@@ -84,6 +87,7 @@ export class EventFeed {
     if (this.#isStopped) return
     const lease = this.#choose()
     if (lease === undefined) {
+      this.#reader.pause()
       this.#isRunning = false
       this.deps.store.options.tail.wait(this.wake)
     } else void this.#serve(lease)
@@ -119,7 +123,7 @@ export class EventFeed {
 
   async #serve(lease: Lease): Promise<void> {
     try {
-      if (lease.consumer.hasCapacityFor(BYTES_PER_ROUND)) await this.#sendBatch(lease)
+      if (lease.consumer.hasCapacityFor(BATCH_BYTES)) await this.#sendBatch(lease)
     } catch (error) {
       if (!this.#isStopped) lease.consumer.end(error)
     }
@@ -137,12 +141,13 @@ export class EventFeed {
     const fromToken = retry?.token ?? lease.nextToken
     const { run, hashes } = await this.#partitioner.hashEvents(
       fromToken,
-      () => this.deps.state.read(({ context }) => this.#read(context.segments, fromToken)),
+      // A stream that waits for an evaluator should hold no events.
+      () => this.#reader.read(fromToken, this.#partitioner.needsEvaluator ? undefined : lease),
       { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
     )
     // A parked event can be ahead of its segment, after a resize or a seek.
     if (retry === undefined && run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
-    const isReplay = this.deps.store.lastToken() - run.firstToken >= EVENTS_PER_ROUND
+    const isReplay = this.deps.store.lastToken() - run.firstToken >= REPLAY_EVENTS_MIN
     await this.#queueSend(() => {
       // After an erasure, the next round reads the same events again.
       if (contentGeneration !== this.deps.store.contentGeneration) return
@@ -161,17 +166,19 @@ export class EventFeed {
     else if (lease.consumer.hasCapacityFor(event.length)) {
       lease.retry!.sentAtMs = clock.monotonicMs()
       lease.permits--
-      const signal = encodeEventSignal(asClassicEvent(event, token), { segment, token, isReplay: false })
-      lease.consumer.send(Buffer.concat([this.#withLink(signal, lease, hash, false), IS_RETRY]))
+      const link = this.#encodeLink(lease, hash, false)
+      const suffix = link === undefined ? IS_RETRY : Buffer.concat([link, IS_RETRY])
+      const signal = { event: asClassicEvent(event, token), segment, token, isReplay: false, suffix }
+      lease.consumer.send(encodeEventSignals([signal]))
       tail.scheduler.sent(event.length)
     }
   }
 
-  /** Adds an `EventLink` to the next signal of a lease, if its client has a store. */
-  #withLink(signal: Buffer, lease: Lease, hash: number, isSkipped: boolean): Buffer {
-    if (lease.committedToken === undefined) return signal
+  /** Returns the `EventLink` for the next signal of a lease, if its client has a store. */
+  #encodeLink(lease: Lease, hash: number, isSkipped: boolean): Buffer | undefined {
+    if (lease.committedToken === undefined) return undefined
     const link = { idleFrom: lease.sentToken + 1, hash, segments: this.record.positions.length, isSkipped }
-    return Buffer.concat([signal, encodeMessage(StreamSignal, { segment: 0, type: undefined, link })])
+    return encodeMessage(StreamSignal, { segment: 0, type: undefined, link })
   }
 
   /** Defers a send. Many streams may have read the same large event, and they must not all send it in the same event loop tick. */
@@ -203,13 +210,6 @@ export class EventFeed {
     )
   }
 
-  async #read(segments: EventSegments, fromToken: number): Promise<EventRun> {
-    const token = Math.max(fromToken, segments.firstToken)
-    if (this.#reader?.segments !== segments || this.#reader.cursor.token !== token)
-      this.#reader = { segments, cursor: segments.cursor(token) }
-    return readRun(this.#reader.cursor, EVENTS_PER_ROUND, BYTES_PER_ROUND)
-  }
-
   /** Sends a batch to the leaseholders. Even a client under backpressure gets the whole batch, so its segments stay aligned. */
   #distribute({ firstToken, events }: EventRun, hashes: readonly number[]): void {
     const { positions, earlier } = this.record
@@ -222,6 +222,7 @@ export class EventFeed {
     const skipped = new Set(discarded)
     for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
     const noticeTokenMax = this.#noticeTokenMax()
+    const batches = new Map<LeaseHolder, EventSignal[]>()
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = receivers[segment]
@@ -235,7 +236,7 @@ export class EventFeed {
       if (
         isEarlyNotice ||
         !lease.isWindowOpen ||
-        sentBytes > BYTES_PER_ROUND ||
+        sentBytes > BATCH_BYTES_MAX ||
         !lease.consumer.hasCapacityFor(events[i]!.length)
       ) {
         lease.nextToken = token
@@ -243,15 +244,23 @@ export class EventFeed {
         return
       }
       const event = asClassicEvent(events[i]!, token)
-      const signal = encodeEventSignal(event, { segment, token, isReplay: treatment === 'replay' })
+      const suffix = this.#encodeLink(lease, hashes[i]!, skipped.has(token))
+      lease.recordSent(token, event)
+      const signals = batches.get(lease.consumer) ?? []
+      if (signals.length === 0) batches.set(lease.consumer, signals)
+      signals.push({ event, segment, token, isReplay: treatment === 'replay', suffix })
       sentBytes += events[i]!.length
       counts.events++
-      lease.send(this.#withLink(signal, lease, hashes[i]!, skipped.has(token)), token, event)
     }
-    for (let i = 0; i < hashes.length; i++) {
-      const hash = hashes[i]!
-      if (hash === ALL_SEGMENTS) for (const segment of receivers.keys()) offer(segment, i)
-      else if (hash !== NO_SEGMENT) offer(hash % receivers.length, i)
+    try {
+      for (let i = 0; i < hashes.length; i++) {
+        const hash = hashes[i]!
+        if (hash === ALL_SEGMENTS) for (const segment of receivers.keys()) offer(segment, i)
+        else if (hash !== NO_SEGMENT) offer(hash % receivers.length, i)
+      }
+    } finally {
+      // The leases have moved past these events, so they must be sent even if a later one is malformed.
+      for (const [consumer, signals] of batches) consumer.send(encodeEventSignals(signals))
     }
     for (const lease of receivers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)

@@ -47,6 +47,11 @@ export class EventPartitioner {
     this.#selector = selector
   }
 
+  /** Whether events have to wait for an evaluator process. */
+  get needsEvaluator(): boolean {
+    return this.#selector !== undefined
+  }
+
   /** Rejects with AXONIQ-2511 if the filter or a path cannot be parsed. */
   async check(requester: Requester): Promise<void> {
     await this.#selector?.check({ ...requester, selection: this.#selection })

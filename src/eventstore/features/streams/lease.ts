@@ -1,4 +1,5 @@
 import type { Reservation, Timer } from '../../../kernel/index.js'
+import type { MessageBatch } from '../../../wire/grpc/index.js'
 import { labelOf, retainedLabel } from './retained-text.js'
 import type { EventLabel, Suspect } from './stream-summary.js'
 
@@ -11,7 +12,7 @@ export interface LeaseHolder {
   readonly storeId: string | undefined
   readonly isBlocked: boolean
   readonly isDisconnected: boolean
-  send(signal: Buffer): void
+  send(signals: Buffer | MessageBatch): void
   hasCapacityFor(bytes: number): boolean
   batchSent(): void
   end(error?: unknown): void
@@ -115,8 +116,8 @@ export class Lease {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }
 
-  /** Sends a signal that carries `event`, an `Event` of event.proto. */
-  send(signal: Buffer, token: number, event: Buffer): void {
+  /** Records that an `Event` of event.proto is being sent. */
+  recordSent(token: number, event: Buffer): void {
     if (this.acknowledgedToken === this.sentToken) {
       // The events since the last acknowledged one belong to other segments, so they do not count as lag.
       this.acknowledgedToken = token - 1
@@ -125,6 +126,5 @@ export class Lease {
     this.permits--
     this.sentToken = token
     this.nextToken = token + 1
-    this.consumer.send(signal)
   }
 }

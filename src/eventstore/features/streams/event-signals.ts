@@ -1,0 +1,44 @@
+import { MESSAGE_PREFIX_BYTES, type MessageBatch } from '../../../wire/grpc/index.js'
+import { varintSize } from '../../../wire/index.js'
+import { writeHead } from '../../core/read/event-batch.js'
+
+/** The content of a `StreamSignal` that carries an event. */
+export interface EventSignal {
+  /** An `Event` of event.proto. */
+  readonly event: Buffer
+  readonly segment: number
+  readonly token: number
+  readonly isReplay: boolean
+  /** Further encoded fields of the signal. */
+  readonly suffix?: Buffer | undefined
+}
+
+/** Tags from persistent-streams.proto, where a `StreamSignal` contains a `PersistentStreamEvent`, which contains an `EventWithToken`. */
+const TAGS = { segment: 8, streamEvent: 18, withToken: 10, replay: 16, token: 8, event: 18 }
+/** The most that a message prefix and those six tags take, with their values or lengths. */
+const HEAD_BYTES_MAX = 40
+
+/** Encodes signals as one batch, copying each event only once. */
+export function encodeEventSignals(signals: readonly EventSignal[]): MessageBatch {
+  let bytesMax = 0
+  for (const { event, suffix } of signals) bytesMax += HEAD_BYTES_MAX + event.length + (suffix?.length ?? 0)
+  const bytes = Buffer.allocUnsafe(bytesMax)
+  let at = 0
+  for (const { event, segment, token, isReplay, suffix } of signals) {
+    const start = at
+    const withTokenBytes = 2 + varintSize(token) + varintSize(event.length) + event.length
+    const streamEventBytes = (isReplay ? 3 : 1) + varintSize(withTokenBytes) + withTokenBytes
+    at = writeHead(bytes, TAGS.segment, segment, start + MESSAGE_PREFIX_BYTES)
+    at = writeHead(bytes, TAGS.streamEvent, streamEventBytes, at)
+    if (isReplay) at = writeHead(bytes, TAGS.replay, 1, at)
+    at = writeHead(bytes, TAGS.withToken, withTokenBytes, at)
+    at = writeHead(bytes, TAGS.token, token, at)
+    at = writeHead(bytes, TAGS.event, event.length, at)
+    bytes.set(event, at)
+    at += event.length
+    if (suffix !== undefined) at += suffix.copy(bytes, at)
+    bytes[start] = 0
+    bytes.writeUInt32BE(at - start - MESSAGE_PREFIX_BYTES, start + 1)
+  }
+  return { bytes: bytes.subarray(0, at), count: signals.length }
+}
