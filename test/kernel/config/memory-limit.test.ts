@@ -23,19 +23,19 @@ t.test('the defaults shrink with the limit, and only as far as they must', async
       settings.number('myelin.search.concurrent-max')
     ]
   }
-  t.same(sizes(3072), [400, 32, 256, 8])
-  t.same(sizes(1536), [225, 18, 144, 5])
-  t.same(sizes(512), [50, 4, 32, 1])
+  t.same(sizes(3072), [400, 64, 256, 8])
+  t.same(sizes(1536), [225, 36, 144, 5])
+  t.same(sizes(512), [50, 8, 32, 1])
   t.equal(load(1536, '--myelin.plugins=-search').settings.number(MEMORY_MAX), 400 * MIB)
 })
 
 t.test('a value that is set stays, the others make room for it, and both are reported', async t => {
   const { settings, memory, effective } = load(1536, `--${MEMORY_MAX}=400MB`)
-  t.same([settings.number(MEMORY_MAX), settings.number('myelin.event.read-cache-size')], [400 * MIB, 8 * MIB])
+  t.same([settings.number(MEMORY_MAX), settings.number('myelin.event.read-cache-size')], [400 * MIB, 16 * MIB])
   t.match(memory?.report, /limit is 1536 MB.*clients may hold 400 MB.*lowered to 25%/)
   t.match(
     effective().find(({ name }) => name === 'myelin.event.read-cache-size'),
-    { value: `${8 * MIB}`, source: 'memory limit' }
+    { value: `${16 * MIB}`, source: 'memory limit' }
   )
 })
 

@@ -13,6 +13,8 @@ const nodes = new ClusterProcesses({
   'axoniq.axonserver.event.segment-size': '64KB',
   'myelin.event.tail-cache-size': '0',
   'myelin.event.read-workers': '2',
+  // The readers acknowledge nothing, and a stream that counts as stalled sends only one event.
+  'myelin.streams.stall-timeout': '1d',
   'myelin.checkpoint.interval': '200ms'
 })
 t.teardown(() => nodes.remove())
