@@ -65,6 +65,7 @@ t.test('workers search the tag index and read the matches, even while they are b
   const expected = queries.map(([, ids]) => ids.join())
   t.same(await readAll(), expected)
   t.same([member.eventStore.readResources.readScheduler.stats.inProcess, pool.counts.failed], [0, 0])
+  store.options.cache.invalidate()
   const { completed } = pool.counts
   threads[0]!.on('message', () => pool.counts.completed > completed + 5 && void threads[0]!.terminate())
   t.same(await readAll(), expected)

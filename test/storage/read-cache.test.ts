@@ -1,7 +1,10 @@
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { CachePartition, ReadCache } from '../../src/storage/cache/read-cache.js'
+import { createReadResources } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing/seeded-random.js'
-import { eventOf } from './segments/transactions.js'
+import { checkpoint, countOperations, newDisk, openEmpty } from './segments/stores.js'
+import { eventOf, Model } from './segments/transactions.js'
 
 const MIB = 1024 * 1024
 const EVENT = Buffer.alloc(1000)
@@ -88,4 +91,45 @@ t.test('a load that an invalidation overtakes is not cached', async t => {
   partition.invalidate()
   t.equal(await loading, EVENT)
   t.equal(partition.bytes, 0)
+})
+
+t.test('other contexts give up the data that they no longer use, and keep the rest', async t => {
+  const cache = new ReadCache(4 * MIB)
+  const [busy, quiet] = [new CachePartition(cache), new CachePartition(cache)]
+  read(quiet, 2, 0, 30)
+  for (let file = 3; file < 40; file++) read(new CachePartition(cache), file, 0, 90)
+  const hits = Array.from({ length: 40 }, () => [read(busy, 1, 0, 3000), read(quiet, 2, 0, 10)])
+  t.equal(hits.at(-1)![0], 3000)
+  t.ok(hits.every(([, quietHits]) => quietHits === 10))
+})
+
+t.test('an invalidation hides everything at once, and frees the pages in steps', async t => {
+  const steps: (() => void)[] = []
+  const partition = new CachePartition(new ReadCache(8 * MIB, { defer: step => steps.push(step) }))
+  read(partition, 1, 0, 7000)
+  partition.set('key', EVENT)
+  partition.invalidate()
+  t.equal(partition.get('key'), undefined)
+  t.equal(read(partition, 1, 0, 7000), 0)
+  for (const step of steps) step()
+  t.ok(steps.length >= 6, `${steps.length} steps`)
+  t.equal(read(partition, 1, 0, 7000), 7000)
+})
+
+t.test('a cursor reads each block once, even if its context has only a small share', async t => {
+  const readsBeside = async (contexts: number) => {
+    const disk = newDisk()
+    const shared = createReadResources({ cacheBytesMax: 4 * MIB })
+    for (let file = 0; file < contexts; file++) read(new CachePartition(shared.cache.shared), file, 0, 60)
+    const segments = await openEmpty(disk, { ...shared, segmentBytesMax: 4 * MIB, tailBytesMax: 0 })
+    const model = new Model()
+    for (let i = 0; i < 1500; i++) model.append(segments, [1000])
+    await checkpoint(segments)
+    const reads = countOperations(disk, 'read')
+    for (const cursor = segments.cursor(0); (await cursor.next(10, MIB)).events.length > 0; )
+      await setImmediate()
+    await segments.close()
+    return reads.count
+  }
+  t.equal(await readsBeside(100), await readsBeside(0))
 })

@@ -96,6 +96,7 @@ export class EventStore {
     this.unavailable = new UnavailableContexts(deps.log)
     this.#purger = new KeySpacePurger(deps.store, features.keyKinds)
     this.readResources = createReadResources({
+      clock: deps.clock,
       cacheBytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax,
       workers: deps.readWorkers

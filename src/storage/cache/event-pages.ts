@@ -12,16 +12,24 @@ const SPARE_PAGES_MAX = 4
 /** An event with this many uses is hot. */
 const HOT_USES = 2
 
+interface PageOwner {
+  /** Hides the events of all the owner's pages at once, long before the last of them is freed. */
+  readonly isDropped: boolean
+}
+
 /** A buffer that holds events one after the other. */
 export class EventPage {
   readonly words: Uint32Array
   /** Includes the page's share of the hash table. */
   readonly byteLength: number
   usedWords = 0
+  /** See `ReadCache.evictedBytes`. */
+  queuedAt = 0
 
   constructor(
     readonly number: number,
-    readonly bytes: Buffer
+    readonly bytes: Buffer,
+    readonly owner: PageOwner
   ) {
     this.words = new Uint32Array(bytes.buffer)
     this.byteLength = Math.ceil(bytes.length * (1 + 4 / BYTES_PER_BUCKET))
@@ -58,10 +66,11 @@ export class EventPages {
     this.#buckets = new Uint32Array(1 + Math.floor(cacheBytes / BYTES_PER_BUCKET))
   }
 
-  allocate(): EventPage {
+  allocate(owner: PageOwner): EventPage {
     const page = new EventPage(
       this.#freeNumbers.pop() ?? this.#pages.length,
-      this.#spareBuffers.pop() ?? Buffer.allocUnsafeSlow(this.#pageBytes)
+      this.#spareBuffers.pop() ?? Buffer.allocUnsafeSlow(this.#pageBytes),
+      owner
     )
     this.#pages[page.number] = page
     return page
@@ -118,9 +127,12 @@ export class EventPages {
 
   #find(file: number, position: number): number {
     let address = this.#buckets[this.#bucketOf(file, position)]!
-    for (; address !== NONE; address = this.#field(address, Header.next))
-      if (this.#field(address, Header.position) === position && this.#field(address, Header.file) === file)
+    for (; address !== NONE; address = this.#field(address, Header.next)) {
+      const { words, owner } = this.#pages[address >>> WORD_BITS]!
+      const at = address & WORD_MASK
+      if (words[at + Header.position] === position && words[at + Header.file] === file && !owner.isDropped)
         break
+    }
     return address
   }
 

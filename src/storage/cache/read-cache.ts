@@ -1,4 +1,4 @@
-import { defaultNumber, Fifo, type Limiter } from '../../kernel/index.js'
+import { type Clock, defaultNumber, Fifo, type Limiter, systemClock } from '../../kernel/index.js'
 import type { Cacheable, TaskCache } from '../read-task.js'
 import { EventPage, EventPages, PAGE_BYTES_MAX } from './event-pages.js'
 
@@ -9,6 +9,8 @@ interface Entry {
   value: Cacheable
   byteLength: number
   queue: Queue
+  /** See `ReadCache.evictedBytes`. */
+  queuedAt: number
   /** Whether the entry was used since it joined its queue. */
   isHot: boolean
   /** Whether the entry was prefetched and has not been used yet. */
@@ -23,12 +25,12 @@ const BYTES_MAX = 8 * 1024 ** 3
 const PROBATION_SHARE = 1 / 4
 /** The main queue advances at this fraction of the other's pace, so that data that is no longer hot cannot lock out a new working set. */
 const AGING_RATE = 1 / 16
-/** After an eviction has spared this much hot data, it evicts whatever comes next. That bounds its time to about a millisecond. */
-const SPARED_BYTES_MAX = 1024 * 1024
+/** Moving or freeing this much data takes about a millisecond. */
+const STEP_BYTES_MAX = 1024 * 1024
 
 /**
  * The node's cache of verified events, index entries and blocks (ADR 67). Each context has a partition, and may use all memory that the
- * others do not need: the largest partition always makes room.
+ * others do not need: data that has long been unused makes room first, and then the largest partition.
  */
 export class ReadCache {
   readonly bytesMax: number
@@ -36,9 +38,14 @@ export class ReadCache {
   readonly stats = { bytes: 0, entries: 0, hits: 0, misses: 0, readsAhead: 0 }
   /** The partitions that have entries. */
   readonly partitions = new Set<CachePartition>()
+  /** The bytes evicted so far. The age of an item is measured in these, so that nothing ages while there is room. */
+  evictedBytes = 0
   #lastId = 0
 
-  constructor(bytesMax = defaultNumber('myelin.event.read-cache-size')) {
+  constructor(
+    bytesMax = defaultNumber('myelin.event.read-cache-size'),
+    readonly clock: Pick<Clock, 'defer'> = systemClock
+  ) {
     this.bytesMax = Math.min(bytesMax, BYTES_MAX)
     this.pages = new EventPages(this.bytesMax)
   }
@@ -48,13 +55,18 @@ export class ReadCache {
     return ++this.#lastId
   }
 
-  /** Evicts entries until the cache is within its limit. */
-  trim(): void {
-    while (this.stats.bytes > this.bytesMax) {
+  /** Evicts entries until the cache is within its limit, and has room for `neededBytes`. */
+  trim(neededBytes = 0): void {
+    while (this.stats.bytes + neededBytes > this.bytesMax) {
+      const { bytes } = this.stats
       let largest: CachePartition | undefined
-      for (const partition of this.partitions)
+      let hasExpired = false
+      for (const partition of this.partitions) {
+        if (!hasExpired) hasExpired = partition.expire(this.evictedBytes - this.bytesMax / AGING_RATE)
         if (partition.bytes > (largest?.bytes ?? 0)) largest = partition
-      largest!.shrink()
+      }
+      if (this.stats.bytes >= bytes) largest!.shrink()
+      this.evictedBytes += bytes - this.stats.bytes
     }
   }
 }
@@ -62,6 +74,7 @@ export class ReadCache {
 class Queue {
   readonly items = new Fifo<Entry | EventPage>()
   bytes = 0
+  isDropped = false
   /** The item that new events are added to. */
   openPage: EventPage | undefined
 }
@@ -75,8 +88,8 @@ export class CachePartition implements TaskCache {
   generation = 0
   readonly #entries = new Map<Key, Entry>()
   readonly #loading = new Map<number, Promise<Cacheable>>()
-  readonly #probation = new Queue()
-  readonly #main = new Queue()
+  #probation = new Queue()
+  #main = new Queue()
   #aheadBytes = 0
   /** How far the main queue is behind `AGING_RATE`. */
   #agingBytes = 0
@@ -103,7 +116,9 @@ export class CachePartition implements TaskCache {
     if (byteLength > this.shared.bytesMax / 2) return
     const known = this.#entries.get(key)
     if (known === undefined) {
-      const entry = { key, value, byteLength, queue: this.#probation, isHot: false, isAhead }
+      // Make room first. Otherwise a block that exceeds the probation queue's share would evict itself.
+      this.shared.trim(byteLength)
+      const entry = { key, value, byteLength, queue: this.#probation, queuedAt: 0, isHot: false, isAhead }
       this.#entries.set(key, entry)
       this.#enqueue(this.#probation, entry)
       if (isAhead) this.#aheadBytes += byteLength
@@ -111,8 +126,8 @@ export class CachePartition implements TaskCache {
       this.#charge(known.queue, byteLength - known.byteLength)
       known.value = value
       known.byteLength = byteLength
+      this.shared.trim()
     }
-    this.shared.trim()
   }
 
   /** Copies a verified event into the cache, unless it is too large. `uses` is 0 if the read that needs the event is yet to look it up. */
@@ -152,10 +167,10 @@ export class CachePartition implements TaskCache {
     return promise
   }
 
-  /** Whether prefetched blocks are likely to stay in the probation queue until they are used. */
-  get canReadAhead(): boolean {
+  /** Whether further blocks of this total size are likely to stay in the probation queue until they are used. */
+  canReadAhead(bytes: number): boolean {
     const { bytesMax, stats } = this.shared
-    return this.#aheadBytes < PROBATION_SHARE * (this.bytes + bytesMax - stats.bytes)
+    return this.#aheadBytes + bytes < PROBATION_SHARE * (this.bytes + bytesMax - stats.bytes)
   }
 
   loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter: Limiter): void {
@@ -167,17 +182,34 @@ export class CachePartition implements TaskCache {
   /** Drops everything. Called whenever a segment of the context is replaced, patched, found corrupt, removed or closed. */
   invalidate(): void {
     this.generation++
-    for (const queue of [this.#probation, this.#main])
-      while (queue.items.length > 0) this.#evict(queue, false)
+    for (const queue of [this.#probation, this.#main]) {
+      queue.isDropped = true
+      this.shared.stats.entries -= queue.items.length
+      this.#charge(queue, -queue.bytes)
+      this.#freePages(queue)
+    }
+    this.#probation = new Queue()
+    this.#main = new Queue()
+    this.#entries.clear()
+    this.#aheadBytes = 0
   }
 
-  /** Frees about a page of memory. */
+  /** Evicts some of the data that was queued before `before`, unless it is hot. Returns false if nothing is that old. */
+  expire(before: number): boolean {
+    let visitedBytes = 0
+    for (const queue of [this.#probation, this.#main])
+      while ((queue.items.first?.queuedAt ?? before) < before && visitedBytes < STEP_BYTES_MAX)
+        visitedBytes += this.#evict(queue, true)
+    return visitedBytes > 0
+  }
+
+  /** Frees about a page of memory. Once it has spared `STEP_BYTES_MAX` of hot data, it evicts whatever comes next. */
   shrink(): void {
     const targetBytes = Math.max(0, this.bytes - Math.max(1, this.shared.pages.eventBytesMax))
     for (let visitedBytes = 0; this.bytes > targetBytes; ) {
       const isAging = this.#agingBytes >= (this.#main.items.first?.byteLength ?? Number.POSITIVE_INFINITY)
       const isMain = isAging || this.#probation.bytes <= PROBATION_SHARE * this.bytes
-      const bytes = this.#evict(isMain ? this.#main : this.#probation, visitedBytes < SPARED_BYTES_MAX)
+      const bytes = this.#evict(isMain ? this.#main : this.#probation, visitedBytes < STEP_BYTES_MAX)
       this.#agingBytes = isMain ? 0 : this.#agingBytes + AGING_RATE * bytes
       visitedBytes += bytes
     }
@@ -202,17 +234,28 @@ export class CachePartition implements TaskCache {
     return item.byteLength
   }
 
+  /** Works in steps, because a gigabyte would block the main thread for a second. */
+  #freePages(dropped: Queue): void {
+    for (let bytes = 0; dropped.items.length > 0 && bytes < STEP_BYTES_MAX; ) {
+      const item = dropped.items.shift()!
+      if (item instanceof EventPage) this.shared.pages.free(item)
+      bytes += item.byteLength
+    }
+    if (dropped.items.length > 0) this.shared.clock.defer(() => this.#freePages(dropped))
+  }
+
   readonly #spareEvent = (file: number, position: number, event: Uint8Array) =>
     this.shared.pages.add(this.#pageFor(this.#main, event), file, position, event, 1)
 
   #pageFor(queue: Queue, event: Uint8Array): EventPage {
     if (queue.openPage?.fits(event.length)) return queue.openPage
-    queue.openPage = this.shared.pages.allocate()
+    queue.openPage = this.shared.pages.allocate(queue)
     this.#enqueue(queue, queue.openPage)
     return queue.openPage
   }
 
   #enqueue(queue: Queue, item: Entry | EventPage): void {
+    item.queuedAt = this.shared.evictedBytes
     queue.items.push(item)
     this.shared.stats.entries++
     this.#charge(queue, item.byteLength)

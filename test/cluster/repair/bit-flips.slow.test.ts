@@ -30,7 +30,8 @@ t.test(
   async t => {
     const cluster = new ClusterProcesses({
       'axoniq.axonserver.event.segment-size': '256KB',
-      'myelin.event.read-cache-size': '1MB',
+      // Appends fill the cache, but most reads must go to the files.
+      'myelin.event.read-cache-size': '300KB',
       'myelin.event.tail-cache-size': '64KB'
     })
     t.teardown(() => cluster.remove())

@@ -1,3 +1,4 @@
+import { REPLAY_EVENTS_MIN } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { StateServices } from '../../core/feature.js'
 import type { AggregateRun } from '../../core/index/extent-index.js'
@@ -54,6 +55,8 @@ export async function* readAggregateEvents(
   const last = Math.min(to, highest ?? Number.POSITIVE_INFINITY)
   if (last < from) return
   const slices = (await state.index.runs(aggregateId, from)).flatMap(run => sliceOf(run, from, last))
+  const count = slices.reduce((sum, slice) => sum + slice.to - slice.from, 0)
+  const reader = count < REPLAY_EVENTS_MIN ? state.segments.cached : state.segments.jobs
   let countMax = EVENTS_PER_READ
   for (let next = 0, expected = from; next < slices.length; ) {
     const first = slices[next]!
@@ -63,11 +66,7 @@ export async function* readAggregateEvents(
       if (sequence < remaining) throw eventsDeletedError(aggregateId, remaining)
     }
     if (sequence !== expected) throw indexGapError(aggregateId, expected, sequence)
-    const reading = state.segments.cached.points(
-      batchEncoding(FORMAT),
-      locate(slices, next, countMax),
-      BYTES_PER_READ
-    )
+    const reading = reader.points(batchEncoding(FORMAT), locate(slices, next, countMax), BYTES_PER_READ)
     let batch = (await reading) ?? (await readSlice(state, first, countMax, BYTES_PER_READ))
     if (batch.count === 0) {
       yield emptyBatch()

@@ -52,6 +52,11 @@ export interface SearchScope {
   readonly ignoresAddedTags?: boolean
 }
 
+interface PageRequest extends SearchRange {
+  /** Set if the matching events will be read through the cache. See `TableSearcher.search`. */
+  readonly prefetches?: boolean
+}
+
 const MATCHES_PER_PAGE = 1024
 const EVENTS_PER_TICK = 512
 const UNSCHEDULED_READ_BYTES_MAX = 64 * 1024
@@ -75,7 +80,7 @@ export class TagSearch {
 
   /** Returns the first matching event, in stored form. */
   async firstEvent(from: number, to: number): Promise<Buffer | undefined> {
-    const match = await this.#firstMatch(from, to)
+    const match = await this.#firstMatch(from, to, this.usesCache)
     if (match === undefined) return undefined
     try {
       // No loan covers this read, so a permit limits how many of them can be ahead of other reads from the disk.
@@ -137,6 +142,8 @@ export class TagSearch {
   ): AsyncGenerator<EventBatch> {
     const { segments } = this.scope
     let delivered = 0
+    let matched = 0
+    let isEntity = this.usesCache
     for (let at = from; at < to; ) {
       const all =
         this.criteria.length === 0 ? await segments.jobs.range(batchEncoding(format), at, to) : undefined
@@ -145,8 +152,14 @@ export class TagSearch {
         yield all
         continue
       }
-      const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
-      const isEntity = this.usesCache && found.length < REPLAY_EVENTS_MIN
+      const { found, next } = await this.#page({
+        from: at,
+        to,
+        limit: MATCHES_PER_PAGE,
+        prefetches: isEntity
+      })
+      matched += found.length
+      isEntity &&= matched < REPLAY_EVENTS_MIN
       if (at < segments.firstToken) await onDeleted?.(at)
       while (found.length > 0) {
         if (isLargeEvent(found[0]!)) yield emptyBatch()
@@ -171,16 +184,16 @@ export class TagSearch {
     for await (const batch of this.batches(STORED_FORMAT, from, to)) yield takeStoredEvents(batch)
   }
 
-  async #firstMatch(from: number, to: number): Promise<IndexMatch | undefined> {
+  async #firstMatch(from: number, to: number, prefetches = false): Promise<IndexMatch | undefined> {
     for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
-      const { found, next } = await this.#page({ from: at, to, limit: 1 })
+      const { found, next } = await this.#page({ from: at, to, limit: 1, prefetches })
       if (found[0] !== undefined) return found[0]
       at = next
     }
     return undefined
   }
 
-  async #page(range: SearchRange): Promise<Page> {
+  async #page(range: PageRequest): Promise<Page> {
     const { changes, segments } = this.scope
     // Retention has deleted events since the previous page.
     if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
@@ -196,24 +209,31 @@ export class TagSearch {
   }
 
   /** Like `#searchIndex`, but continues where the last search with the same criteria ended. */
-  async #searchCached(range: SearchRange): Promise<Page> {
+  async #searchCached(range: PageRequest): Promise<Page> {
     const { criteria } = this
     const { index } = this.scope
     const { matchCache } = index
     const { generation } = matchCache
     const isCacheable = this.usesCache && criteria.length > 0
     if (!isCacheable || !(index.sourceOf(range.from) instanceof SSTable)) return this.#searchIndex(range)
-    const { found, next } = matchCache.get(criteria, range)
-    if (next === range.to || found.length === range.limit || !index.sourceOf(next)) return { found, next }
-    if (index.rulesOut(criteria, next)) return { found, next: range.to }
-    const more = await this.#searchIndex({ from: next, to: range.to, limit: range.limit - found.length })
-    const page = { found: found.concat(more.found), next: more.next }
-    matchCache.set(criteria, range.from, page, generation)
-    return page
+    const { from, to, limit } = range
+    const known = matchCache.get(criteria, from)
+    const found = known.found.filter(({ token }) => token >= from && token < to).slice(0, limit)
+    const next = searchedRangeEnd(found, { from, to: Math.min(to, known.next), limit })
+    if (next === to || found.length === limit || !index.sourceOf(next)) return { found, next }
+    if (index.rulesOut(criteria, next)) return { found, next: to }
+    const more = await this.#searchIndex({ ...range, from: next, limit: limit - found.length })
+    matchCache.set(
+      criteria,
+      known.from,
+      { found: known.found.concat(more.found), next: more.next },
+      generation
+    )
+    return { found: found.concat(more.found), next: more.next }
   }
 
   /** Queries the index by tags only, and reads the names from the events. */
-  async #searchWithStaleNames(range: SearchRange): Promise<Page> {
+  async #searchWithStaleNames({ prefetches: _, ...range }: PageRequest): Promise<Page> {
     const { scope, criteria, slicer } = this
     if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
     const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
@@ -249,7 +269,7 @@ export class TagSearch {
    * Matches events by their original names and tags. A long search returns a page after each memtable or SSTable, so that a waiting search
    * can take over its permit.
    */
-  async #searchIndex(range: SearchRange): Promise<Page> {
+  async #searchIndex(range: PageRequest): Promise<Page> {
     const { scope, criteria, slicer } = this
     const { index } = scope
     let source = criteria.length === 0 ? undefined : index.sourceOf(range.from)
@@ -262,7 +282,7 @@ export class TagSearch {
         const page =
           source instanceof Memtable
             ? await searchMemtable(source, criteria, rest, slicer)
-            : await index.tableSearcher.search(criteria, rest, slicer, this.usesCache)
+            : await index.tableSearcher.search(criteria, rest, slicer, range.prefetches)
         found.push(...page.found)
         next = page.next
         source = index.sourceOf(next)

@@ -11,6 +11,7 @@ import type { OffloadedReader } from '../types.js'
 import type { ReadResources } from './read-resources.js'
 import { type BlockExtent, SegmentBlock } from './segment-block.js'
 
+export const READ_AHEAD_BLOCKS = 2
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
 /**
@@ -69,8 +70,10 @@ export class BlockReader {
     const key = cacheKey(segment.cacheId, block + 1)
     const { cache, readSlots } = this.shared
     const isDiskBusy = readSlots.available <= readSlots.permits / 2
-    if (segment.corruption !== undefined || isDiskBusy || !cache.canReadAhead || cache.has(key)) return
+    if (segment.corruption !== undefined || isDiskBusy || cache.has(key)) return
     const location = locateBlock(segment, index, block)
+    // The reader's current block is the oldest, and must not be evicted by those that follow it.
+    if (!cache.canReadAhead((1 + READ_AHEAD_BLOCKS) * (location.end - location.position))) return
     cache.loadAhead(key, () => this.#loadBlock(segment, location), this.limiterFor(segment))
   }
 

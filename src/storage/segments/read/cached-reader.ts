@@ -1,3 +1,4 @@
+import { Semaphore, yieldToEventLoop } from '../../../kernel/index.js'
 import type { CachedEvent } from '../../cache/event-pages.js'
 import type { CachePartition } from '../../cache/read-cache.js'
 import type { TaskOutput } from '../../read-task.js'
@@ -6,17 +7,20 @@ import { RECORD_HEADER_BYTES } from '../format/record-header.js'
 import type { Segment } from '../segment.js'
 import type { TransactionRecord } from '../types.js'
 import { type EventEncoding, storedEventsTask } from './event-task.js'
-import { type EventLocations, type JobReader, REPLAY_EVENTS_MIN } from './job-reader.js'
+import { type EventLocations, type JobReader, SHORT_JOB_EVENTS_MAX } from './job-reader.js'
 import type { SegmentReadDeps } from './read-deps.js'
 
 /** A transaction with more events is probably an import, whose events will not be read soon. */
 const APPENDED_EVENTS_MAX = 32
+/** Hits bypass the read scheduler. This limits the long ones of a context to about a millisecond per event loop tick. */
+const BULK_READS_PER_TICK = 4
 const STORED_EVENTS = { task: storedEventsTask, format: undefined }
 
 /** Reads the events of an entity through the read cache. Like a job, it uses only segments that are intact and need no correction. */
 export class CachedReader {
   /** A replica that serves no entities, such as a backup, does not spend memory on caching its appends. */
   #isUsed = false
+  readonly #bulkReads = new Semaphore(BULK_READS_PER_TICK)
 
   constructor(
     private readonly source: SegmentReadDeps,
@@ -24,14 +28,23 @@ export class CachedReader {
     private readonly cache: CachePartition
   ) {}
 
-  /** Like `JobReader.points`, but returns at once with the leading events that are in memory. Only a miss of the first becomes a job. */
+  /** Like `JobReader.points`, but returns the leading events that are in memory. Only a miss of the first becomes a job. */
   points<Format, Output extends TaskOutput>(
     encoding: EventEncoding<Format, Output>,
     locations: EventLocations,
     bytesMax: number
   ): Output | Promise<Output | undefined> | undefined {
+    if (locations.tokens.length <= SHORT_JOB_EVENTS_MAX) return this.#read(encoding, locations, bytesMax)
+    const turn = this.#bulkReads.run(() => yieldToEventLoop(this.cache.shared.clock))
+    return turn.then(() => this.#read(encoding, locations, bytesMax))
+  }
+
+  #read<Format, Output extends TaskOutput>(
+    encoding: EventEncoding<Format, Output>,
+    locations: EventLocations,
+    bytesMax: number
+  ) {
     const { segmentTokens, positions, tokens } = locations
-    if (tokens.length >= REPLAY_EVENTS_MIN) return this.jobs.points(encoding, locations, bytesMax)
     this.#isUsed = true
     const encoder = encoding.task.createEncoder(encoding.format)
     let count = 0

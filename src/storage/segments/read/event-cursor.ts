@@ -5,6 +5,7 @@ import { PositionKind } from '../format/shift-table.js'
 import type { Segment } from '../segment.js'
 import type { EventOverlay, EventRun } from '../types.js'
 import type { TailPosition } from '../write/event-tail.js'
+import { READ_AHEAD_BLOCKS } from './block-reader.js'
 import type { EventEncoding } from './event-task.js'
 import type { JobReader } from './job-reader.js'
 import { truncateToBytes } from './point-read.js'
@@ -21,7 +22,6 @@ export interface EncodedReadLimits {
 
 type Bounds = [countMax: number, bytesMax: number, positions: number[] | undefined]
 
-const READ_AHEAD_BLOCKS = 2
 /** A job reads and verifies whole blocks. For fewer events than this, the block cache is cheaper. */
 const JOB_EVENTS_MIN = 64
 

@@ -29,7 +29,7 @@ const RANGE_BYTES_MAX = 2.5 * BLOCK_BYTES
 const SEGMENTS_PER_JOB_MAX = 16
 const LENT_SEGMENTS_MAX = 32
 /** A job that reads more events than this is a bulk job. */
-const SHORT_JOB_EVENTS_MAX = 64
+export const SHORT_JOB_EVENTS_MAX = 64
 /** A reader with this many events ahead of it is probably a replay. One with fewer may be a command handler or a live stream. */
 export const REPLAY_EVENTS_MIN = 512
 

@@ -1,4 +1,4 @@
-import { Semaphore } from '../../../kernel/index.js'
+import { type Clock, Semaphore } from '../../../kernel/index.js'
 import { CachePartition, ReadCache } from '../../cache/read-cache.js'
 import { CacheBudget } from '../../cache-budget.js'
 import { ReadScheduler } from '../../read-scheduler.js'
@@ -20,6 +20,7 @@ export interface ReadResources {
 }
 
 export interface ReadResourceOptions {
+  readonly clock?: Clock
   /** Maximum size of the read cache. Default: 64 MiB. */
   readonly cacheBytesMax?: number
   /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
@@ -33,7 +34,7 @@ export interface ReadResourceOptions {
 }
 
 export function createReadResources(options: ReadResourceOptions = {}): ReadResources {
-  const cache = new CachePartition(new ReadCache(options.cacheBytesMax))
+  const cache = new CachePartition(new ReadCache(options.cacheBytesMax, options.clock))
   return {
     cache,
     openFiles: new OpenFileCache(options.openFilesMax ?? 128),

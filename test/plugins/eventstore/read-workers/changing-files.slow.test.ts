@@ -12,6 +12,8 @@ const EVENTS_PER_APPEND = 50
 const nodes = new ClusterProcesses({
   'axoniq.axonserver.event.segment-size': '64KB',
   'myelin.event.tail-cache-size': '0',
+  // Too small for all aggregates, so that workers keep reading some of them.
+  'myelin.event.read-cache-size': '256KB',
   'myelin.event.read-workers': '2',
   // The readers acknowledge nothing, and a stream that counts as stalled sends only one event.
   'myelin.streams.stall-timeout': '1d',

@@ -1,6 +1,6 @@
 import { type CachePartition, REPLAY_EVENTS_MIN } from '../../../../storage/index.js'
 import { type Criteria, termCount } from '../../../core/tags/criteria.js'
-import { type Page, packMatches, type SearchRange, searchedRangeEnd, unpackMatches } from './posting-list.js'
+import { type Page, packMatches, unpackMatches } from './posting-list.js'
 
 /** All matches with `from` ≤ token < `next`, as `packMatches` returns them. Appends cannot change them. */
 interface CachedMatches {
@@ -24,15 +24,13 @@ export class MatchCache {
     this.#id = cache.shared.newId()
   }
 
-  /** Returns the matches in the first part of a range, which may be empty. */
-  get(criteria: Criteria, { from, to, limit }: SearchRange): Page {
+  /** Returns all matches of a range that starts at or before `from`, and ends at or after it. On a miss, that range is empty. */
+  get(criteria: Criteria, from: number): Page & { readonly from: number } {
     const key = this.#keyOf(criteria)
     const cached = key === undefined ? undefined : this.cache.get<CachedMatches>(key)
-    if (cached === undefined || from < cached.from || from > cached.next) return { found: [], next: from }
-    const found = unpackMatches(cached.matches)
-      .filter(({ token }) => token >= from && token < to)
-      .slice(0, limit)
-    return { found, next: searchedRangeEnd(found, { from, to: Math.min(to, cached.next), limit }) }
+    if (cached === undefined || from < cached.from || from > cached.next)
+      return { from, found: [], next: from }
+    return { from: cached.from, found: unpackMatches(cached.matches), next: cached.next }
   }
 
   /** `generation` is that of the cache before the search. */
