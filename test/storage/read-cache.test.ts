@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { CachePartition, ReadCache } from '../../src/storage/cache/read-cache.js'
-import { createReadResources } from '../../src/storage/index.js'
+import { createReadResources, storedEventsTask } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing/seeded-random.js'
-import { checkpoint, countOperations, newDisk, openEmpty } from './segments/stores.js'
+import { checkpoint, contentOf, countOperations, newDisk, openEmpty } from './segments/stores.js'
 import { eventOf, Model } from './segments/transactions.js'
 
 const MIB = 1024 * 1024
@@ -132,4 +132,23 @@ t.test('a cursor reads each block once, even if its context has only a small sha
     return reads.count
   }
   t.equal(await readsBeside(100), await readsBeside(0))
+})
+
+t.test('hits respect the size of a batch, and end when the segment needs corrections', async t => {
+  const segments = await openEmpty(newDisk())
+  t.teardown(() => segments.close())
+  const model = new Model()
+  for (let i = 0; i < 20; i++) model.append(segments, [1000])
+  await checkpoint(segments)
+  const { positions } = contentOf(model, 0)
+  const tokens = [...positions.keys()]
+  const locations = { positions, tokens, segmentTokens: tokens }
+  const points = (bytesMax: number) =>
+    segments.cached.points({ task: storedEventsTask, format: undefined }, locations, bytesMax)
+  await points(MIB)
+  const hit = points(2500)
+  t.notOk(hit instanceof Promise)
+  t.equal((await hit)?.bytes.length, 2 * (4 + 1000))
+  segments.versions.setOverlay({ mayAffect: () => true, correct: async ({ events }) => [...events] })
+  t.equal(points(MIB), undefined)
 })

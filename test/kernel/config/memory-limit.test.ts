@@ -31,7 +31,10 @@ t.test('the defaults shrink with the limit, and only as far as they must', async
 
 t.test('a value that is set stays, the others make room for it, and both are reported', async t => {
   const { settings, memory, effective } = load(1536, `--${MEMORY_MAX}=400MB`)
-  t.same([settings.number(MEMORY_MAX), settings.number('myelin.event.read-cache-size')], [400 * MIB, 16 * MIB])
+  t.same(
+    [settings.number(MEMORY_MAX), settings.number('myelin.event.read-cache-size')],
+    [400 * MIB, 16 * MIB]
+  )
   t.match(memory?.report, /limit is 1536 MB.*clients may hold 400 MB.*lowered to 25%/)
   t.match(
     effective().find(({ name }) => name === 'myelin.event.read-cache-size'),
