@@ -1,5 +1,8 @@
 /** A write costs about as much as receiving three messages. */
 const MESSAGES_PER_EARLY_WRITE = 32
+/** Larger bursts span several reads and writes anyway. After one, early writes pause for some rounds, because they would only add cost. */
+const BURST_MESSAGES_MAX = 128
+const PAUSED_ROUNDS = 16
 
 /** A connection with buffered output. */
 export interface Flushable {
@@ -16,7 +19,8 @@ export class FlushScheduler {
   #waiting: Flushable[] = []
   /** The messages that have been received while output was waiting. */
   #messages = 0
-  #hasFlushedEarly = false
+  /** The first round that may flush early. */
+  #earlyRound = 0
 
   add(connection: Flushable): void {
     if (this.#waiting.length === 0) setImmediate(this.#endRound)
@@ -29,15 +33,16 @@ export class FlushScheduler {
    */
   countMessage(): void {
     const writes = this.#waiting.length
-    if (writes === 0 || this.#hasFlushedEarly) return
-    this.#hasFlushedEarly = ++this.#messages >= writes * MESSAGES_PER_EARLY_WRITE
-    if (this.#hasFlushedEarly) this.#flush()
+    if (writes === 0) return
+    if (++this.#messages > BURST_MESSAGES_MAX) this.#earlyRound = this.rounds + PAUSED_ROUNDS
+    if (this.rounds < this.#earlyRound || this.#messages < writes * MESSAGES_PER_EARLY_WRITE) return
+    this.#earlyRound = this.rounds + 1
+    this.#flush()
   }
 
   readonly #endRound = (): void => {
     this.rounds++
     this.#messages = 0
-    this.#hasFlushedEarly = false
     this.#flush()
   }
 

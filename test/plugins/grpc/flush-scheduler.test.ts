@@ -27,7 +27,15 @@ async function relay(scheduler: FlushScheduler, messages: number, receivers: num
 t.test('each long burst is flushed early once, but only if that makes large writes', async t => {
   const scheduler = new FlushScheduler()
   t.same(await relay(scheduler, 32, 1), [32])
-  t.same(await relay(scheduler, 200, 1), [32, 168])
-  t.same(await relay(scheduler, 200, 2), [32, 32, 68, 68])
-  t.same(await relay(scheduler, 200, 10), Array(10).fill(20))
+  t.same(await relay(scheduler, 100, 1), [32, 68])
+  t.same(await relay(scheduler, 100, 2), [32, 32, 18, 18])
+  t.same(await relay(scheduler, 100, 10), Array(10).fill(10))
+})
+
+t.test('early flushes pause while bursts are very long', async t => {
+  const scheduler = new FlushScheduler()
+  await relay(scheduler, 200, 1)
+  t.same(await relay(scheduler, 200, 1), [200])
+  for (let round = 0; round < 16; round++) await relay(scheduler, 1, 1)
+  t.same(await relay(scheduler, 64, 1), [32, 32])
 })
