@@ -10,7 +10,8 @@ import { installed, type PeerSystem } from '../systems/peer.js'
 import { POSTGRESQL } from '../systems/postgresql.js'
 import { UMADB } from '../systems/umadb.js'
 
-const RATIO_MAX = 1.1
+const TIME_RATIO_MAX = 0.7
+const MEMORY_RATIO_MAX = 1.1
 /** V8 releases the garbage from startup only after several idle seconds. */
 const IDLE_MS = 30_000
 
@@ -55,16 +56,19 @@ export async function startup(run: Run): Promise<void> {
         }))
       }))
     )
-    run.atMost(`start time relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'elapsedMs'), RATIO_MAX)
-    run.atMost(`idle memory relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'megabytes'), RATIO_MAX)
+    run.atMost(`start time relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'elapsedMs'), TIME_RATIO_MAX)
+    run.atMost(`idle memory relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'megabytes'), MEMORY_RATIO_MAX)
   } finally {
     for (const started of all.flat()) await started.stop()
   }
 }
 
+/** Measures the second start, because the first also probes the storage engine and fills the compile cache. */
 async function startMyelin(name: string, options: ServerProcessOptions): Promise<Started> {
+  const first = await ServerProcess.start(options)
+  await first.stop()
   const startedMs = performance.now()
-  const server = await ServerProcess.start(options)
+  const server = await ServerProcess.start({ ...options, directory: first.directory })
   return { name, pid: server.pid, elapsedMs: performance.now() - startedMs, stop: () => server.remove() }
 }
 
