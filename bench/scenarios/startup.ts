@@ -57,7 +57,11 @@ export async function startup(run: Run): Promise<void> {
       }))
     )
     run.atMost(`start time relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'elapsedMs'), TIME_RATIO_MAX)
-    run.atMost(`idle memory relative to ${LAST_RELEASE}`, ratioOf(now!, release!, 'megabytes'), MEMORY_RATIO_MAX)
+    run.atMost(
+      `idle memory relative to ${LAST_RELEASE}`,
+      ratioOf(now!, release!, 'megabytes'),
+      MEMORY_RATIO_MAX
+    )
   } finally {
     for (const started of all.flat()) await started.stop()
   }
