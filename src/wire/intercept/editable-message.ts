@@ -93,8 +93,9 @@ export class EditableMessage implements InterceptedMessage {
     if (!Buffer.isBuffer(data)) throw new TypeError('The payload data must be a Buffer')
     if (this.#format.hasFixedType && type !== previous.type)
       throw new TypeError('The type of a DCB event cannot be changed, because conditions depend on it')
-    this.#payload = Object.freeze({ type, revision, data })
-    this.#bytes = this.#format.content.withPayload(this.#validBytes, this.#payload, previous)
+    const payload = Object.freeze({ type, revision, data })
+    this.#bytes = this.#format.content.withPayload(this.#validBytes, payload, previous)
+    this.#payload = payload
   }
 
   refuse(reason: string): never {
