@@ -78,6 +78,8 @@ export class ApplyThrottle {
       () => {
         this.#flushing = undefined
         this.#setDiskFull(false)
+        // Events that were applied during this write must not wait for another batch, which may never come.
+        if (this.segments.unwrittenBytes > 0) this.#delayedFlush.schedule(COMBINED_MS_MAX)
       },
       (error: unknown) => {
         this.#flushing = undefined
