@@ -24,8 +24,12 @@ ENV NODE_COMPILE_CACHE=/var/cache/myelin
 
 USER 1001
 WORKDIR /axonserver
-# Fills that cache, for new containers and read-only root file systems. The check exits with 1 because of its warnings.
+# Fills that cache, which is specific to the user. The check exits with 1 because of its warnings.
 RUN myelin config check > /dev/null || true
+# Every Node.js process in the container loads code from there, even one of root, so the server must not be able to change it.
+USER 0
+RUN chown -R 0:0 /var/cache/myelin && chmod -R a+rX,go-w /var/cache/myelin
+USER 1001
 VOLUME /axonserver/data
 EXPOSE 8024 8124 8224
 STOPSIGNAL SIGTERM
