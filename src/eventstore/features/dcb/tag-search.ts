@@ -218,6 +218,7 @@ export class TagSearch {
     if (!isCacheable || !(index.sourceOf(range.from) instanceof SSTable)) return this.#searchIndex(range)
     const { from, to, limit } = range
     const known = matchCache.get(criteria, from)
+    if (this.slicer.spend(WorkCost.posting * known.found.length)) await this.slicer.pause()
     const found = known.found.filter(({ token }) => token >= from && token < to).slice(0, limit)
     const next = searchedRangeEnd(found, { from, to: Math.min(to, known.next), limit })
     if (next === to || found.length === limit || !index.sourceOf(next)) return { found, next }
