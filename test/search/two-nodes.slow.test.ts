@@ -211,9 +211,11 @@ t.test('permissions are checked in the requested context for as long as the sear
 
 t.test('a search that exceeds a resource limit fails without affecting others', async t => {
   const unread = new SearchClient(client, { numberOfPermits: 0 })
+  t.match(await unread.ended, /AXONIQ-1900.*waiting-rows-max/)
+  // Two searches together could reach the context's memory limit before one of them reaches its own.
+  await allEnded()
   const doubled = `token = 0 | select("ab" as s)${' | select(upper(s + s) as s)'.repeat(27)}`
   t.match(await search(doubled), /AXONIQ-2002.*memory-max/)
-  t.match(await unread.ended, /AXONIQ-1900.*waiting-rows-max/)
   t.match(await search('limit(1)'), /event:done/)
 })
 
