@@ -38,7 +38,7 @@ export class ReadCache {
   readonly stats = { bytes: 0, entries: 0, hits: 0, misses: 0, readsAhead: 0 }
   /** The partitions that have entries. */
   readonly partitions = new Set<CachePartition>()
-  /** The bytes evicted so far. The age of an item is measured in these, so that nothing ages while there is room. */
+  /** Total bytes evicted. It is the logical clock for the age of items, so nothing ages until the cache is full. */
   evictedBytes = 0
   #lastId = 0
 
@@ -105,7 +105,7 @@ export class CachePartition implements TaskCache {
     const entry = this.#entries.get(key)
     this.shared.stats[entry === undefined ? 'misses' : 'hits']++
     if (entry === undefined) return undefined
-    // A single scan uses each block many times.
+    // A segment block (a large entry with a numeric key) never becomes hot, because even one scan looks it up many times.
     entry.isHot = typeof key !== 'number' || entry.byteLength <= PAGE_BYTES_MAX
     this.#endAhead(entry)
     return entry.value as T

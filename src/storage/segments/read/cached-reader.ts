@@ -18,7 +18,7 @@ const STORED_EVENTS = { task: storedEventsTask, format: undefined }
 
 /** Reads the events of an entity through the read cache. Like a job, it uses only segments that are intact and need no correction. */
 export class CachedReader {
-  /** A replica that serves no entities, such as a backup, does not spend memory on caching its appends. */
+  /** Set by the first read. Until then, appends are not cached, so a replica that nobody reads from spends no memory on them. */
   #isUsed = false
   readonly #bulkReads = new Semaphore(BULK_READS_PER_TICK)
 
