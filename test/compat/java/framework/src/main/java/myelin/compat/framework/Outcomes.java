@@ -16,6 +16,8 @@ import org.axonframework.axonserver.connector.query.AxonServerQueryDispatchExcep
 final class Outcomes {
 
     private static final int UNSENT_MAX = 300;
+    /** What grpc-java reports if another thread closes the channel between the creation of a call and its start. */
+    private static final String CHANNEL_CLOSED = "UNAVAILABLE: Channel shutdown invoked";
 
     private final String kind;
     private final Numbers handled;
@@ -86,12 +88,16 @@ final class Outcomes {
                 + " had to wait for a connection, errors " + errors;
     }
 
-    /** Describes messages that were handled twice, or succeeded without being handled. After a graceful shutdown, errors also count. */
+    /**
+     * Describes messages that were handled twice, or succeeded without being handled. After a graceful shutdown, errors also count, except
+     * for a race inside the connector that no server can prevent.
+     */
     String problems(boolean isGraceful) {
         List<String> problems = new ArrayList<>();
         outcomes.forEach((number, outcome) -> {
             int times = handled.count(number);
-            if (times > 1 || outcome.isEmpty() && times == 0 || isGraceful && !outcome.isEmpty()) {
+            boolean lostRace = times == 0 && outcome.contains(CHANNEL_CLOSED);
+            if (times > 1 || outcome.isEmpty() && times == 0 || isGraceful && !outcome.isEmpty() && !lostRace) {
                 problems.add(number + " was handled " + times + " times, its caller got: " + outcome);
             }
         });
