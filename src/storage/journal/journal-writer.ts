@@ -98,7 +98,7 @@ export class JournalWriter {
     const { identity } = this
     const bytesMax =
       writeBytesMax(records, manifest) + (identity === undefined ? 0 : encodedBytesMax(identity.bytes))
-    const file = this.#fileWithRoom(bytesMax) ?? (await this.#nextFile())
+    const file = await this.#fileFor(bytesMax)
     const address = { serial: file.serial, offset: this.#position }
     const memory = { target: this.dependencies.tail.reserve(bytesMax), scratch: this.#scratch }
     const layout = new WriteEncoder(address, memory, this.dependencies.groups)
@@ -152,10 +152,11 @@ export class JournalWriter {
     return group
   }
 
-  #fileWithRoom(bytes: number): JournalFile | undefined {
+  async #fileFor(bytes: number): Promise<JournalFile> {
     const current = this.#current
     const endsAt = this.#position + bytes + BLOCK_BYTES
-    return current !== undefined && (this.#position === 0 || endsAt <= current.bytesMax) ? current : undefined
+    if (current !== undefined && (this.#position === 0 || endsAt <= current.bytesMax)) return current
+    return this.#nextFile()
   }
 
   async #nextFile(): Promise<JournalFile> {
@@ -188,10 +189,16 @@ export class JournalWriter {
 
   async #writeSynced(journalFile: JournalFile, bytes: Buffer, position: number): Promise<void> {
     const { file } = journalFile
+    const write = async () => {
+      if (bytes.length <= BLOCKING_WRITE_BYTES) file.writeNow([bytes], position)
+      else await file.write([bytes], position)
+    }
     try {
-      await writeAt(journalFile, bytes, position)
+      await write().catch((error: unknown) => this.#onFull(error, write))
     } catch (error) {
-      await this.#retryWrite(error, journalFile, bytes, position)
+      if (!(error instanceof StorageFullError)) throw this.#fail(error)
+      await this.#rollBack(journalFile, position)
+      throw error
     }
     try {
       fillAhead(journalFile, position + bytes.length, this.options.fillBytes)
@@ -201,22 +208,6 @@ export class JournalWriter {
     }
     this.syncs++
     this.writtenBytes += bytes.length
-  }
-
-  /** Repeats a write that has found the disk full, and rolls it back if there is still no room. Any other error is fatal. */
-  async #retryWrite(
-    cause: unknown,
-    journalFile: JournalFile,
-    bytes: Buffer,
-    position: number
-  ): Promise<void> {
-    try {
-      await this.#onFull(cause, async () => writeAt(journalFile, bytes, position))
-    } catch (error) {
-      if (!(error instanceof StorageFullError)) throw this.#fail(error)
-      await this.#rollBack(journalFile, position)
-      throw error
-    }
   }
 
   /** Releases the reserve file and retries, so that in-flight work can complete. */
@@ -247,12 +238,6 @@ export class JournalWriter {
     }
     return error
   }
-}
-
-function writeAt({ file }: JournalFile, bytes: Buffer, position: number): Promise<void> | void {
-  return bytes.length <= BLOCKING_WRITE_BYTES
-    ? file.writeNow([bytes], position)
-    : file.write([bytes], position)
 }
 
 /** If the file was not preallocated, extends it with zeros. The steps are large, so that few fsyncs have to persist a new file length. */

@@ -237,15 +237,12 @@ export class Journal implements LogStorage {
   }
 
   #kick(): void {
-    this.#writing ??= this.#run().then(this.#runEnded, (error: unknown) => {
-      this.#onMaintenanceError(error)
-      this.#runEnded()
-    })
-  }
-
-  readonly #runEnded = (): void => {
-    this.#writing = undefined
-    if (this.#hasWork) this.#kick()
+    this.#writing ??= this.#run()
+      .catch((error: unknown) => this.#onMaintenanceError(error))
+      .finally(() => {
+        this.#writing = undefined
+        if (this.#hasWork) this.#kick()
+      })
   }
 
   async #run(): Promise<void> {
