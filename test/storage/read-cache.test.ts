@@ -8,6 +8,7 @@ import { eventOf, Model } from './segments/transactions.js'
 
 const MIB = 1024 * 1024
 const EVENT = Buffer.alloc(1000)
+const STOPPED_CLOCK = { defer: (step: () => void) => step(), monotonicMs: () => 0 }
 
 /** Reads a file's events with `from` ≤ index < `to` through the cache, and returns the number of hits. */
 function read(partition: CachePartition, file: number, from: number, to: number): number {
@@ -45,7 +46,7 @@ for (const bytesMax of [0, 100, 8192, MIB])
   })
 
 t.test('scans of events and blocks do not displace hot data', async t => {
-  const partition = new CachePartition(new ReadCache(MIB))
+  const partition = new CachePartition(new ReadCache(MIB, STOPPED_CLOCK))
   let hits = 0
   for (let round = 0; round < 20; round++) {
     hits += read(partition, 1, 0, 500)
@@ -60,7 +61,7 @@ t.test('scans of events and blocks do not displace hot data', async t => {
 })
 
 t.test('data that is no longer hot gives way to a new working set', async t => {
-  const partition = new CachePartition(new ReadCache(MIB))
+  const partition = new CachePartition(new ReadCache(MIB, STOPPED_CLOCK))
   for (const file of [1, 2, 3]) {
     const hits = Array.from({ length: 20 }, () => read(partition, file, 0, 600))
     t.equal(hits.at(-1), 600, `${hits}`)
@@ -68,7 +69,7 @@ t.test('data that is no longer hot gives way to a new working set', async t => {
 })
 
 t.test('a context may use the whole cache, but cannot displace a smaller one', async t => {
-  const cache = new ReadCache(MIB)
+  const cache = new ReadCache(MIB, STOPPED_CLOCK)
   const [busy, quiet] = [new CachePartition(cache), new CachePartition(cache)]
   read(busy, 1, 0, 2000)
   t.ok(busy.bytes > 0.9 * MIB)
@@ -79,14 +80,14 @@ t.test('a context may use the whole cache, but cannot displace a smaller one', a
 })
 
 t.test('an eviction does not search the whole cache for cold data', async t => {
-  const partition = new CachePartition(new ReadCache(8 * MIB))
+  const partition = new CachePartition(new ReadCache(8 * MIB, STOPPED_CLOCK))
   for (let i = 0; i < 2; i++) read(partition, 1, 0, 4000)
   read(partition, 2, 0, 3960)
   t.ok(partition.shared.pages.has(2, 0))
 })
 
 t.test('a load that an invalidation overtakes is not cached', async t => {
-  const partition = new CachePartition(new ReadCache(MIB))
+  const partition = new CachePartition(new ReadCache(MIB, STOPPED_CLOCK))
   const loading = partition.load(1, async () => EVENT, { run: task => task() })
   partition.invalidate()
   t.equal(await loading, EVENT)
@@ -94,7 +95,7 @@ t.test('a load that an invalidation overtakes is not cached', async t => {
 })
 
 t.test('other contexts give up the data that they no longer use, and keep the rest', async t => {
-  const cache = new ReadCache(4 * MIB)
+  const cache = new ReadCache(4 * MIB, STOPPED_CLOCK)
   const [busy, quiet] = [new CachePartition(cache), new CachePartition(cache)]
   read(quiet, 2, 0, 30)
   for (let file = 3; file < 40; file++) read(new CachePartition(cache), file, 0, 90)
@@ -103,9 +104,31 @@ t.test('other contexts give up the data that they no longer use, and keep the re
   t.ok(hits.every(([, quietHits]) => quietHits === 10))
 })
 
+t.test(
+  'a context that has stopped reading gives up its share at once, but one that still reads does not',
+  async t => {
+    let nowMs = 0
+    const cache = new ReadCache(4 * MIB, { ...STOPPED_CLOCK, monotonicMs: () => nowMs })
+    const [busy, quiet, idle] = [
+      new CachePartition(cache),
+      new CachePartition(cache),
+      new CachePartition(cache)
+    ]
+    read(quiet, 2, 0, 300)
+    for (let i = 0; i < 2; i++) read(idle, 3, 0, 1500)
+    nowMs = 5001
+    for (const partition of [busy, quiet]) partition.get('key')
+    const hits = Array.from({ length: 3 }, () => read(busy, 1, 0, 3400))
+    t.equal(hits.at(-1), 3400)
+    t.equal(read(quiet, 2, 0, 300), 300)
+  }
+)
+
 t.test('an invalidation hides everything at once, and frees the pages in steps', async t => {
   const steps: (() => void)[] = []
-  const partition = new CachePartition(new ReadCache(8 * MIB, { defer: step => steps.push(step) }))
+  const partition = new CachePartition(
+    new ReadCache(8 * MIB, { ...STOPPED_CLOCK, defer: step => steps.push(step) })
+  )
   read(partition, 1, 0, 7000)
   partition.set('key', EVENT)
   partition.invalidate()

@@ -25,12 +25,14 @@ const BYTES_MAX = 8 * 1024 ** 3
 const PROBATION_SHARE = 1 / 4
 /** The main queue advances at this fraction of the other's pace, so that data that is no longer hot cannot lock out a new working set. */
 const AGING_RATE = 1 / 16
+/** A context that reads less often than this gains little from hits, so it gives up its share when the memory is needed. */
+const IDLE_MS = 5000
 /** Moving or freeing this much data takes about a millisecond. */
 const STEP_BYTES_MAX = 1024 * 1024
 
 /**
  * The node's cache of verified events, index entries and blocks (ADR 67). Each context has a partition, and may use all memory that the
- * others do not need: data that has long been unused makes room first, and then the largest partition.
+ * others do not need: idle partitions and data that has long been unused make room first, and then the largest partition.
  */
 export class ReadCache {
   readonly bytesMax: number
@@ -44,7 +46,7 @@ export class ReadCache {
 
   constructor(
     bytesMax = defaultNumber('myelin.event.read-cache-size'),
-    readonly clock: Pick<Clock, 'defer'> = systemClock
+    readonly clock: Pick<Clock, 'defer' | 'monotonicMs'> = systemClock
   ) {
     this.bytesMax = Math.min(bytesMax, BYTES_MAX)
     this.pages = new EventPages(this.bytesMax)
@@ -61,8 +63,11 @@ export class ReadCache {
       const { bytes } = this.stats
       let largest: CachePartition | undefined
       let hasExpired = false
+      const idleBeforeMs = this.clock.monotonicMs() - IDLE_MS
       for (const partition of this.partitions) {
-        if (!hasExpired) hasExpired = partition.expire(this.evictedBytes - this.bytesMax / AGING_RATE)
+        const isIdle = partition.readAtMs < idleBeforeMs
+        const before = isIdle ? Number.POSITIVE_INFINITY : this.evictedBytes - this.bytesMax / AGING_RATE
+        if (!hasExpired) hasExpired = partition.expire(before)
         if (partition.bytes > (largest?.bytes ?? 0)) largest = partition
       }
       if (this.stats.bytes >= bytes) largest!.shrink()
@@ -86,6 +91,8 @@ class Queue {
 export class CachePartition implements TaskCache {
   /** Counts the calls of `invalidate`. Do not cache the result of a read during which it has changed. */
   generation = 0
+  /** Monotonic time of the last lookup. */
+  readAtMs: number
   readonly #entries = new Map<Key, Entry>()
   readonly #loading = new Map<number, Promise<Cacheable>>()
   #probation = new Queue()
@@ -94,16 +101,23 @@ export class CachePartition implements TaskCache {
   /** How far the main queue is behind `AGING_RATE`. */
   #agingBytes = 0
 
-  constructor(readonly shared: ReadCache) {}
+  constructor(readonly shared: ReadCache) {
+    this.readAtMs = shared.clock.monotonicMs()
+  }
 
   get bytes(): number {
     return this.#probation.bytes + this.#main.bytes
   }
 
+  recordLookup(isHit: boolean): void {
+    this.shared.stats[isHit ? 'hits' : 'misses']++
+    this.readAtMs = this.shared.clock.monotonicMs()
+  }
+
   /** Returns a cached value, or undefined on a miss. The caller must know the type of the value for this key. */
   get<T extends Cacheable>(key: Key): T | undefined {
     const entry = this.#entries.get(key)
-    this.shared.stats[entry === undefined ? 'misses' : 'hits']++
+    this.recordLookup(entry !== undefined)
     if (entry === undefined) return undefined
     // A segment block (a large entry with a numeric key) never becomes hot, because even one scan looks it up many times.
     entry.isHot = typeof key !== 'number' || entry.byteLength <= PAGE_BYTES_MAX

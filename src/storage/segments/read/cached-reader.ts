@@ -55,7 +55,7 @@ export class CachedReader {
       if (bytes > bytesMax) break
       encoder.add(tokens[count]!, event.bytes, event.start, event.end)
     }
-    this.cache.shared.stats[count > 0 ? 'hits' : 'misses']++
+    this.cache.recordLookup(count > 0)
     if (count > 0) return encoder.finish()
     const { generation } = this.cache
     return this.jobs.points(STORED_EVENTS, locations, bytesMax)?.then(output => {
