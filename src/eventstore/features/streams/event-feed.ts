@@ -1,4 +1,4 @@
-import type { EventRun } from '../../../storage/index.js'
+import { type EventRun, REPLAY_EVENTS_MIN } from '../../../storage/index.js'
 import { StreamSignal } from '../../../wire/generated/persistent-streams.js'
 import { encodeMessage, readPayloadType } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/stored-event.js'
@@ -21,8 +21,6 @@ export interface EventFeedDeps {
   readonly counts: { events: number }
 }
 
-/** A segment that is this many events behind is replaying, and yields to live streams. */
-const REPLAY_EVENTS_MIN = 500
 const ROUNDS_PER_ROTATION = 4
 /** The events that tell applications to delete their copies of personal data. They have no sequence key. */
 const NOTICE_TYPES = ['myelin.Erased', 'myelin.Shredded']
@@ -147,6 +145,7 @@ export class EventFeed {
     )
     // A parked event can be ahead of its segment, after a resize or a seek.
     if (retry === undefined && run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
+    // A segment that is replaying yields to live streams.
     const isReplay = this.deps.store.lastToken() - run.firstToken >= REPLAY_EVENTS_MIN
     await this.#queueSend(() => {
       // After an erasure, the next round reads the same events again.
