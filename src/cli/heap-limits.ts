@@ -6,8 +6,8 @@ const INTERVAL_MS = 100
 
 /** The heap may grow by about this much between two full collections, within the two percentages. */
 const GROWTH_BYTES = 160 * 1024 * 1024
-/** The maximum that V8 allows. */
-const GROWTH_PERCENT_MAX = 300
+/** V8 allows 300, which costs 40 MB under load (ADR 68). */
+const GROWTH_PERCENT_MAX = 100
 const GROWTH_PERCENT_MIN = 50
 
 /**
@@ -15,7 +15,7 @@ const GROWTH_PERCENT_MIN = 50
  * heap. The heap itself is small, so by default short-lived buffers trigger several full collections per second under load.
  *
  * V8 applies the growth rate to the heap that survives the next collection. A flood can fill the heap within a second, so the rate follows
- * the current size of the heap. Otherwise, a full heap would be allowed to quadruple.
+ * the current size of the heap. Otherwise, a full heap would be allowed to double.
  */
 export function limitOldGeneration(): void {
   if (hasNodeOption(/heap.growing.percent/)) return
@@ -42,7 +42,8 @@ export function limitYoungGeneration(): void {
   })
 }
 
-function hasNodeOption(pattern: RegExp): boolean {
+/** Returns whether the operator has passed a matching option to Node.js. */
+export function hasNodeOption(pattern: RegExp): boolean {
   return pattern.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
 }
 

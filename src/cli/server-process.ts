@@ -2,6 +2,7 @@ import module from 'node:module'
 import { constants } from 'node:os'
 import { setFlagsFromString } from 'node:v8'
 import { escapeControls, type Kernel } from '../kernel/index.js'
+import { hasNodeOption } from './heap-limits.js'
 
 /** A shutdown request, triggered by a signal. */
 export interface StopRequest {
@@ -61,7 +62,7 @@ export function limitBufferPool(): void {
  * an application that makes one at a time a long while. Call it after startup, whose code is not worth optimizing. Node.js 20 lacks the flag.
  */
 export function optimizeEarly(): void {
-  if (Number.parseInt(process.versions.node, 10) >= 22)
+  if (Number.parseInt(process.versions.node, 10) >= 22 && !hasNodeOption(/invocation.count.for.turbofan/))
     setFlagsFromString('--invocation-count-for-turbofan=600')
 }
 

@@ -23,9 +23,9 @@ t.test('the defaults shrink with the limit, and only as far as they must', async
       settings.number('myelin.search.concurrent-max')
     ]
   }
-  t.same(sizes(3072), [400, 64, 256, 8])
-  t.same(sizes(1536), [225, 36, 144, 5])
-  t.same(sizes(512), [50, 8, 32, 1])
+  t.same(sizes(3072), [400, 48, 256, 8])
+  t.same(sizes(1536), [225, 27, 144, 5])
+  t.same(sizes(512), [50, 6, 32, 1])
   t.equal(load(1536, '--myelin.plugins=-search').settings.number(MEMORY_MAX), 400 * MIB)
 })
 
@@ -33,19 +33,19 @@ t.test('a value that is set stays, the others make room for it, and both are rep
   const { settings, memory, effective } = load(1536, `--${MEMORY_MAX}=400MB`)
   t.same(
     [settings.number(MEMORY_MAX), settings.number('myelin.event.read-cache-size')],
-    [400 * MIB, 16 * MIB]
+    [400 * MIB, 12 * MIB]
   )
   t.match(memory?.report, /limit is 1536 MB.*clients may hold 400 MB.*lowered to 25%/)
   t.match(
     effective().find(({ name }) => name === 'myelin.event.read-cache-size'),
-    { value: `${16 * MIB}`, source: 'memory limit' }
+    { value: `${12 * MIB}`, source: 'memory limit' }
   )
 })
 
 t.test('a limit that is too small is reported, but does not prevent startup', async t => {
   t.match(load(256, '--myelin.config.strict=true').memory, {
     isTooSmall: true,
-    report: /may need 505 MB.*too small.*Raise it\.$/
+    report: /may need 497 MB.*too small.*Raise it\.$/
   })
   t.match(checkConfiguration(inputs(1024, [`--${MEMORY_MAX}=1GB`])), {
     exitCode: 1,

@@ -238,7 +238,7 @@ export const MYELIN_PROPERTIES = [
     ),
     dataSize(
       '.event.read-cache-size',
-      '64MB',
+      '48MB',
       'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used.',
       {
         min: 0
@@ -264,7 +264,7 @@ export const MYELIN_PROPERTIES = [
     ),
     dataSize(
       '.event.tail-cache-size',
-      '4MB',
+      '1MB',
       'Size of the cache for the newest events of each context. All contexts together use at most 16 times this amount.',
       { min: 0 }
     ),
