@@ -124,6 +124,20 @@ t.test(
   }
 )
 
+for (const scan of ['an import', 'a replay'])
+  t.test(`${scan} does not take the share of a context that has stopped reading`, async t => {
+    let nowMs = 0
+    const cache = new ReadCache(MIB, { ...STOPPED_CLOCK, monotonicMs: () => nowMs })
+    const [busy, idle] = [new CachePartition(cache), new CachePartition(cache)]
+    for (let i = 0; i < 2; i++) read(idle, 1, 0, 300)
+    nowMs = 5001
+    for (let i = 0; i < 3000; i++) {
+      if (scan === 'an import') busy.addEvent(2, i * EVENT.length, EVENT, 1, true)
+      else if (i % 128 === 0 && busy.get(i) === undefined) busy.set(i, { byteLength: 128 * 1024 })
+    }
+    t.equal(read(idle, 1, 0, 300), 300)
+  })
+
 t.test('an invalidation hides everything at once, and frees the pages in steps', async t => {
   const steps: (() => void)[] = []
   const partition = new CachePartition(

@@ -25,7 +25,7 @@ const BYTES_MAX = 8 * 1024 ** 3
 const PROBATION_SHARE = 1 / 4
 /** The main queue advances at this fraction of the other's pace, so that data that is no longer hot cannot lock out a new working set. */
 const AGING_RATE = 1 / 16
-/** A context that reads less often than this gains little from hits, so it gives up its share when the memory is needed. */
+/** A context that reads less often than this gains little from hits, so it gives up its share to those that read entities. */
 const IDLE_MS = 5000
 /** Moving or freeing this much data takes about a millisecond. */
 const STEP_BYTES_MAX = 1024 * 1024
@@ -57,15 +57,18 @@ export class ReadCache {
     return ++this.#lastId
   }
 
-  /** Evicts entries until the cache is within its limit, and has room for `neededBytes`. */
-  trim(neededBytes = 0): void {
+  /**
+   * Evicts entries until the cache is within its limit, and has room for `neededBytes`. Only reads of entities set `evictsIdle`, because
+   * replays and imports gain nothing from a larger share.
+   */
+  trim(neededBytes = 0, evictsIdle = false): void {
     while (this.stats.bytes + neededBytes > this.bytesMax) {
       const { bytes } = this.stats
       let largest: CachePartition | undefined
       let hasExpired = false
       const idleBeforeMs = this.clock.monotonicMs() - IDLE_MS
       for (const partition of this.partitions) {
-        const isIdle = partition.readAtMs < idleBeforeMs
+        const isIdle = evictsIdle && partition.readAtMs < idleBeforeMs
         const before = isIdle ? Number.POSITIVE_INFINITY : this.evictedBytes - this.bytesMax / AGING_RATE
         if (!hasExpired) hasExpired = partition.expire(before)
         if (partition.bytes > (largest?.bytes ?? 0)) largest = partition
@@ -145,11 +148,11 @@ export class CachePartition implements TaskCache {
   }
 
   /** Copies a verified event into the cache, unless it is too large. `uses` is 0 if the read that needs the event is yet to look it up. */
-  addEvent(file: number, position: number, event: Uint8Array, uses: 0 | 1): void {
+  addEvent(file: number, position: number, event: Uint8Array, uses: 0 | 1, isAppended = false): void {
     const { pages } = this.shared
     if (event.length > pages.eventBytesMax || pages.has(file, position)) return
     pages.add(this.#pageFor(this.#probation, event), file, position, event, uses)
-    this.shared.trim()
+    this.shared.trim(0, !isAppended)
   }
 
   has(key: number): boolean {

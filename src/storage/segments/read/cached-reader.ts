@@ -89,7 +89,7 @@ export class CachedReader {
         events.byteOffset + at + FRAME_HEADER_BYTES,
         readU32(events, at)
       )
-      this.cache.addEvent(segment.cacheId, position + RECORD_HEADER_BYTES + at, event, 1)
+      this.cache.addEvent(segment.cacheId, position + RECORD_HEADER_BYTES + at, event, 1, true)
       at += FRAME_HEADER_BYTES + event.length
     }
   }
