@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { defaultNumber } from '../../src/kernel/index.js'
 import { CachePartition, ReadCache } from '../../src/storage/cache/read-cache.js'
 import { createReadResources, storedEventsTask } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing/seeded-random.js'
@@ -169,6 +170,20 @@ t.test('a cursor reads each block once, even if its context has only a small sha
     return reads.count
   }
   t.equal(await readsBeside(100), await readsBeside(0))
+})
+
+t.test('the smallest default cache holds a block that ends with an event of 4 MB', async t => {
+  const disk = newDisk()
+  const shared = createReadResources({ cacheBytesMax: defaultNumber('myelin.event.read-cache-size') / 8 })
+  const segments = await openEmpty(disk, { ...shared, segmentBytesMax: 8 * MIB, tailBytesMax: 0 })
+  t.teardown(() => segments.close())
+  const model = new Model()
+  for (const bytes of [...Array(100).fill(1000), 4 * MIB, 1000]) model.append(segments, [bytes])
+  await checkpoint(segments)
+  const reads = countOperations(disk, 'read')
+  for (const cursor of [segments.cursor(0), segments.cursor(0)])
+    while ((await cursor.next(10, MIB)).events.length > 0);
+  t.equal(reads.count, 1)
 })
 
 t.test('hits respect the size of a batch, and end when the segment needs corrections', async t => {

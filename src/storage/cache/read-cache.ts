@@ -21,6 +21,8 @@ interface Entry {
 const ITEMS_PER_FILE = 2 ** 20
 /** Keeps the address of an event within 32 bits. */
 const BYTES_MAX = 8 * 1024 ** 3
+/** Even the smallest default cache must hold a block with an event of 4 MB, or every stream would read it again for each batch. */
+const ENTRY_SHARE_MAX = 3 / 4
 /** Data that is used only once can take this much of a partition away from hot data. */
 const PROBATION_SHARE = 1 / 4
 /** The main queue advances at this fraction of the other's pace, so that data that is no longer hot cannot lock out a new working set. */
@@ -130,7 +132,7 @@ export class CachePartition implements TaskCache {
 
   set(key: Key, value: Cacheable, isAhead = false): void {
     const { byteLength } = value
-    if (byteLength > this.shared.bytesMax / 2) return
+    if (byteLength > ENTRY_SHARE_MAX * this.shared.bytesMax) return
     const known = this.#entries.get(key)
     if (known === undefined) {
       // Make room first. Otherwise a block that exceeds the probation queue's share would evict itself.
