@@ -140,7 +140,7 @@ function* indexes({
   const prefix = 'myelin.event.index'
   yield counter(
     `${prefix}.cache.hits`,
-    'Aggregate reads whose positions were in the read cache',
+    'Aggregate reads that found the positions of older events in the read cache',
     stats.cacheHits
   )
   yield counter(`${prefix}.cache.misses`, 'Aggregate reads that queried the state store', stats.cacheMisses)

@@ -91,7 +91,7 @@ class Queue {
 
 /**
  * One context's share of the read cache. New data waits in the probation queue, and moves on to the main queue only if it is used again, so
- * a scan cannot displace hot data. This is S3-FIFO with aging instead of a ghost queue (Yang et al., SOSP 2023).
+ * hot data resists scans. This is S3-FIFO with aging instead of a ghost queue (Yang et al., SOSP 2023).
  */
 export class CachePartition implements TaskCache {
   /** Counts the calls of `invalidate`. Do not cache the result of a read during which it has changed. */

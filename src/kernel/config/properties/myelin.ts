@@ -239,7 +239,7 @@ export const MYELIN_PROPERTIES = [
     dataSize(
       '.event.read-cache-size',
       '48MB',
-      'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used.',
+      'Size of the cache for the events and index entries of recently used entities, shared by all contexts. At most 8GB is used. `0` disables the cache.',
       {
         min: 0
       }
