@@ -6,7 +6,7 @@ const INTERVAL_MS = 100
 
 /** The heap may grow by about this much between two full collections, within the two percentages. */
 const GROWTH_BYTES = 160 * 1024 * 1024
-/** V8 allows 300, which costs 40 MB under load (ADR 68). */
+/** V8's maximum of 300 would take up to 40 MB more under load (ADR 68). */
 const GROWTH_PERCENT_MAX = 100
 const GROWTH_PERCENT_MIN = 50
 
