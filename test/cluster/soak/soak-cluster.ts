@@ -27,11 +27,8 @@ export class SoakCluster extends ManyContexts {
         // Clients must be back on their preferred nodes before the descriptors are counted.
         'axoniq.axonserver.cluster.rebalance-interval': '1',
         'axoniq.axonserver.cluster.balancing-rate': '1000',
-        // The caches, including that of 128 open segments, must be full at the baseline, or filling them would count as a leak.
-        // Small caches also send the reads to the files, and thus to the read workers.
+        // An hour must produce as many files as years do. A node keeps 128 segments open, and must reach that number before the baseline.
         'axoniq.axonserver.event.segment-size': '64KB',
-        'myelin.event.tail-cache-size': '64KB',
-        'myelin.event.read-cache-size': '4MB',
         'myelin.scrub.interval': String(intervalMs)
       })
     })
