@@ -1,4 +1,4 @@
-import type { Logger, Scheduler } from '../../src/kernel/index.js'
+import { type Logger, retainableSlice, type Scheduler } from '../../src/kernel/index.js'
 import { checkName, peekName } from '../../src/messaging/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { OversizeReader, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
@@ -10,7 +10,6 @@ import {
   MessageOutline,
   type MessageSchema,
   overloadError,
-  retainableSlice,
   ServerError,
   scanEnvelope,
   validateMessage,

@@ -86,7 +86,6 @@ export { createPortCheck } from './port-check.js'
 export { createHttpAgent } from './proxy/http-agent.js'
 export { proxyFor } from './proxy/proxy-variables.js'
 export { requestDecoder } from './request-decoder.js'
-export { retainableSlice } from './retainable-slice.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   EventScanner,

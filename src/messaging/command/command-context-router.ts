@@ -1,7 +1,6 @@
-import { InFlightMap } from '../../kernel/index.js'
+import { InFlightMap, retainableSlice } from '../../kernel/index.js'
 import {
   isRejection,
-  retainableSlice,
   type ScannedCommand,
   scanCommand,
   scanRequestMetaData,

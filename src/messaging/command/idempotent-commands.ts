@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { LRUCache } from 'lru-cache'
-import { reasonOf } from '../../kernel/index.js'
+import { reasonOf, retainableSlice } from '../../kernel/index.js'
 import { CommandResponse } from '../../wire/generated/command.js'
 import type { ServerCall } from '../../wire/grpc/index.js'
 import {
@@ -12,7 +12,6 @@ import {
   MARK_SEPARATOR,
   markOf,
   overloadError,
-  retainableSlice,
   scanRequestMetaData,
   scanResponse,
   withEmbeddedMessage

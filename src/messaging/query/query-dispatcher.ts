@@ -1,11 +1,5 @@
-import type { Reservation } from '../../kernel/index.js'
-import {
-  isRejection,
-  retainableSlice,
-  type ScannedQuery,
-  scanRequestMetaData,
-  scanResponse
-} from '../../wire/index.js'
+import { type Reservation, retainableSlice } from '../../kernel/index.js'
+import { isRejection, type ScannedQuery, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeErrorResponse, limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'

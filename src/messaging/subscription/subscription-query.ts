@@ -1,9 +1,8 @@
-import type { Reservation } from '../../kernel/index.js'
+import { type Reservation, retainableSlice } from '../../kernel/index.js'
 import {
   type ErrorCode,
   isRejection,
   peekField,
-  retainableSlice,
   type SubscriptionQueryResponseKind,
   scanResponse
 } from '../../wire/index.js'

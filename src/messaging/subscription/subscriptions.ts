@@ -1,9 +1,9 @@
+import { retainableSlice } from '../../kernel/index.js'
 import {
   type ErrorCode,
   GrpcStatus,
   identityOf,
   overloadError,
-  retainableSlice,
   ServerError,
   scanRequestMetaData,
   scanSubscriptionQueryResponse

@@ -1,10 +1,15 @@
-import type { ContentHolder, Logger, Reservation } from '../../kernel/index.js'
+import {
+  type ContentHolder,
+  type Logger,
+  type Reservation,
+  retainableSlice,
+  SlicePacker
+} from '../../kernel/index.js'
 import { type CallRights, NO_RIGHTS } from '../access/call-rights.js'
 import { readsContent } from '../access/operation.js'
 import { admit, overloadError } from '../admission.js'
 import { GrpcStatus } from '../grpc-status.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
-import { retainableSlice, SlicePacker } from '../retainable-slice.js'
 import { ServerError, unknownOutcomeError } from '../server-error.js'
 import { GrpcStatusError, streamClosedError, toCallStatus } from './call-status.js'
 import { MESSAGE_PREFIX_BYTES, writeBatch } from './message-batch.js'

@@ -1,4 +1,4 @@
-import { retainableSlice } from '../retainable-slice.js'
+import { retainableSlice } from '../../kernel/index.js'
 
 /** Chunks up to this size are copied, because as views they could pin large buffers in memory while the client reads slowly. */
 const COPIED_BYTES_MAX = 8 * 1024

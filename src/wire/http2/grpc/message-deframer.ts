@@ -1,9 +1,8 @@
 import { gunzipSync, inflateSync } from 'node:zlib'
-import { type Reservation, type Scheduler, UNAUTHENTICATED } from '../../../kernel/index.js'
+import { type Reservation, retainableSlice, type Scheduler, UNAUTHENTICATED } from '../../../kernel/index.js'
 import { overloadError } from '../../admission.js'
 import { GrpcStatusError, MESSAGE_PREFIX_BYTES, type OversizeReader } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
-import { retainableSlice } from '../../retainable-slice.js'
 
 /** Receives the output of a `MessageDeframer`. No message follows `onComplete` or `onError`. */
 export interface MessageSink {

@@ -1,7 +1,7 @@
 // A view keeps its whole backing buffer in memory, but is charged only by its own length. A client that surrounds each small message with
 // filler could therefore pin a 64 KiB read buffer with every message.
 
-import type { Reservation } from '../kernel/index.js'
+import type { Reservation } from './reservation.js'
 
 /** A view that covers less of its backing buffer than this is copied. */
 const USED_FRACTION_MIN = 3 / 4
