@@ -325,13 +325,31 @@ t.test('the in-memory tail is bounded, but retains all unwritten events', async 
   t.equal(firstDifference(await readFrom(none, 0), small.events), -1)
 })
 
-t.test('events that are read from the tail are views of its buffers, not copies', async t => {
+t.test('a large record is copied neither into the tail nor out of it', async t => {
   const segments = await openEmpty(newDisk())
   const model = new Model()
-  model.append(segments, [10, 20])
+  model.append(segments, [50_000, 20])
   const { events } = await segments.cursor(0).next(2, MIB)
   t.equal(events[0]!.buffer, model.records[0]!.events.buffer, 'the event uses the buffer that was appended')
   t.same(events[1], eventOf(1, 20))
+})
+
+t.test('the tail does not retain the larger buffers in which its records arrived', async t => {
+  for (const eventBytes of [200, 3000, 10_000]) {
+    const segments = await openEmpty(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 10 * MIB })
+    const model = new Model()
+    for (let i = 0; i < 200; i++) {
+      const record = model.transaction([eventBytes])
+      // A follower receives the entries of all contexts in the same socket reads.
+      const received = Buffer.alloc(64 * 1024)
+      segments.append({ ...record, events: received.subarray(0, record.events.copy(received)) })
+    }
+    const { events } = await segments.cursor(0).next(200, 10 * MIB)
+    t.equal(firstDifference(events, model.events), -1)
+    const buffers = [...new Set(events.map(({ buffer }) => buffer))]
+    const retainedBytes = buffers.reduce((sum, { byteLength }) => sum + byteLength, 0)
+    t.ok(retainedBytes < 2 * segments.stats.tailBytes, `${retainedBytes} bytes for events of ${eventBytes}`)
+  }
 })
 
 t.test('the tails of all contexts share one limit, which never evicts unwritten events', async t => {

@@ -1,3 +1,4 @@
+import { SlicePacker } from '../../../kernel/index.js'
 import { lowerBound } from '../../lower-bound.js'
 import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
 import { RECORD_HEADER_BYTES } from '../format/record-header.js'
@@ -15,10 +16,12 @@ export interface TailPosition {
 
 const COMPACT_MIN = 1024
 
-/** The most recent records, held in their original buffers. Always includes every record that has not been written to the file yet. */
+/** The most recent records. Always includes every record that has not been written to the file yet. */
 export class EventTail {
   /** When the newest record was stored, even if it has been evicted. */
   lastStoredAtMs: number | undefined
+  /** A record arrives as a view of a buffer that it shares with other contexts and calls, and would keep all of that in memory. */
+  readonly #packer = new SlicePacker()
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
   #positions: number[] = []
@@ -39,7 +42,7 @@ export class EventTail {
   }
 
   push(record: TransactionRecord, position: number): void {
-    this.#events.push(record.events)
+    this.#events.push(this.#packer.pack(record.events))
     this.#tokens.push(record.firstToken)
     this.#positions.push(position)
     this.#storedAtMs.push(record.storedAtMs)
@@ -62,11 +65,10 @@ export class EventTail {
     if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
   }
 
-  /** Evicts every record that can be read from the file. Copies the remaining records, so that they do not pin much larger buffers. */
+  /** Evicts every record that can be read from the file. */
   shrink(readableToken: number): void {
     this.trim(0, readableToken)
     this.#compact()
-    this.#events = this.#events.map(events => Buffer.from(events!))
   }
 
   /** Returns as many events as both limits allow, but at least one, and advances `at`. `at.token` must be in the tail. */
