@@ -315,6 +315,22 @@ t.test("a slow follower catches up from the leader's log, which is loaded in chu
   t.equal(cluster.a.status.peers[1]!.match, cluster.a.status.last)
 })
 
+t.test('the chunks that a follower needed to catch up leave memory when the log is compacted', async t => {
+  const cluster = await TestCluster.start({ options: { limits: { loadBytesMax: 1000 } } })
+  const { consensus } = cluster.a
+  cluster.network.isolate('c')
+  // Only the entries that an active member lacks stay in memory.
+  await cluster.advance(10_000)
+  for (let i = 0; i < 100; i++) await cluster.propose(cluster.a, `entry ${i} ${'x'.repeat(100)}`)
+  cluster.network.heal()
+  await cluster.until(() => cluster.c.machine.applied.length === 100)
+  await cluster.advance(2000)
+  t.ok(consensus.cache.bytes > 10_000, 'another follower may still need them')
+  consensus.checkpointed(GROUP, consensus.applied(GROUP))
+  await cluster.advance(2000)
+  t.ok(consensus.cache.bytes < 1000, `${consensus.cache.bytes} bytes remain`)
+})
+
 t.test('the log starts with entries that add the initial members', async t => {
   const cluster = await TestCluster.start()
   const entries = await cluster.b.log.entries(GROUP, 1, 4, 10_000)

@@ -119,6 +119,11 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
+  /** Releases the loaded chunks whose entries have all been compacted, because nothing can ask for them again. */
+  dropCompactedChunks(): void {
+    this.#dropChunks(({ first, entries }) => first + entries.length <= this.firstIndex())
+  }
+
   forget(chunk: LoadedChunk): void {
     const at = this.#chunks.indexOf(chunk)
     if (at >= 0) this.#chunks.splice(at, 1)
@@ -155,8 +160,11 @@ export class StoredLog implements LogView, CachedLog {
   }
 
   #dropChunksFrom(index: Index): void {
-    for (const chunk of [...this.#chunks]) {
-      if (chunk.first + chunk.entries.length <= index) continue
+    this.#dropChunks(({ first, entries }) => first + entries.length > index)
+  }
+
+  #dropChunks(isObsolete: (chunk: LoadedChunk) => boolean): void {
+    for (const chunk of this.#chunks.filter(isObsolete)) {
       this.options.cache.dropChunk(chunk)
       this.forget(chunk)
     }
