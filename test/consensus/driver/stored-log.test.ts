@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { Entry } from '../../../src/consensus/core/index.js'
+import { entryMemoryBytes } from '../../../src/consensus/driver/log/entry-tail.js'
 import { LogCache } from '../../../src/consensus/driver/log/log-cache.js'
 import { StoredLog } from '../../../src/consensus/driver/log/stored-log.js'
 import { LIMITS_DEFAULTS, type Limits } from '../../../src/consensus/driver/options.js'
@@ -117,6 +118,34 @@ t.test('loaded chunks may use only a fraction of the cache, and the oldest are e
   t.ok(cache.bytes <= 5000, `${cache.bytes}`)
   t.ok(view.entries(80, 101, 10_000))
   t.equal(view.entries(1, 101, 10_000), undefined)
+})
+
+t.test('compacted entries leave memory, whether they are in the tail or in a chunk', async t => {
+  const { cache, log, view } = await stored(10)
+  const [noOp, newest] = [entries(11, 11, 2, 0), entries(12, 20, 2)]
+  const store = async (added: Entry[]) => {
+    view.put(added)
+    await log.append([{ group: 1, entries: added, hardState: { term: 2, vote: 0, commit: 0 } }])
+  }
+  await store(noOp)
+  view.settle(11, 11)
+  view.entries(1, 12, 10_000)
+  await settled()
+  log.dropPrefix(1, { index: 10, term: 1 })
+  view.dropCompacted()
+  t.ok(cache.bytes > 1000, 'a chunk stays while any of its entries is in the log')
+  log.dropPrefix(1, { index: 11, term: 2 })
+  view.dropCompacted()
+  t.equal(cache.bytes, 0)
+  t.same(indexes(view.entries(11, 12, 10_000)), [11], 'a trailing no-op can still be read')
+
+  await store(newest)
+  // A slow follower has none of these entries.
+  view.settle(20, 11)
+  log.dropPrefix(1, { index: 19, term: 2 })
+  view.dropCompacted()
+  t.equal(cache.bytes, entryMemoryBytes(newest.at(-1)!))
+  t.same(indexes(view.entries(20, 21, 10_000)), [20])
 })
 
 t.test('a failed read is reported', async t => {

@@ -12,7 +12,7 @@ export function runMaintenance(group: Group, nowMs: number, shared: SharedResour
   notices.repeatMembers(nowMs)
   snapshots.expireOffers(nowMs)
   replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))
-  replica.view.dropCompactedChunks()
+  replica.view.dropCompacted()
   notices.sendStateDigest(nowMs)
   const better = preferredLeader.find(nowMs)
   const unblocked = gate.findBetterLeader(nowMs)

@@ -119,9 +119,11 @@ export class StoredLog implements LogView, CachedLog {
     this.options.cache.changed(this, this.#tail.bytes - before)
   }
 
-  /** Releases the loaded chunks whose entries have all been compacted, because nothing can ask for them again. */
-  dropCompactedChunks(): void {
-    this.#dropChunks(({ first, entries }) => first + entries.length <= this.firstIndex())
+  /** Releases the entries and chunks that compaction has removed from the log, because nothing can ask for them again. */
+  dropCompacted(): void {
+    const firstStored = this.options.log.firstIndex(this.options.group)
+    this.#dropChunks(({ first, entries }) => first + entries.length <= firstStored)
+    this.settle(this.#settled, firstStored - 1)
   }
 
   forget(chunk: LoadedChunk): void {
