@@ -209,9 +209,9 @@ export class EventSegments {
     const position = segment.dataLength
     const header = this.#headers.encode(record, this.#frameHeaders.value)
     segment.add(record, header, 0)
-    this.#tail.push(record, position)
+    const events = this.#tail.push(record, position)
     this.cached.appended(segment, position, record)
-    this.#writer.add(segment, position, header, record.events)
+    this.#writer.add(segment, position, header, events)
     return { segment: segment.firstToken, extent: segment.extent, position }
   }
 

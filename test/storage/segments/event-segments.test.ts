@@ -10,6 +10,7 @@ import { BLOCK_BYTES } from '../../../src/storage/segments/format/block-index.js
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import { isSameSegment, verifySegment } from '../../../src/storage/segments/segment-summary.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
+import { EventTail } from '../../../src/storage/segments/write/event-tail.js'
 import { BYTES_PER_SYNC } from '../../../src/storage/segments/write/segment-writer.js'
 import { StorageFullError } from '../../../src/storage/storage-errors.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
@@ -350,6 +351,16 @@ t.test('the tail does not retain the larger buffers in which its records arrived
     const retainedBytes = buffers.reduce((sum, { byteLength }) => sum + byteLength, 0)
     t.ok(retainedBytes < 2 * segments.stats.tailBytes, `${retainedBytes} bytes for events of ${eventBytes}`)
   }
+})
+
+t.test('an emptied tail lets go of its last block, whose events may have been erased', async t => {
+  const model = new Model()
+  const tail = new EventTail(0)
+  const pushed = () => tail.push(model.transaction([10]), 0).buffer
+  const block = pushed()
+  t.equal(pushed(), block)
+  tail.trim(0, tail.nextToken)
+  t.not(pushed(), block)
 })
 
 t.test('the tails of all contexts share one limit, which never evicts unwritten events', async t => {

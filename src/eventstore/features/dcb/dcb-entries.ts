@@ -50,11 +50,9 @@ export function decodeCheckedCondition(entry: Buffer): CheckedCondition {
 
 export function decodeConditionalAppendEvents(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_OFFSET))
-  const frames = entry.subarray(CONDITION_OFFSET + conditionBytes)
-  // Copy the frames if they are small. Recent frames are cached, and a view would keep a large condition in memory, unaccounted for.
   return {
     count: entry.readUInt32BE(COUNT_OFFSET),
-    frames: conditionBytes > frames.length ? Buffer.from(frames) : frames
+    frames: entry.subarray(CONDITION_OFFSET + conditionBytes)
   }
 }
 

@@ -21,7 +21,7 @@ export class EventTail {
   /** When the newest record was stored, even if it has been evicted. */
   lastStoredAtMs: number | undefined
   /** A record arrives as a view of a buffer that it shares with other contexts and calls, and would keep all of that in memory. */
-  readonly #packer = new SlicePacker()
+  #packer = new SlicePacker()
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
   #positions: number[] = []
@@ -41,14 +41,17 @@ export class EventTail {
     return this.#head < this.#tokens.length ? this.#tokens[this.#head]! : this.nextToken
   }
 
-  push(record: TransactionRecord, position: number): void {
-    this.#events.push(this.#packer.pack(record.events))
+  /** Adds a record, and returns its events in a buffer that can be retained. */
+  push(record: TransactionRecord, position: number): Buffer {
+    const events = this.#packer.pack(record.events)
+    this.#events.push(events)
     this.#tokens.push(record.firstToken)
     this.#positions.push(position)
     this.#storedAtMs.push(record.storedAtMs)
     this.lastStoredAtMs = record.storedAtMs
     this.#bytes += RECORD_HEADER_BYTES + record.events.length
     this.nextToken = record.firstToken + record.count
+    return events
   }
 
   /**
@@ -62,6 +65,8 @@ export class EventTail {
       this.#bytes -= RECORD_HEADER_BYTES + this.#events[this.#head]!.length
       this.#events[this.#head++] = undefined
     }
+    // The packer's last block would stay outside the budget, with events that may have been erased.
+    if (this.#bytes === 0) this.#packer = new SlicePacker()
     if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
   }
 
