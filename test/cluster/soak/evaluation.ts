@@ -31,7 +31,7 @@ export interface Interval {
   readonly counters: Readonly<Record<string, number>>
 }
 
-/** The first interval is for warming up, and the second is the baseline. By default, it ends after ten minutes. */
+/** The first interval is for warming up, and the second is the baseline. */
 export const BASELINE_INDEX = 1
 const GROWTH_MAX = 1.2
 /** A kill may fail the commands and queries that are in flight. Without a limit, a cluster that rejects its load would pass. */

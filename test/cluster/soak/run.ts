@@ -1,6 +1,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { until } from '../../support/cluster-processes.js'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
 import { BASELINE_INDEX, evaluate, format, type Interval, type LoadStats, statsOf } from './evaluation.js'
@@ -8,6 +9,8 @@ import { MixedLoad } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
 
 const READ_DEADLINE_MS = 600_000
+const FILL_DEADLINE_MS = 3_600_000
+const FILL_POLL_MS = 5000
 const LAG_RESOLUTION_MS = 10
 const LOG_TAIL_CHARACTERS = 4000
 /** The fractions of an interval for which the killed node stays down, and over which descriptors are counted. */
@@ -66,7 +69,12 @@ async function soak(): Promise<void> {
   const load = new MixedLoad(cluster, histories)
   await cluster.form()
   await load.start(rate)
-  console.log(`Started ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
+  console.log(`Started ${rate} operations a second. Waiting until they have filled the read cache`)
+  // Filling it would otherwise count as a leak.
+  const isFull = async () => (await cluster.isCacheFull()) || delay(FILL_POLL_MS, false)
+  await until('the read cache is full', isFull, FILL_DEADLINE_MS)
+  print('filling', load.takeMeasurements())
+  console.log(`Measuring for ${values.minutes} minutes. Latencies are in ms`)
   for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
   await load.finish()
   console.log(`Failed operations: ${JSON.stringify(Object.fromEntries(load.errors))}`)
@@ -77,6 +85,7 @@ async function soak(): Promise<void> {
 }
 
 async function runInterval(index: number, load: MixedLoad): Promise<Interval> {
+  cluster.resetPeaks()
   await Promise.all([cluster.disrupt(index, DOWN_FRACTION * intervalMs), delay(intervalMs / 2)])
   const recovery = load.takeMeasurements()
   print(`${index + 1} recovery`, recovery)

@@ -11,6 +11,7 @@ const [SURVIVOR, ...VICTIMS] = NODES
 const DESCRIPTOR_SAMPLES = 9
 /** Writing this to `clear_refs` resets the peak resident set size. See proc_pid_clear_refs(5). */
 const RESET_PEAK = '5'
+const FULL_FRACTION = 0.98
 
 /** The cluster of the soak test, and what an operator and bad luck do to it. Every second context is a DCB context. */
 export class SoakCluster extends ManyContexts {
@@ -34,6 +35,17 @@ export class SoakCluster extends ManyContexts {
     })
   }
 
+  /** Returns whether the read cache of the node that is never killed has reached its limit. */
+  async isCacheFull(): Promise<boolean> {
+    const limitBytes = await this.#metric(SURVIVOR, 'myelin.read.cache.limit')
+    return (await this.#metric(SURVIVOR, 'myelin.read.cache.used')) >= FULL_FRACTION * limitBytes
+  }
+
+  /** Starts a new period for the peak memory of each node. */
+  resetPeaks(): void {
+    for (const node of NODES) writeFileSync(`/proc/${this.nodes.server(node).pid}/clear_refs`, RESET_PEAK)
+  }
+
   /** Kills the node whose turn it is, restarts it after `downMs`, and starts a backup. */
   async disrupt(index: number, downMs: number): Promise<void> {
     const victim = VICTIMS[index % VICTIMS.length]!
@@ -48,7 +60,7 @@ export class SoakCluster extends ManyContexts {
   }
 
   /**
-   * Returns the peak memory of each node since the previous call, and the median of its descriptors over `durationMs`. Both come from the
+   * Returns the peak memory of each node since `resetPeaks`, and the median of its descriptors over `durationMs`. Both come from the
    * kernel: polling the metrics of the nodes would cost them enough time to dominate the p99.
    */
   async measure(durationMs: number): Promise<Pick<Interval, 'usage' | 'counters'>> {
@@ -61,7 +73,6 @@ export class SoakCluster extends ManyContexts {
         samples.push(readdirSync(`${proc}/fd`).length)
       }
       const residentBytes = 1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`${proc}/status`, 'utf8'))![1])
-      writeFileSync(`${proc}/clear_refs`, RESET_PEAK)
       return [node, { pid, residentBytes, descriptors: quantile(samples, 0.5) }] as const
     }
     return {
