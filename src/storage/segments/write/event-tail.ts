@@ -20,7 +20,7 @@ const COMPACT_MIN = 1024
 export class EventTail {
   /** When the newest record was stored, even if it has been evicted. */
   lastStoredAtMs: number | undefined
-  /** A record arrives as a view of a buffer that it shares with other contexts and calls, and would keep all of that in memory. */
+  /** Copies small records, because each arrives as a view of a larger, shared buffer, which retaining it would keep in memory. */
   #packer = new SlicePacker()
   #events: (Buffer | undefined)[] = []
   #tokens: number[] = []
