@@ -8,7 +8,12 @@ const EVENTS_PER_APPEND_MAX = 3
 /** Entities and replays have a bounded length, so that an operation is as much work at the end of a run as at its start. */
 const ENTITY_EVENTS_MAX = 20
 const REPLAY_EVENTS = 100
-/** At the default rate, this fills more segments before the baseline than a node keeps open. */
+/**
+ * Reads choose among this many entities, which on each node take nearly twice its read cache. Among ever more entities, a growing share
+ * of them would miss the cache, and a miss takes twice as long as a hit.
+ */
+const READ_ENTITIES = 600
+/** This fills more segments before the baseline than a node keeps open. */
 const PAYLOAD = Buffer.alloc(1000, 'x')
 
 /** An aggregate, or the events with one tag. Each event's id is a number that is unique within the context. */
@@ -31,10 +36,12 @@ export interface ContextLoadOptions {
 
 /** The operations of the soak test on one context. Each is recorded in the history, or throws a `Violation` if its response is wrong. */
 export class ContextLoad {
-  readonly #entities: Entity[] = []
+  /** The entities that are read. Once there are `READ_ENTITIES`, each new one replaces a random one. */
+  readonly #readable: Entity[] = []
   /** The entities that have room for more events, and no append in flight. */
   readonly #writable: Entity[] = []
   readonly #streamed: number[] = []
+  #nextEntityId = 0
   #nextValue = 1
   #acknowledged = 0
 
@@ -61,10 +68,22 @@ export class ContextLoad {
     return this.#streamed.length === (await this.options.caller.events.head())
   }
 
-  async append(signal: AbortSignal): Promise<void> {
-    const { history, random } = this.options
+  /** Creates all the entities that reads choose among. Each call must complete within `deadlineMs`. */
+  async populate(deadlineMs: number): Promise<void> {
+    while (this.#readable.length < READ_ENTITIES) {
+      await this.append(AbortSignal.timeout(deadlineMs), ENTITY_EVENTS_MAX)
+      // A node caches appended events only once it has served a read.
+      if (this.#readable.length === 1) await this.readEntity(AbortSignal.timeout(deadlineMs))
+    }
+  }
+
+  async append(
+    signal: AbortSignal,
+    count = 1 + this.options.random.below(EVENTS_PER_APPEND_MAX)
+  ): Promise<void> {
+    const { history } = this.options
     const entity = this.#writable.shift() ?? this.#createEntity()
-    const values = Array.from({ length: 1 + random.below(EVENTS_PER_APPEND_MAX) }, () => this.#nextValue++)
+    const values = Array.from({ length: count }, () => this.#nextValue++)
     const invocation = history.invoke({
       kind: 'append',
       values,
@@ -92,7 +111,7 @@ export class ContextLoad {
   /** Reads an entity of any age, which must begin with the events that were acknowledged before. */
   async readEntity(signal: AbortSignal): Promise<void> {
     const { isDcb, caller, random } = this.options
-    const { id, values } = this.#entities[random.below(this.#entities.length)]!
+    const { id, values } = this.#readable[random.below(this.#readable.length)]!
     const expected = [...values]
     const events = isDcb
       ? caller.events.source([{ tags: { entity: String(id) } }], { signal })
@@ -141,8 +160,9 @@ export class ContextLoad {
   }
 
   #createEntity(): Entity {
-    const entity = { id: this.#entities.length, values: [], marker: 0 }
-    this.#entities.push(entity)
+    const entity = { id: this.#nextEntityId++, values: [], marker: 0 }
+    if (this.#readable.length < READ_ENTITIES) this.#readable.push(entity)
+    else this.#readable[this.options.random.below(READ_ENTITIES)] = entity
     return entity
   }
 

@@ -49,7 +49,10 @@ export class MixedLoad {
     private readonly histories: ContextHistories
   ) {}
 
-  /** Connects two clients per context. They prefer different nodes, so commands and queries cross the cluster. */
+  /**
+   * Connects two clients per context, creates the first entities, and starts the load. The clients prefer different nodes, so commands
+   * and queries cross the cluster.
+   */
   async start(operationsPerSecond: number): Promise<void> {
     for (const [i, context] of this.cluster.names.entries()) {
       const load = new ContextLoad({
@@ -60,10 +63,10 @@ export class MixedLoad {
         random: this.#random
       })
       await load.registerHandlers()
-      await load.append(AbortSignal.timeout(DEADLINE_MS))
       load.follow(this.#streams.signal).catch(error => (this.#fatal ??= error))
       this.#loads.push(load)
     }
+    await Promise.all(this.#loads.map(load => load.populate(DEADLINE_MS)))
     const startMs = performance.now()
     let started = 0
     this.#timer = setInterval(() => {

@@ -9,8 +9,6 @@ import { MixedLoad } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
 
 const READ_DEADLINE_MS = 600_000
-const FILL_DEADLINE_MS = 3_600_000
-const FILL_POLL_MS = 5000
 const LAG_RESOLUTION_MS = 10
 const LOG_TAIL_CHARACTERS = 4000
 /** The fractions of an interval for which the killed node stays down, and over which descriptors are counted. */
@@ -68,13 +66,11 @@ async function soak(): Promise<void> {
   const histories = new ContextHistories(cluster)
   const load = new MixedLoad(cluster, histories)
   await cluster.form()
+  console.log('Creating the first entities')
   await load.start(rate)
-  console.log(`Started ${rate} operations a second. Waiting until they have filled the read cache`)
-  // Filling it would otherwise count as a leak.
-  const isFull = async () => (await cluster.isCacheFull()) || delay(FILL_POLL_MS, false)
-  await until('the read cache is full', isFull, FILL_DEADLINE_MS)
-  print('filling', load.takeMeasurements())
-  console.log(`Measuring for ${values.minutes} minutes. Latencies are in ms`)
+  // Filling it later would count as a leak.
+  await until('the read cache is full', () => cluster.isCacheFull())
+  console.log(`Running ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
   for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
   await load.finish()
   console.log(`Failed operations: ${JSON.stringify(Object.fromEntries(load.errors))}`)

@@ -80,6 +80,7 @@ export class SoakCluster extends ManyContexts {
       counters: {
         backups: this.#backups,
         scrubs: await this.#metric(SURVIVOR, 'myelin.scrub.passes'),
+        'cache misses': await this.#metric(SURVIVOR, 'myelin.read.cache.misses'),
         'worker jobs': await this.#metric(SURVIVOR, 'myelin.read.workers.jobs')
       }
     }
