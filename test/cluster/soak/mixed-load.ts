@@ -5,7 +5,7 @@ import type { ContextHistories } from '../processes/context-histories.js'
 import { type ManyContexts, NODES } from '../processes/many-contexts.js'
 import { ClientPauses } from './client-pauses.js'
 import { ContextLoad } from './context-load.js'
-import { KINDS, type Kind, type LoadStats, quantile } from './evaluation.js'
+import { KINDS, type Kind, type LoadStats, percentilesOf } from './evaluation.js'
 
 const DEADLINE_MS = 30_000
 const IN_FLIGHT_MAX = 2000
@@ -28,11 +28,25 @@ const OPERATIONS: readonly Operation[] = [
 ]
 const WEIGHTED = OPERATIONS.flatMap(operation => new Array<Operation>(operation[1]).fill(operation))
 
-/** Starts random operations on random contexts at a fixed rate, however long they take, and measures their latency. */
+/** Starts operations at a fixed rate, however long they take, and on each of `loads` in turn. Returns a function that stops. */
+export function runAtRate(operationsPerSecond: number, loads: readonly MixedLoad[]): () => void {
+  const startMs = performance.now()
+  let started = 0
+  let turn = 0
+  const timer = setInterval(() => {
+    const due = ((performance.now() - startMs) / 1000) * operationsPerSecond
+    // Catching up after a pause of this process would send a burst.
+    started = Math.max(started, due - BURST_MAX)
+    for (; started < due; started++) void loads[turn++ % loads.length]!.runOne()
+  }, 1000 / operationsPerSecond)
+  return () => clearInterval(timer)
+}
+
+/** Runs random operations on random contexts of one cluster, and measures their latency. */
 export class MixedLoad {
-  /** How often each error code has occurred. */
-  readonly errors = new Map<string, number>()
-  readonly #random = new SeededRandom(1)
+  /** By kind of operation and error code, how often it has occurred, and its latest message. */
+  readonly errors = new Map<string, { readonly count: number; readonly message: string }>()
+  readonly #random: SeededRandom
   readonly #clients: Client[] = []
   readonly #loads: ContextLoad[] = []
   readonly #streams = new AbortController()
@@ -40,20 +54,22 @@ export class MixedLoad {
   #samples: { readonly kind: Kind; readonly startMs: number; readonly latencyMs: number }[] = []
   #failed = 0
   #inFlight = 0
-  #timer: NodeJS.Timeout | undefined
   /** The first wrong response, or other error that a kill does not explain. */
   #fatal: unknown
 
   constructor(
     private readonly cluster: ManyContexts,
-    private readonly histories: ContextHistories
-  ) {}
+    private readonly histories: ContextHistories,
+    seed: number
+  ) {
+    this.#random = new SeededRandom(seed)
+  }
 
   /**
-   * Connects two clients per context, creates the first entities, and starts the load. The clients prefer different nodes, so commands
-   * and queries cross the cluster.
+   * Connects two clients per context, and creates the first entities. The clients prefer different nodes, so commands and queries cross
+   * the cluster.
    */
-  async start(operationsPerSecond: number): Promise<void> {
+  async prepare(): Promise<void> {
     for (const [i, context] of this.cluster.names.entries()) {
       const load = new ContextLoad({
         isDcb: this.cluster.isDcb(context),
@@ -67,14 +83,6 @@ export class MixedLoad {
       this.#loads.push(load)
     }
     await Promise.all(this.#loads.map(load => load.populate(DEADLINE_MS)))
-    const startMs = performance.now()
-    let started = 0
-    this.#timer = setInterval(() => {
-      const due = ((performance.now() - startMs) / 1000) * operationsPerSecond
-      // Catching up after a pause of this process would send a burst.
-      started = Math.max(started, due - BURST_MAX)
-      for (; started < due; started++) void this.#runOne()
-    }, 1000 / operationsPerSecond)
   }
 
   /** Returns the measurements since the previous call. Throws if a response was wrong. */
@@ -85,18 +93,15 @@ export class MixedLoad {
     this.#samples = []
     this.#failed = 0
     const undisturbed = this.#pauses.exclude(samples)
-    const p99Of = (kind: Kind) =>
-      quantile(
-        undisturbed.flatMap(one => (one.kind === kind ? one.latencyMs : [])),
-        0.99
-      )
-    const p99Ms = Object.fromEntries(KINDS.map(kind => [kind, p99Of(kind)])) as LoadStats['p99Ms']
-    return { succeeded: samples.length, failed, p99Ms }
+    const latenciesOf = (kind: Kind) => undisturbed.flatMap(one => (one.kind === kind ? one.latencyMs : []))
+    const latencyMs = Object.fromEntries(
+      KINDS.map(kind => [kind, percentilesOf(latenciesOf(kind))])
+    ) as LoadStats['latencyMs']
+    return { succeeded: samples.length, failed, latencyMs }
   }
 
   /** Waits for the operations in flight, and until the live streams have delivered every event. Throws if a response was wrong. */
   async finish(): Promise<void> {
-    clearInterval(this.#timer)
     await until('all operations have ended', () => this.#inFlight === 0)
     for (const load of this.#loads) await until('a live stream has caught up', () => load.hasStreamedAll())
     this.#streams.abort()
@@ -104,15 +109,8 @@ export class MixedLoad {
     if (this.#fatal !== undefined) throw this.#fatal
   }
 
-  async #connect(context: string, index: number): Promise<Client> {
-    const servers = NODES.map(node => this.cluster.nodes.server(node).address)
-    const tags = { node: NODES[index % NODES.length]! }
-    const client = await connect({ servers, context, tags, connectTimeoutMs: DEADLINE_MS, onError() {} })
-    this.#clients.push(client)
-    return client
-  }
-
-  async #runOne(): Promise<void> {
+  /** Runs one operation, and records its latency or its error. Never rejects. */
+  async runOne(): Promise<void> {
     const [kind, , run] = WEIGHTED[this.#random.below(WEIGHTED.length)]!
     const load = this.#loads[this.#random.below(this.#loads.length)]!
     if (this.#inFlight >= IN_FLIGHT_MAX) return this.#countFailure('not started')
@@ -124,7 +122,7 @@ export class MixedLoad {
       await run(load, deadline.signal)
       this.#samples.push({ kind, startMs, latencyMs: performance.now() - startMs })
     } catch (error) {
-      if (error instanceof MyelinError) this.#countFailure(`${kind} ${error.code}`)
+      if (error instanceof MyelinError) this.#countFailure(`${kind} ${error.code}`, error.message)
       else if (error === deadline.signal.reason) this.#countFailure(`${kind} timeout`)
       else this.#fatal ??= error
     } finally {
@@ -133,8 +131,16 @@ export class MixedLoad {
     }
   }
 
-  #countFailure(reason: string): void {
+  async #connect(context: string, index: number): Promise<Client> {
+    const servers = NODES.map(node => this.cluster.nodes.server(node).address)
+    const tags = { node: NODES[index % NODES.length]! }
+    const client = await connect({ servers, context, tags, connectTimeoutMs: DEADLINE_MS, onError() {} })
+    this.#clients.push(client)
+    return client
+  }
+
+  #countFailure(reason: string, message = ''): void {
     this.#failed++
-    this.errors.set(reason, (this.errors.get(reason) ?? 0) + 1)
+    this.errors.set(reason, { count: (this.errors.get(reason)?.count ?? 0) + 1, message })
   }
 }

@@ -1,11 +1,20 @@
+import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { until } from '../../support/cluster-processes.js'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
-import { BASELINE_INDEX, evaluate, format, type Interval, type LoadStats, statsOf } from './evaluation.js'
-import { MixedLoad } from './mixed-load.js'
+import {
+  evaluateIntervals,
+  evaluateLatency,
+  format,
+  type Interval,
+  KINDS,
+  type LoadStats,
+  usageStats
+} from './evaluation.js'
+import { MixedLoad, runAtRate } from './mixed-load.js'
 import { SoakCluster } from './soak-cluster.js'
 
 const READ_DEADLINE_MS = 600_000
@@ -14,6 +23,16 @@ const LOG_TAIL_CHARACTERS = 4000
 /** The fractions of an interval for which the killed node stays down, and over which descriptors are counted. */
 const DOWN_FRACTION = 0.1
 const SAMPLING_FRACTION = 0.2
+/** The comparison with a fresh cluster warms up for this many intervals, and then measures for as many. */
+const COMPARISON_INTERVALS = 2
+
+/** A cluster, its clients, and what they have seen. */
+interface Subject {
+  readonly name: string
+  readonly cluster: SoakCluster
+  readonly histories: ContextHistories
+  readonly load: MixedLoad
+}
 
 const { values } = parseArgs({
   options: {
@@ -40,68 +59,129 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 
 const clientLag = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS })
 clientLag.enable()
+let cpuTicks = readCpuTicks()
 
-const cluster = new SoakCluster(intervalMs)
-const intervals: Interval[] = []
+const subjects: Subject[] = []
+const failures: string[] = []
 try {
   await soak()
 } catch (error) {
-  for (const node of NODES)
-    console.error(`--- ${node}\n${cluster.nodes.server(node)?.output.slice(-LOG_TAIL_CHARACTERS)}`)
+  for (const { name, cluster } of subjects)
+    for (const node of NODES)
+      console.error(`--- ${name} ${node}\n${cluster.nodes.server(node)?.output.slice(-LOG_TAIL_CHARACTERS)}`)
   console.error(error)
-  cluster.failures.push(String(error))
+  failures.push(String(error))
 }
-const failures = [...cluster.failures, ...evaluate(intervals)]
+failures.push(...subjects.flatMap(({ cluster }) => cluster.failures))
 for (const failure of failures) console.log(`FAILED: ${failure}`)
 if (failures.length === 0) {
-  console.log(`PASSED: interval ${count} is within 20 % of interval ${BASELINE_INDEX + 1}`)
-  await cluster.nodes.remove()
+  console.log('PASSED: memory, descriptors and latencies are within their limits')
+  for (const { cluster } of subjects) await cluster.nodes.remove()
 } else
-  console.log(`The data is kept in ${NODES.map(node => cluster.nodes.server(node)?.directory).join(' ')}`)
+  for (const { name, cluster } of subjects)
+    console.log(
+      `The ${name} cluster is kept in ${NODES.map(node => cluster.nodes.directory(node)).join(' ')}`
+    )
 // Open connections must not keep this process alive.
 process.exit(failures.length === 0 ? 0 : 1)
 
-/** Runs the load, fills `intervals`, and checks the data. Throws if a response or the history is wrong. */
+/** Ages a cluster, compares it with a fresh one, and adds to `failures`. Throws if a response or a history is wrong. */
 async function soak(): Promise<void> {
-  const histories = new ContextHistories(cluster)
-  const load = new MixedLoad(cluster, histories)
-  await cluster.form()
-  console.log('Creating the first entities')
-  await load.start(rate)
+  const aged = await createSubject('aged')
+  const stop = runAtRate(rate, [aged.load])
   // Filling it later would count as a leak.
-  await until('the read cache is full', () => cluster.isCacheFull())
-  console.log(`Running ${rate} operations a second for ${values.minutes} minutes. Latencies are in ms`)
-  for (let index = 0; index < count; index++) intervals.push(await runInterval(index, load))
-  await load.finish()
-  console.log(`Failed operations: ${JSON.stringify(Object.fromEntries(load.errors))}`)
-  const events = await histories.check(NODES, READ_DEADLINE_MS)
-  console.log(`All nodes have the same ${events} events, which are consistent with every response`)
-  console.log('Scrubbing all nodes and verifying the last backup')
-  await cluster.checkFiles()
+  await until('the read cache is full', () => aged.cluster.isCacheFull())
+  console.log(
+    `Running ${rate} operations a second for ${values.minutes} minutes. Latencies are p50/p90/p99 in ms`
+  )
+  const intervals: Interval[] = []
+  for (let index = 0; index < count; index++) intervals.push(await runInterval(index, aged))
+  stop()
+  failures.push(...evaluateIntervals(intervals))
+  // The backups of the two clusters would be in different phases, and would decide the p99.
+  await aged.cluster.awaitBackup()
+  await compareLatency(await createSubject('fresh'), aged)
+  for (const subject of subjects) await checkHistory(subject)
+  console.log('Scrubbing the aged cluster and verifying its last backup')
+  await aged.cluster.checkFiles()
 }
 
-async function runInterval(index: number, load: MixedLoad): Promise<Interval> {
+async function createSubject(name: string): Promise<Subject> {
+  console.log(`Creating the ${name} cluster and its first entities`)
+  const cluster = new SoakCluster(intervalMs)
+  const histories = new ContextHistories(cluster)
+  const subject = { name, cluster, histories, load: new MixedLoad(cluster, histories, subjects.length + 1) }
+  subjects.push(subject)
+  await cluster.form()
+  await subject.load.prepare()
+  return subject
+}
+
+async function runInterval(index: number, { cluster, load }: Subject): Promise<Interval> {
   cluster.resetPeaks()
   await Promise.all([cluster.disrupt(index, DOWN_FRACTION * intervalMs), delay(intervalMs / 2)])
   const recovery = load.takeMeasurements()
-  print(`${index + 1} recovery`, recovery)
+  print(`${index + 1} recovery`, recovery, takeNoise())
   await delay((0.5 - SAMPLING_FRACTION) * intervalMs)
   const { usage, counters } = await cluster.measure(SAMPLING_FRACTION * intervalMs)
   const steady = load.takeMeasurements()
-  print(`${index + 1} steady`, steady, usage, counters)
+  print(`${index + 1} steady`, steady, {
+    ...takeNoise(),
+    ...Object.fromEntries(usageStats(usage)),
+    ...counters
+  })
   return { recovery, steady, usage, counters }
 }
 
-function print(period: string, load: LoadStats, usage = {}, counters: Interval['counters'] = {}): void {
-  const { succeeded, failed } = load
+/** Sends operations to both clusters in turn, so that whatever slows down the machine affects them alike. */
+async function compareLatency(fresh: Subject, aged: Subject): Promise<void> {
+  const durationMs = COMPARISON_INTERVALS * intervalMs
+  const measure = async (title: string) => {
+    console.log(`${title} both clusters for ${durationMs / 1000} seconds`)
+    await delay(durationMs)
+    const stats = [fresh.load.takeMeasurements(), aged.load.takeMeasurements()] as const
+    const noise = takeNoise()
+    print(fresh.name, stats[0], noise)
+    print(aged.name, stats[1], noise)
+    return stats
+  }
+  const stop = runAtRate(rate, [fresh.load, aged.load])
+  await measure('Warming up')
+  failures.push(...evaluateLatency(...(await measure('Measuring'))))
+  stop()
+}
+
+async function checkHistory({ name, histories, load }: Subject): Promise<void> {
+  console.log(`Checking the ${name} cluster`)
+  await load.finish()
+  for (const [reason, error] of load.errors) console.log(`${error.count} failed: ${reason} ${error.message}`)
+  const events = await histories.check(NODES, READ_DEADLINE_MS)
+  console.log(`All nodes have the same ${events} events, which are consistent with every response`)
+}
+
+/** Returns what has delayed the operations since the previous call, other than the nodes. */
+function takeNoise(): Record<string, number> {
   const lagMs = clientLag.percentile(99) / 1e6 - LAG_RESOLUTION_MS
   clientLag.reset()
-  const figures = [
-    ...Object.entries({ succeeded, failed, 'client lag': lagMs }),
-    ...statsOf(load, usage),
-    ...Object.entries(counters)
+  const before = cpuTicks
+  cpuTicks = readCpuTicks()
+  return {
+    'client lag': lagMs,
+    'steal %': (100 * (cpuTicks.steal - before.steal)) / (cpuTicks.total - before.total)
+  }
+}
+
+/** Returns the machine's CPU time, and the part that the hypervisor has given to others, which is the eighth column. See proc_stat(5). */
+function readCpuTicks(): { total: number; steal: number } {
+  const columns = readFileSync('/proc/stat', 'utf8').split(/\s+/).slice(1, 9).map(Number)
+  return { total: columns.reduce((sum, ticks) => sum + ticks), steal: columns.at(-1)! }
+}
+
+function print(period: string, load: LoadStats, others: Readonly<Record<string, number>>): void {
+  const { succeeded, failed, latencyMs } = load
+  const columns = [
+    ...KINDS.map(kind => `${kind} ${Object.values(latencyMs[kind]).map(format).join('/')}`),
+    ...Object.entries({ succeeded, failed, ...others }).map(([name, value]) => `${name} ${format(value)}`)
   ]
-  console.log(
-    `${period.padEnd(11)}  ${figures.map(([name, figure]) => `${name} ${format(figure)}`).join(', ')}`
-  )
+  console.log(`${period.padEnd(11)}  ${columns.join(', ')}`)
 }

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { until } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
 import { ManyContexts, NODES } from '../processes/many-contexts.js'
 import { type Interval, quantile } from './evaluation.js'
@@ -12,6 +13,7 @@ const DESCRIPTOR_SAMPLES = 9
 /** Writing this to `clear_refs` resets the peak resident set size. See proc_pid_clear_refs(5). */
 const RESET_PEAK = '5'
 const FULL_FRACTION = 0.98
+const BACKUP_DEADLINE_MS = 600_000
 
 /** The cluster of the soak test, and what an operator and bad luck do to it. Every second context is a DCB context. */
 export class SoakCluster extends ManyContexts {
@@ -86,9 +88,13 @@ export class SoakCluster extends ManyContexts {
     }
   }
 
-  /** Adds to `failures` unless all stored data and the last backup are intact. */
+  /** Waits until no backup is running. */
+  async awaitBackup(): Promise<void> {
+    await until('the backup has ended', async () => this.#backup === undefined, BACKUP_DEADLINE_MS)
+  }
+
+  /** Adds to `failures` unless all stored data and the last backup are intact. No backup may be running. */
   async checkFiles(): Promise<void> {
-    await this.#backup
     for (const node of NODES) await this.#succeeds(`the scrub of ${node}`, this.nodes.run(node, 'scrub'))
     const backup = join(this.nodes.server(SURVIVOR).directory, `soak/${this.#backups}`)
     await this.#succeeds('verifying the last backup', runMyelin(['backup', 'verify', backup]))
