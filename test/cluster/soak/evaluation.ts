@@ -37,7 +37,7 @@ export interface Interval {
 type Stats = ReadonlyMap<string, number>
 
 /** The first interval is for warming up, and the second is the baseline. */
-export const BASELINE_INDEX = 1
+const BASELINE_INDEX = 1
 const GROWTH_MAX = 1.2
 /** A few pauses decide a p99, so that even two identical clusters can differ by more than `GROWTH_MAX`. */
 const P99_GROWTH_MAX = 1.5
