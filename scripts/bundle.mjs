@@ -26,6 +26,11 @@ const INPUT_FILES = [
   'node_modules/.package-lock.json'
 ]
 
+/** Lets bundled CommonJS libraries load Node's modules. */
+const REQUIRE_BANNER = {
+  js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
+}
+
 /** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
 const dropUnusedModules = {
   name: 'drop-unused-modules',
@@ -93,9 +98,7 @@ async function bundle() {
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     // Fastify loads these only for route schemas and `inject`, which the server does not use.
     external: ['@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler', 'light-my-request'],
-    banner: {
-      js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
-    },
+    banner: REQUIRE_BANNER,
     logLevel: 'warning'
   })
   dropRedundantImports(metafile, root)
@@ -118,10 +121,9 @@ async function bundle() {
     logLevel: 'warning'
   })
   // Read workers and search processes start while a client waits, so each is one file with only the modules that it uses.
-  const workers = await build({
+  const workerOptions = {
     absWorkingDir: root,
     metafile: true,
-    entryPoints: ['plugins/eventstore/read-workers/worker-main.ts', 'plugins/search/evaluator-main.ts'],
     outbase: root,
     outdir: target,
     bundle: true,
@@ -130,8 +132,23 @@ async function bundle() {
     platform: 'node',
     target: 'node20',
     logLevel: 'warning'
+  }
+  const workers = await build({
+    ...workerOptions,
+    entryPoints: ['plugins/eventstore/read-workers/worker-main.ts', 'plugins/search/evaluator-main.ts']
   })
-  const libraries = bundledLibraries({ inputs: { ...metafile.inputs, ...workers.metafile.inputs } }, root)
+  // A file of its own keeps the AWS SDK out of the main thread. Its ES modules, unlike its CommonJS ones, let esbuild drop unused commands.
+  const s3 = await build({
+    ...workerOptions,
+    entryPoints: ['plugins/s3/worker-main.ts'],
+    mainFields: ['module', 'main'],
+    minifyWhitespace: true,
+    banner: REQUIRE_BANNER
+  })
+  const libraries = bundledLibraries(
+    { inputs: { ...metafile.inputs, ...s3.metafile.inputs, ...workers.metafile.inputs } },
+    root
+  )
   writeFileSync(
     join(target, 'THIRD-PARTY-LICENSES.txt'),
     licenseTexts([

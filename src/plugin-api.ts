@@ -65,6 +65,7 @@ export {
   KeyValueStore,
   type KeyValueStoreInfo
 } from './storage/key-value-store.js'
+export { type ObjectEntry, ObjectStore } from './storage/object-store.js'
 export { FileNotFoundError } from './storage/storage-errors.js'
 export {
   AccessGate,

@@ -34,6 +34,9 @@ jobs:
         with:
           version: v4.2.0
 
+      # .ci/setup installs SeaweedFS with it.
+      - uses: mamba-org/setup-micromamba@v2
+
       - name: Fetch the conformance scenarios of etcd's Raft library
         env:
           ETCD_RAFT_COMMIT: cdfbeed3

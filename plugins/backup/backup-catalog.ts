@@ -1,29 +1,32 @@
-import { join, relative } from 'node:path'
+import { relative } from 'node:path'
 import type { BackupEntry, BackupList } from '../../src/api/index.js'
 import type { CopyListing } from '../../src/erasures/index.js'
 import { type ErasureTrace, erasureTraceOf } from '../../src/eventstore/index.js'
-import { reasonOf, SingleFlight } from '../../src/kernel/index.js'
-import type { FileSystem } from '../../src/storage/index.js'
-import { hasSymbolicLink, readChunks } from './files.js'
+import { Mutex, reasonOf, SingleFlight } from '../../src/kernel/index.js'
 import { describeGaps } from './gaps.js'
 import {
   CONTEXTS_DIRECTORY,
   contextFiles,
+  hasManifest,
   INCOMPLETE_FILE,
   MANIFEST_FILES,
   type Manifest,
   originalGaps
 } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
+import { type BackupRepository, skipUnreadable } from './repository/backup-repository.js'
+import { type BackupStorage, childOf, isUrl, repositoryOf } from './repository/locations.js'
 import { openBackup } from './verify.js'
 
-export interface BackupCatalogOptions {
-  readonly fs: FileSystem
-  /** The directory that contains all backups. */
+export interface BackupCatalogOptions extends BackupStorage {
+  /** The directory or URL that contains the backups. */
   readonly location: string
-  readonly directories: Pick<NodeDirectories, 'events' | 'state' | 'journal'>
+  /** A URL to search as well. If its bucket fails or is slow, it is listed as unreadable. */
+  readonly destination?: string | undefined
+  /** The node's own data, which is not searched. */
+  readonly directories?: Pick<NodeDirectories, 'events' | 'state' | 'journal'>
   /** Returns the directory of the backup that the node is writing. */
-  readonly running: () => string | undefined
+  readonly running?: () => string | undefined
   /** How many directory entries one search may visit. */
   readonly entriesMax?: number
 }
@@ -34,6 +37,10 @@ type Summary = Omit<BackupEntry, 'name' | 'folder'> & { readonly traces?: readon
 type Found = Omit<Listing, 'backups'> & { readonly backups: readonly (BackupEntry & Summary)[] }
 
 const ENTRIES_MAX = 10_000
+/** How many directories of a bucket are examined at once. */
+const REMOTE_VISITS_MAX = 16
+/** Less than the time that `myelin erasures` gives a node to list its copies. */
+const DESTINATION_TIMEOUT_MS = 8000
 /** The length of a manifest's first line, which is the SHA-256 of the rest. */
 const CHECKSUM_BYTES = 64
 
@@ -41,7 +48,9 @@ const CHECKSUM_BYTES = 64
 export class BackupCatalog {
   readonly #search = new SingleFlight<Found>()
   /** The results of the previous search, by manifest checksum. A large manifest is expensive to parse, and the dashboard polls. */
-  #summaries = new Map<string, Summary>()
+  readonly #summaries = new Map<string, Summary>()
+  /** Keeps one manifest in memory at a time. */
+  readonly #opening = new Mutex()
 
   constructor(private readonly options: BackupCatalogOptions) {}
 
@@ -65,69 +74,89 @@ export class BackupCatalog {
   #find(): Promise<Found> {
     return this.#search.run(async () => {
       const location = await this.#realPath(this.options.location)
-      const { found, isTruncated } = await this.#findDirectories(location)
-      const summaries = new Map<string, Summary>()
-      const backups: (BackupEntry & Summary)[] = []
-      for (const folder of found)
-        backups.push({
-          name: relative(location, folder),
-          folder,
-          ...(await this.#describe(folder, summaries))
-        })
-      this.#summaries = summaries
+      const seen = new Set<string>()
+      const results = await Promise.all([this.#findIn(location, seen), this.#findInDestination(seen)])
+      for (const checksum of this.#summaries.keys()) if (!seen.has(checksum)) this.#summaries.delete(checksum)
       const timeOf = ({ takenAtMs = Number.MAX_SAFE_INTEGER }: BackupEntry) => takenAtMs
-      return { location, backups: backups.sort((a, b) => timeOf(b) - timeOf(a)), isTruncated }
+      return {
+        location,
+        backups: results.flatMap(({ backups }) => backups).sort((a, b) => timeOf(b) - timeOf(a)),
+        isTruncated: results.some(({ isTruncated }) => isTruncated)
+      }
     })
   }
 
-  /** Searches breadth-first, because the location may be the node's working directory, with large unrelated trees in it. */
-  async #findDirectories(location: string): Promise<{ found: string[]; isTruncated: boolean }> {
-    const { fs, directories, entriesMax = ENTRIES_MAX } = this.options
-    const { events, state, journal } = directories
-    const own = await Promise.all([events, state, journal].map(path => this.#realPath(path)))
-    const paths = (await fs.list(location)).map(name => join(location, name))
-    const found: string[] = []
-    for (let i = 0; i < Math.min(paths.length, entriesMax); i++) {
-      const path = paths[i]!
-      if (own.includes(path) || (await hasSymbolicLink(fs, path))) continue
-      // Listing fails for a file, and for a directory such as lost+found that the node may not read.
-      const names = await fs.list(path).catch((): string[] => [])
-      if ([INCOMPLETE_FILE, ...MANIFEST_FILES].some(name => names.includes(name))) found.push(path)
-      else if (paths.length <= entriesMax)
-        paths.push(...names.slice(0, entriesMax).map(name => join(path, name)))
-    }
-    return { found, isTruncated: paths.length > entriesMax }
+  async #findInDestination(seen: Set<string>): Promise<Omit<Found, 'location'>> {
+    const { destination: url } = this.options
+    if (url === undefined) return { backups: [], isTruncated: false }
+    return this.#findIn(url, seen, AbortSignal.timeout(DESTINATION_TIMEOUT_MS)).catch((error: unknown) => ({
+      backups: [{ name: url, folder: url, state: 'unreadable', problem: reasonOf(error), contexts: [] }],
+      isTruncated: false
+    }))
   }
 
-  async #describe(folder: string, summaries: Map<string, Summary>): Promise<Summary> {
-    const { fs, running } = this.options
-    if (folder === running()) return { state: 'running', contexts: [] }
+  /**
+   * Searches breadth-first, because the location may be the node's working directory, with large unrelated trees in it. Adds the checksum of
+   * each manifest to `seen`.
+   */
+  async #findIn(location: string, seen: Set<string>, signal?: AbortSignal): Promise<Omit<Found, 'location'>> {
+    const { directories: data, entriesMax = ENTRIES_MAX } = this.options
+    const repository = repositoryOf(this.options, location, signal)
+    const own = await Promise.all(
+      (data ? [data.events, data.state, data.journal] : []).map(path => this.#realPath(path))
+    )
+    const paths = (await repository.list(location)).map(name => childOf(location, name))
+    const backups: (BackupEntry & Summary)[] = []
+    const visit = async (folder: string) => {
+      if (own.includes(folder) || (await repository.hasLink?.(folder))) return
+      // Listing fails for a file, and for a directory such as lost+found that the node may not read.
+      const names = (await repository.list(folder).catch(skipUnreadable)) ?? []
+      if (hasManifest(names) || names.includes(INCOMPLETE_FILE)) {
+        const name = location === this.options.destination ? folder : relative(location, folder)
+        backups.push({ name, folder, ...(await this.#describe(repository, folder, names, seen)) })
+      } else if (paths.length <= entriesMax)
+        paths.push(...names.slice(0, entriesMax).map(name => childOf(folder, name)))
+    }
+    for (let visited = 0; visited < Math.min(paths.length, entriesMax); ) {
+      const batch = paths.slice(visited, visited + (repository.isRemote ? REMOTE_VISITS_MAX : 1))
+      visited += batch.length
+      await Promise.all(batch.map(visit))
+    }
+    return { backups, isTruncated: paths.length > entriesMax }
+  }
+
+  /** `names` are the entries of the backup's directory. */
+  async #describe(
+    repository: BackupRepository,
+    folder: string,
+    names: string[],
+    seen: Set<string>
+  ): Promise<Summary> {
+    if (folder === this.options.running?.()) return { state: 'running', contexts: [] }
+    const isMarked = names.includes(INCOMPLETE_FILE)
+    if (repository.isRemote ? !hasManifest(names) : isMarked) return { state: 'incomplete', contexts: [] }
     try {
-      if (await fs.exists(join(folder, INCOMPLETE_FILE))) return { state: 'incomplete', contexts: [] }
-      const checksum = await this.#readChecksum(folder)
-      const summary = this.#summaries.get(checksum) ?? summarise((await openBackup(fs, folder)).manifest)
-      if (checksum !== '') summaries.set(checksum, summary)
-      // An interrupted reduction leaves files that the manifest no longer describes.
+      const checksum = String(
+        await repository.readManifest(folder, MANIFEST_FILES[0], CHECKSUM_BYTES).catch(skipUnreadable)
+      )
+      const summary =
+        this.#summaries.get(checksum) ??
+        summarise((await this.#opening.run(() => openBackup(repository, folder))).manifest)
+      if (/^[0-9a-f]{64}$/.test(checksum)) this.#summaries.set(checksum, summary)
+      seen.add(checksum)
+      // Interrupted pruning leaves data that the manifest does not describe.
       const { traces: _, ...unknown } = summary
-      const directories = summary.removedContexts ? await fs.list(join(folder, CONTEXTS_DIRECTORY)) : []
-      return directories.length > summary.contexts.length ? unknown : summary
+      const directories = summary.removedContexts
+        ? await repository.list(childOf(folder, CONTEXTS_DIRECTORY))
+        : []
+      return isMarked || directories.length > summary.contexts.length ? unknown : summary
     } catch (error) {
       return { state: 'unreadable', problem: reasonOf(error), contexts: [] }
     }
   }
 
-  /** Returns the checksum that the manifest claims, or an empty string if there is none. */
-  async #readChecksum(folder: string): Promise<string> {
-    const { fs } = this.options
-    const path = join(folder, MANIFEST_FILES[0])
-    if (!(await fs.exists(path)) || (await fs.isRegularFile?.(path)) === false) return ''
-    for await (const chunk of readChunks(fs, path, CHECKSUM_BYTES))
-      if (/^[0-9a-f]{64}$/.test(String(chunk))) return String(chunk)
-    return ''
-  }
-
   async #realPath(path: string): Promise<string> {
-    return (await this.options.fs.realPath?.(path)) ?? path
+    return isUrl(path) ? path : ((await this.options.fs.realPath?.(path)) ?? path)
   }
 }
 

@@ -1,14 +1,13 @@
 import { join } from 'node:path'
 import { ContextDirectories } from '../../src/eventstore/index.js'
-import { type FileSystem, readFile, segmentFileName } from '../../src/storage/index.js'
-import { readChunks, sha256Of, writeFile } from './files.js'
-import { type BackupFile, type ContextManifest, contextFiles, type Manifest } from './manifest.js'
+import { type FileSystem, segmentFileName } from '../../src/storage/index.js'
+import { readChunks, writeFile } from './files.js'
+import { type BackupFile, type ContextManifest, contextFiles } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
-import { verifyContextContent } from './verify.js'
+import { type Backup, fileProblem } from './repository/backup-repository.js'
+import { readBackupFile, readKeys, verifyContext, verifyEvents } from './verify.js'
 
-export interface RestoreOptions {
-  readonly directory: string
-  readonly manifest: Manifest
+export interface RestoreOptions extends Backup {
   /** The contexts to restore, as a map from the name in the backup to the new name. */
   readonly names: ReadonlyMap<string, string>
   readonly fs: FileSystem
@@ -48,33 +47,42 @@ export class BackupFileRestorer {
     return this.contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Verifies the checksum and the content of every file, and throws if any file is corrupt or missing. */
+  /**
+   * Verifies the checksum and the content of every file, and throws if any file is corrupt or missing. The files in a bucket are instead
+   * verified as they are copied, so that they are downloaded only once.
+   */
   async verify(): Promise<void> {
-    const { fs, directory } = this.options
+    if (this.options.repository.isRemote) return
     for (const context of this.contexts) {
-      const [problem] = await verifyContextContent(fs, directory, context)
-      if (problem !== undefined) throw corruptBackupError(directory, problem)
+      const [problem] = await verifyContext(this.options, context)
+      if (problem !== undefined) throw corruptBackupError(this.options.directory, problem)
     }
   }
 
-  /** Copies and fsyncs the segments of a context. Throws if a file no longer matches its checksum. */
+  /** Copies and fsyncs the segments of a context. Throws if a file is corrupt or missing. */
   async copyEvents({ segments }: ContextManifest, destination: string): Promise<void> {
-    const { fs, directory } = this.options
+    const { fs, repository } = this.options
     await fs.createDirectory(destination)
     for (const file of segments) {
       const target = join(destination, segmentFileName(file.summary.segment, this.options.target.suffix))
-      const chunks = readChunks(fs, join(directory, file.path), file.bytes)
-      checkUnchanged(file, await writeFile(fs, target, chunks))
+      try {
+        await writeFile(fs, target, readBackupFile(this.options, file))
+        if (repository.isRemote) await verifyEvents(file, readChunks(fs, target, file.bytes))
+      } catch (error) {
+        this.#fail(file, error)
+      }
     }
     await fs.syncDirectory(destination)
   }
 
   async *keys({ keys }: ContextManifest): AsyncGenerator<Buffer> {
-    for (const file of keys) {
-      const items = await readFile(this.options.fs, join(this.options.directory, file.path))
-      checkUnchanged(file, sha256Of(items))
-      yield items
-    }
+    for (const file of keys) yield await readKeys(this.options, file).catch(error => this.#fail(file, error))
+  }
+
+  #fail({ path }: BackupFile, error: unknown): never {
+    throw new Error(
+      `The restore from ${this.options.directory} has failed: ${path} ${fileProblem(error)}. Run myelin backup verify to see what can still be restored`
+    )
   }
 }
 
@@ -83,11 +91,4 @@ export function corruptBackupError(directory: string, problem: string): Error {
   return new Error(
     `The backup in ${directory} is corrupt: ${problem}. Nothing was written. Run myelin backup verify to see what can still be restored`
   )
-}
-
-function checkUnchanged(file: BackupFile, sha256: string): void {
-  if (sha256 !== file.sha256)
-    throw new Error(
-      `${file.path} has changed since it was verified. Check the disk that holds the backup, then restore into a new directory`
-    )
 }

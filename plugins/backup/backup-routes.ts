@@ -1,10 +1,11 @@
 import { BackupList } from '../../src/api/index.js'
-import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import type { BackupAges } from './backup-ages.js'
 import type { BackupCatalog } from './backup-catalog.js'
 import type { BackupSchedule } from './backup-schedule.js'
 import type { BackupService } from './backup-service.js'
 import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
+import { parseBucketUrl } from './repository/locations.js'
 
 const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
@@ -20,16 +21,20 @@ export function backupRoutes(
       ...COMMON,
       method: 'POST',
       summary: 'Start a backup of this node, or resume an interrupted one',
-      details: 'The node writes to its own disk. Poll `GET /v1/backups` to see when it has finished.',
+      details:
+        'The node writes to its own disk, or to a bucket with its own credentials. Poll `GET /v1/backups` to see when it has finished.',
       body: BackupRequest,
       responses: {
         202: { description: 'The backup has started', schema: BackupStarted },
-        400: { description: 'The directory is not allowed.' },
+        400: { description: 'The directory or URL is not allowed.' },
         409: { description: 'The directory already contains a complete backup or other data' }
       },
       errors: ['AXONIQ-7000'],
       async handle({ body }) {
-        const { progress } = await backups.start(body)
+        const { folder, url } = body
+        if ((folder === undefined) === (url === undefined))
+          throw new BadRequest('Specify either folder or url')
+        const { progress } = await backups.start({ ...body, folder: folder ?? parseBucketUrl(url!) })
         return { status: 202, json: { folder: progress.folder } }
       }
     }),
@@ -50,7 +55,7 @@ export function backupRoutes(
       ...COMMON,
       path: '/v1/backups/list',
       method: 'GET',
-      summary: "List the backups on this node's disk",
+      summary: "List the backups on this node's disk, and in `myelin.backup.destination`",
       details: 'Reads only the manifests. `myelin backup verify` checks the other files.',
       responses: { 200: { description: 'The backups in the backup location', schema: BackupList } },
       async handle() {

@@ -4,13 +4,15 @@ import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../src
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 import type { BackupService } from './backup-service.js'
 import { replaceFile } from './files.js'
-import { formatTime } from './format-time.js'
+import { backupName, formatTime } from './format-time.js'
 
 export interface BackupScheduleOptions {
   /** `myelin.backup.schedule`. */
   readonly cron: string
   readonly keep: number
   readonly pruneExpired: boolean
+  /** The URL in `myelin.backup.destination`. Without it, the backups go to the backup location. */
+  readonly destination?: string | undefined
   /** Returns whether a backup must have every context of the cluster in order to be current. */
   readonly needsAllContexts: () => boolean
   readonly backups: Pick<BackupService, 'node' | 'createVerified'>
@@ -127,13 +129,11 @@ export class BackupSchedule {
   }
 
   async #run(nowMs: number): Promise<void> {
-    const { backups, keep, pruneExpired, needsAllContexts, clock } = this.options
-    // Colons are not allowed on every file system. The node's name keeps nodes apart that share a volume.
-    const name = `${formatTime(nowMs).replaceAll(':', '')}-${backups.node.replace(/[^\w.-]/g, '_')}`
+    const { backups, destination, keep, pruneExpired, needsAllContexts, clock } = this.options
     this.#overlap = undefined
     try {
       await backups.createVerified({
-        folder: `${PARENT}/${name}`,
+        folder: destination ? `${destination}/${PARENT}` : `${PARENT}/${backupName(nowMs, backups.node)}`,
         keep,
         pruneExpired,
         storedOnly: !needsAllContexts()

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
-import { type FileSystem, readFile } from '../../src/storage/index.js'
+import { readFile } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import type {
   BackupProgress,
@@ -10,21 +10,23 @@ import type {
   RetainedBackup
 } from './backup-status.js'
 import { BackupWriter } from './create/backup-writer.js'
-import { type Backup, readIncompleteOwner } from './create/earlier-backups.js'
 import { currentOwner, type NodeStateOptions, pinNodeState } from './create/node-state.js'
 import { describeRetained, type PruneResult, prune } from './create/prune.js'
-import { resolveTargetDirectory } from './create/target-directory.js'
 import { createBackupThrottle, type ThrottleOptions } from './create/throttle.js'
-import { replaceFile, type ThrottleHook } from './files.js'
+import { replaceFile, sha256Of, type ThrottleHook } from './files.js'
+import { backupName } from './format-time.js'
 import type { NodeDirectories } from './node-directories.js'
+import type { Backup } from './repository/backup-repository.js'
+import { type BackupStorage, isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
+import { resolveTargetDirectory } from './repository/target-directory.js'
 
-export interface BackupServiceOptions extends NodeStateOptions, ThrottleOptions {
+export interface BackupServiceOptions extends NodeStateOptions, ThrottleOptions, BackupStorage {
   readonly node: string
   /** Directory that contains all backups (`axoniq.axonserver.controldb-backup-location`). */
   readonly location: string
   readonly directories: NodeDirectories
   readonly freeBytesMin: number
-  readonly fs: FileSystem
+  readonly verifyIntervalMs: number
   readonly log: Logger
 }
 
@@ -78,12 +80,12 @@ export class BackupService {
    * cannot be used, and AXONIQ-7000 while a backup to another directory is running.
    */
   async start(request: BackupRequest): Promise<BackupRun> {
-    const { fs, location, directories } = this.options
     // Read `#running` before the await. Otherwise a backup that completes during the directory check would be written a second time.
     const before = this.#running
-    const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
+    const folder = await this.#resolve(request.folder)
     const running = before ?? this.#running
-    if (running?.progress.folder === folder) return running
+    const targetOf = (directory: string) => (isUrl(directory) ? dirname(directory) : directory)
+    if (running !== undefined && targetOf(running.progress.folder) === targetOf(folder)) return running
     if (running !== undefined)
       throw new ServerError(
         'AXONIQ-7000',
@@ -97,12 +99,11 @@ export class BackupService {
    * directory, resumes that one instead, so that repeated failures cannot fill the disk. Rejects like `start` and `BackupRun.done`.
    */
   async createVerified(request: BackupRequest): Promise<BackupReport> {
-    const { fs, location, directories } = this.options
     for (;;) {
       while (this.#running !== undefined) await this.#running.done.catch(() => {})
-      const requested = await resolveTargetDirectory(fs, request.folder, location, directories)
-      const interrupted = await this.#findInterrupted(dirname(requested))
-      const folder = await resolveTargetDirectory(fs, interrupted ?? requested, location, directories)
+      const requested = await this.#resolve(request.folder)
+      const interrupted = isUrl(requested) ? undefined : await this.#findInterrupted(dirname(requested))
+      const folder = interrupted === undefined ? requested : await this.#resolve(interrupted)
       if (this.#running === undefined) return this.#begin(folder, { ...request, isVerified: true }).done
     }
   }
@@ -112,8 +113,8 @@ export class BackupService {
    * therefore pauses while one of those runs, and has no effect on `status`. Only one call may be pending. Rejects with AXONIQ-7000.
    */
   async createForTenant(request: BackupRequest): Promise<BackupReport> {
-    const { fs, location, directories, log } = this.options
-    const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
+    const { log } = this.options
+    const folder = await this.#resolve(request.folder)
     for (;;) {
       while (this.#running !== undefined) await this.#running.done.catch(() => {})
       const interrupted = new AbortController()
@@ -141,11 +142,22 @@ export class BackupService {
     await Promise.allSettled([this.#running?.done, this.#tenantRun?.done])
   }
 
+  /** Returns the directory of a new backup. Under a URL, it gets a name that no other run has, so that no write needs to be conditional. */
+  async #resolve(folder: string): Promise<string> {
+    const { fs, location, directories, node, eventStore, clock } = this.options
+    if (!isUrl(folder)) return resolveTargetDirectory(fs, folder, location, directories)
+    const parent = parseBucketUrl(folder)
+    repositoryOf(this.options, parent)
+    const nowMs = clock.now()
+    return `${parent}/${backupName(nowMs, node)}-${sha256Of(`${currentOwner(eventStore)} ${nowMs}`).slice(0, 8)}`
+  }
+
   async #findInterrupted(parent: string): Promise<string | undefined> {
     const { fs, eventStore } = this.options
     const owner = currentOwner(eventStore)
     for (const name of (await fs.list(parent)).toReversed())
-      if ((await readIncompleteOwner(fs, join(parent, name))) === owner) return join(parent, name)
+      if ((await repositoryOf({ fs }, parent).incompleteOwner(join(parent, name))) === owner)
+        return join(parent, name)
     return undefined
   }
 
@@ -188,10 +200,13 @@ export class BackupService {
     const { storedOnly = false, isVerified = false } = request
     const takenAtMs = options.clock.now()
     const state = await pinNodeState(options, signal)
-    const pause = createBackupThrottle(options, signal)
-    const writer = new BackupWriter({
+    const failed = new AbortController()
+    const repository = repositoryOf(options, folder, AbortSignal.any([signal, failed.signal]))
+    const pause = createBackupThrottle(options, signal, repository.isRemote)
+    const target = { repository, directory: folder }
+    const manifest = await BackupWriter.write({
       ...options,
-      directory: folder,
+      ...target,
       state,
       takenAtMs,
       storedOnly,
@@ -199,9 +214,18 @@ export class BackupService {
       pause,
       progress
     })
-    const manifest = await writer.write().finally(() => state.pinned.close())
-    const pruned = await this.#prune({ directory: folder, manifest }, request, pause)
+      .catch((error: unknown) => {
+        // Cancel the other uploads.
+        failed.abort()
+        throw error
+      })
+      .finally(() => state.pinned.close())
+    const created = { ...target, manifest }
+    const pruned = await this.#prune(created, request, pause)
     const warnings = [...manifest.warnings, ...pruned.warnings]
+    await repository
+      .collectGarbage?.(created)
+      .catch((error: unknown) => warnings.push(`Failed to delete unused blocks: ${reasonOf(error)}`))
     for (const fields of pruned.reduced ?? [])
       options.log.info(fields, 'removed contexts from an older backup')
     for (const warning of warnings) options.log.warn({ folder }, warning)
@@ -233,7 +257,7 @@ export class BackupService {
     this.#retained = this.#retained.filter(({ folder }) => folder !== created.directory)
     if (keep === undefined) return NOTHING_PRUNED
     try {
-      const result = await prune(this.options.fs, created, { keep, pruneExpired }, pause)
+      const result = await prune(created, { keep, pruneExpired }, pause)
       const elsewhere = this.#retained.filter(({ folder }) => dirname(folder) !== dirname(created.directory))
       this.#retained = [...elsewhere, ...result.kept]
       return result

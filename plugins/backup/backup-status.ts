@@ -2,16 +2,25 @@ import { ContextName, EpochMs, type Infer, Type } from '../../src/api/index.js'
 import { GAP_CAUSES } from './gaps.js'
 
 const Directory = Type.String({
-  description: 'Absolute path on the node',
+  description: 'Absolute path on the node, or a URL',
   examples: ['/data/backups/monday']
 })
 
 export const BackupRequest = Type.Object(
   {
-    folder: Type.String({
-      description:
-        'A directory inside `axoniq.axonserver.controldb-backup-location`, as a relative or absolute path'
-    }),
+    folder: Type.Optional(
+      Type.String({
+        description:
+          'A directory inside `axoniq.axonserver.controldb-backup-location`, as a relative or absolute path'
+      })
+    ),
+    // A member of its own, because 0.4 would take a URL in `folder` for a relative path.
+    url: Type.Optional(
+      Type.String({
+        description:
+          'Instead of `folder`: a bucket and prefix, such as `s3://backups/myelin`. The node names the backup within it.'
+      })
+    ),
     keep: Type.Optional(
       Type.Integer({
         description:
@@ -36,7 +45,8 @@ export const BackupRequest = Type.Object(
     examples: [{ folder: 'backups/monday', keep: 7 }]
   }
 )
-export type BackupRequest = Infer<typeof BackupRequest>
+/** Within the node, `folder` holds the URL too. */
+export type BackupRequest = Omit<Infer<typeof BackupRequest>, 'url'> & { readonly folder: string }
 
 export const BackupStarted = Type.Object({ folder: Directory })
 export type BackupStarted = Infer<typeof BackupStarted>

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { createHash, type Hash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { type FileSystem, withFile } from '../../src/storage/index.js'
 
@@ -8,7 +8,7 @@ export type ThrottleHook = () => Promise<void>
 /** Suffix of the file that `replaceFile` writes first. A crash may leave it behind. */
 export const TEMPORARY_SUFFIX = '.tmp'
 
-const CHUNK_BYTES = 1024 * 1024
+export const CHUNK_BYTES = 1024 * 1024
 /** Bytes written between two fsyncs. A much larger fsync would delay the journal's fsyncs. */
 const SYNC_BYTES = 8 * 1024 * 1024
 
@@ -21,6 +21,12 @@ export async function sha256OfChunks(chunks: AsyncIterable<Buffer>): Promise<str
   const hash = createHash('sha256')
   for await (const chunk of chunks) hash.update(chunk)
   return hash.digest('hex')
+}
+
+export async function concat(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
+  const all: Buffer[] = []
+  for await (const chunk of chunks) all.push(chunk)
+  return Buffer.concat(all)
 }
 
 export async function sizeOf(fs: FileSystem, path: string): Promise<number> {
@@ -54,19 +60,24 @@ export async function* throttleChunks(
   }
 }
 
-/** Writes and fsyncs a file, and returns its SHA-256. Unlinks any existing file first, since another backup may share it by hard link. */
+/** Reads `chunks` to their end, for the checks that reading makes, and awaits `pause` after each one. */
+export async function drain(chunks: AsyncIterable<Buffer>, pause?: ThrottleHook): Promise<undefined> {
+  for await (const _ of chunks) await pause?.()
+}
+
+/** Writes and fsyncs a file, and updates `hash` with it. Unlinks any existing file first, since another backup may share it by hard link. */
 export async function writeFile(
   fs: FileSystem,
   path: string,
-  chunks: AsyncIterable<Buffer> | readonly Buffer[]
-): Promise<string> {
+  chunks: AsyncIterable<Buffer> | readonly Buffer[],
+  hash?: Hash
+): Promise<void> {
   await fs.remove(path)
   return withFile(fs, path, 'create', async file => {
-    const hash = createHash('sha256')
     let position = 0
     let syncedBytes = 0
     for await (const chunk of chunks) {
-      hash.update(chunk)
+      hash?.update(chunk)
       await file.write([chunk], position)
       position += chunk.length
       if (position - syncedBytes < SYNC_BYTES) continue
@@ -74,7 +85,6 @@ export async function writeFile(
       syncedBytes = position
     }
     await file.sync()
-    return hash.digest('hex')
   })
 }
 

@@ -4,6 +4,7 @@ import { ADMIN_CONTEXT, Administration, isBackupRole, LastBackup } from '../../s
 import { CopySource } from '../../src/erasures/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
+  all,
   Clock,
   contribute,
   definePlugin,
@@ -16,7 +17,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
-import { FileSystem } from '../../src/storage/index.js'
+import { FileSystem, ObjectStore } from '../../src/storage/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { BackupAges } from './backup-ages.js'
 import { BackupCatalog } from './backup-catalog.js'
@@ -25,6 +26,7 @@ import { BackupSchedule, parseSchedule } from './backup-schedule.js'
 import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
+import { isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
@@ -32,6 +34,7 @@ const NODE = {
   administration: Administration,
   eventStore: EventStoreToken,
   fs: FileSystem,
+  objectStores: all(ObjectStore),
   settings: Settings,
   clock: Clock,
   log: Logger
@@ -56,6 +59,7 @@ export default definePlugin({
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
           directories: nodeDirectories(settings),
           timePercent: settings.number('myelin.backup.time-percent'),
+          verifyIntervalMs: settings.number('myelin.backup.verify-interval'),
           // Use twice the limit for appends. If the backup shares a disk with the node, the backup must fail first.
           freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min'),
           measureUtilization
@@ -73,10 +77,12 @@ export default definePlugin({
     ),
     provide(
       BackupCatalog,
-      { fs: FileSystem, settings: Settings, backups: BackupService },
-      ({ fs, settings, backups }) =>
+      { ...NODE, backups: BackupService },
+      ({ fs, objectStores, settings, backups }) =>
         new BackupCatalog({
           fs,
+          objectStores,
+          destination: destinationOf(settings),
           location: settings.string('axoniq.axonserver.controldb-backup-location')!,
           directories: nodeDirectories(settings),
           running: () => backups.status.running?.folder
@@ -84,12 +90,16 @@ export default definePlugin({
     ),
     provide(Scheduling, { ...NODE, backups: BackupService }, ({ administration, settings, ...services }) => {
       const cron = settings.string('myelin.backup.schedule')
+      const destination = destinationOf(settings)
+      // Refuse an unknown scheme now, and not at the first backup.
+      if (destination !== undefined) repositoryOf(services, destination)
       if (!cron) return {}
       const schedule = new BackupSchedule({
         ...services,
         cron,
         keep: settings.number('myelin.backup.keep'),
         pruneExpired: settings.boolean('myelin.backup.prune-expired'),
+        destination,
         needsAllContexts: () =>
           administration.nodes().some(({ name, role }) => name === administration.node && isBackupRole(role)),
         file: nodeDirectories(settings).scheduleFile
@@ -100,7 +110,10 @@ export default definePlugin({
       of(group) {
         const { last } = backups.status
         const hasContext = last?.contexts.some(context => context.group === group)
-        return last && hasContext ? { directory: last.folder, takenAtMs: last.takenAtMs } : undefined
+        // A repair reads only directories.
+        return last && hasContext && !isUrl(last.folder)
+          ? { directory: last.folder, takenAtMs: last.takenAtMs }
+          : undefined
       }
     })),
     contribute(NodeService, BackupAges),
@@ -125,6 +138,7 @@ export default definePlugin({
   preflight: settings => {
     const cron = settings.string('myelin.backup.schedule')
     if (cron) parseSchedule(cron, Date.now())
+    destinationOf(settings)
     const { restoringFile, state, events } = nodeDirectories(settings)
     if (existsSync(restoringFile))
       throw new Error(
@@ -142,6 +156,11 @@ export default definePlugin({
     await ages.stop()
   }
 })
+
+function destinationOf(settings: Settings): string | undefined {
+  const url = settings.string('myelin.backup.destination')
+  return url ? parseBucketUrl(url, 'myelin.backup.destination') : undefined
+}
 
 function createRoutes({
   backups,

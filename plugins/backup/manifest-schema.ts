@@ -146,7 +146,8 @@ const ContextCheckpoint = Type.Object({
   )
 })
 
-const FILE = { path: Text, bytes: Uint32, sha256: Type.String({ pattern: '^[0-9a-f]{64}$' }) }
+const Sha256 = Type.String({ pattern: '^[0-9a-f]{64}$' })
+const FILE = { path: Text, bytes: Uint32, sha256: Sha256, blocks: Optional(Type.Array(Sha256)) }
 
 const SegmentFile = Type.Object({
   ...FILE,

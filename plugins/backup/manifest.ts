@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import type { GroupPosition } from '../../src/consensus/index.js'
 import type { GroupCheckpoint, PortableCheckpoint } from '../../src/eventstore/index.js'
-import { type FileSystem, readFile, type SegmentSummary } from '../../src/storage/index.js'
-import { replaceFile, sha256Of, sizeOf, writeFile } from './files.js'
+import type { FileSystem, SegmentSummary } from '../../src/storage/index.js'
+import { sha256Of, writeFile } from './files.js'
 import type { BackupGap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
@@ -13,7 +13,7 @@ export const MANIFEST_FILES = ['manifest', 'manifest.copy'] as const
 export const INCOMPLETE_FILE = 'incomplete'
 export const CONTEXTS_DIRECTORY = 'contexts'
 /** Enough for about 700,000 event files. */
-const MANIFEST_BYTES_MAX = 256 * 1024 * 1024
+export const MANIFEST_BYTES_MAX = 256 * 1024 * 1024
 
 /** Describes a backup, and holds all of its data except events and keys (docs/adr/0015-backups.md). Stored as JSON. */
 export interface Manifest {
@@ -54,6 +54,8 @@ export interface BackupFile {
   readonly path: string
   readonly bytes: number
   readonly sha256: string
+  /** In a bucket, the names of all blocks but the last, whose name is `sha256` (ADR 69). */
+  readonly blocks?: readonly string[]
 }
 
 export interface SegmentFile extends BackupFile {
@@ -63,6 +65,16 @@ export interface SegmentFile extends BackupFile {
 /** Returns all segment files and key files of a context. */
 export function contextFiles({ segments, keys }: ContextManifest): BackupFile[] {
   return [...segments, ...keys]
+}
+
+/** Returns the name of each context's directory within `CONTEXTS_DIRECTORY`. */
+export function contextDirectoriesOf({ contexts }: Manifest): string[] {
+  return contexts.map(({ segments }) => segments[0]!.path.split('/')[1]!)
+}
+
+/** Returns whether a directory with these entries has a copy of the manifest. */
+export function hasManifest(names: readonly string[]): boolean {
+  return MANIFEST_FILES.some(name => names.includes(name))
 }
 
 /** Returns the gaps that a backup had when it was taken, for all contexts that pruning has not removed since. */
@@ -76,25 +88,14 @@ export async function writeManifest(fs: FileSystem, directory: string, manifest:
   for (const name of MANIFEST_FILES) await writeFile(fs, join(directory, name), [content])
 }
 
-/** Replaces each copy of the manifest atomically and durably. The change takes effect with the first copy. */
-export async function replaceManifest(fs: FileSystem, directory: string, manifest: Manifest): Promise<void> {
-  const content = encodeManifest(manifest)
-  for (const name of MANIFEST_FILES) await replaceFile(fs, join(directory, name), content)
-}
-
-function encodeManifest(manifest: Manifest): Buffer {
+export function encodeManifest(manifest: Manifest): Buffer {
   const json = `${JSON.stringify(manifest, undefined, 1)}\n`
   return Buffer.from(`${sha256Of(json)}\n${json}`)
 }
 
-/** Reads one copy of the manifest, and returns its bytes or a description of the problem. Rejects if it cannot be read. */
-export async function readManifestFile(fs: FileSystem, path: string): Promise<Buffer | string> {
-  if ((await sizeOf(fs, path)) > MANIFEST_BYTES_MAX) return `is larger than ${MANIFEST_BYTES_MAX} bytes`
-  return readFile(fs, path)
-}
-
 /** Returns the unvalidated JSON of a manifest file, or a description of the problem. */
 export function parseManifestFile(bytes: Buffer): { json: unknown } | string {
+  if (bytes.length > MANIFEST_BYTES_MAX) return `is larger than ${MANIFEST_BYTES_MAX} bytes`
   const json = bytes.subarray(bytes.indexOf('\n') + 1)
   const firstLine = bytes.toString('latin1', 0, bytes.length - json.length)
   if (firstLine !== `${sha256Of(json)}\n`) return 'does not match its checksum'

@@ -7,6 +7,7 @@ import type { BackupService } from './backup-service.js'
 import type { BackupReport, BackupRequest } from './backup-status.js'
 import { type BackupGap, describeGaps, isContextMissing } from './gaps.js'
 import { type ContextManifest, MANIFEST_FILES } from './manifest.js'
+import { DirectoryRepository } from './repository/directory-repository.js'
 import { openBackup } from './verify.js'
 
 export interface BackupScriptSessionsOptions {
@@ -98,7 +99,7 @@ export class BackupScriptSessions {
     if (gaps.some(isContextMissing))
       throw new ServerError('AXONIQ-7000', `${directory} is not current. ${describeGaps(gaps).join(' ')}`)
     rejectGaps(report, gaps, request.allowStale)
-    const { manifest } = await openBackup(this.options.fs, directory)
+    const { manifest } = await openBackup(new DirectoryRepository(this.options.fs), directory)
     const saved = manifest.contexts.find(context => context.name === name)
     if (saved !== undefined) return { directory, saved }
     throw new ServerError(

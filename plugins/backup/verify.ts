@@ -1,65 +1,54 @@
-import { join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { builtInSchema, findInvalidKeys } from '../../src/eventstore/index.js'
 import { reasonOf } from '../../src/kernel/index.js'
-import { type FileSystem, readFile, verifySegment } from '../../src/storage/index.js'
-import {
-  hasSymbolicLink,
-  readChunks,
-  sha256OfChunks,
-  sizeOf,
-  type ThrottleHook,
-  throttleChunks
-} from './files.js'
+import { StorageCorruptionError, verifySegmentChunks } from '../../src/storage/index.js'
+import { concat, type ThrottleHook, throttleChunks } from './files.js'
 import {
   type BackupFile,
   type ContextManifest,
-  contextFiles,
-  INCOMPLETE_FILE,
+  MANIFEST_BYTES_MAX,
   MANIFEST_FILES,
   type Manifest,
   parseManifestFile,
-  readManifestFile
+  type SegmentFile
 } from './manifest.js'
+import {
+  type Backup,
+  BackupFileError,
+  type BackupRepository,
+  fileProblem
+} from './repository/backup-repository.js'
 import { validateManifest } from './validate-manifest.js'
 
 /** A backup whose manifest has been read and validated. Its other files have not been checked. */
-export interface OpenedBackup {
-  readonly manifest: Manifest
+export interface OpenedBackup extends Backup {
   /** Problems with one of the two copies of the manifest. Empty if both are intact. */
   readonly problems: readonly string[]
 }
 
 /** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no valid manifest, or is of an unsupported version. */
-export async function openBackup(fs: FileSystem, directory: string): Promise<OpenedBackup> {
-  if (!(await fs.exists(directory)))
-    throw new Error(
-      `The directory ${resolve(directory)} does not exist on this machine. Specify the full path, as printed by myelin backup create`
-    )
-  if (await fs.exists(join(directory, INCOMPLETE_FILE)))
-    throw new Error(
-      `The backup in ${directory} is incomplete. Run myelin backup create again to resume it, or use another backup`
-    )
-  return readManifests(fs, directory)
+export async function openBackup(repository: BackupRepository, directory: string): Promise<OpenedBackup> {
+  await repository.requireComplete(directory)
+  return readManifests(repository, directory)
 }
 
 /** Reads a backup back before it is marked as complete, and makes the checks of `myelin backup verify`. Throws if one of them fails. */
-export async function verifyNewBackup(fs: FileSystem, directory: string, pause: ThrottleHook): Promise<void> {
-  const { manifest, problems } = await readManifests(fs, directory)
-  const all = [...problems]
-  for (const context of manifest.contexts)
-    all.push(...(await verifyContextContent(fs, directory, context, pause)))
+export async function verifyNewBackup(
+  repository: BackupRepository,
+  directory: string,
+  pause: ThrottleHook
+): Promise<void> {
+  const backup = await readManifests(repository, directory)
+  const all = [...backup.problems]
+  for (const context of backup.manifest.contexts) all.push(...(await verifyContext(backup, context, pause)))
   if (all.length > 0) throw new Error(`Verification failed: ${all[0]}. Check the backup volume`)
 }
 
-async function readManifests(fs: FileSystem, directory: string): Promise<OpenedBackup> {
+async function readManifests(repository: BackupRepository, directory: string): Promise<OpenedBackup> {
   const intact: { readonly bytes: Buffer; readonly manifest: Manifest }[] = []
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
-    const path = join(directory, name)
-    const bytes = await checkFileType(fs, directory, name)
-      .then(problem => problem ?? readManifestFile(fs, path))
-      .catch(error => unreadable(fs, path, error))
+    const bytes = await repository.readManifest(directory, name, MANIFEST_BYTES_MAX + 1).catch(fileProblem)
     if (typeof bytes === 'string') problems.push(`${name} ${bytes}`)
     // Skip a copy that is identical to the first, because a large manifest is expensive to parse.
     else if (!intact[0]?.bytes.equals(bytes)) {
@@ -77,7 +66,7 @@ async function readManifests(fs: FileSystem, directory: string): Promise<OpenedB
     throw new Error(
       `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of the two files out of the directory, then verify the backup again`
     )
-  return { manifest, problems }
+  return { repository, directory, manifest, problems }
 }
 
 /** The copies of a manifest differ in this way while pruning reduces the backup, or after it was interrupted. */
@@ -89,73 +78,46 @@ function isReductionOf(manifest: Manifest, copy: Manifest): boolean {
   )
 }
 
-/** Like `verifyContextFiles`, but also checks that the files contain the events and keys of a context, so that a node can open them. */
-export async function verifyContextContent(
-  fs: FileSystem,
-  directory: string,
+/** Returns a message for each file of a context that is corrupt, missing or unreadable, or that a node could not open. */
+export async function verifyContext(
+  backup: Backup,
   context: ContextManifest,
   pause?: ThrottleHook
 ): Promise<string[]> {
-  const problems = await verifyContextFiles(fs, directory, context, pause)
-  if (problems.length > 0) return problems
-  for (const { path, summary } of context.segments)
-    await verifySegment(fs, join(directory, path), { ...summary, ...(pause && { beforeRead: pause }) }).catch(
-      (error: unknown) =>
-        problems.push(`${path} does not contain the events that the manifest describes (${reasonOf(error)})`)
-    )
-  const { keyKinds } = builtInSchema()
-  for (const { path } of context.keys) {
-    const problem = findInvalidKeys(await readFile(fs, join(directory, path)), keyKinds)
-    if (problem !== undefined) problems.push(`${path} ${problem}`)
+  const problems: string[] = []
+  const report = (file: BackupFile) => (error: unknown) => problems.push(`${file.path} ${fileProblem(error)}`)
+  for (const file of context.segments)
+    await verifyEvents(file, throttleChunks(readBackupFile(backup, file), pause)).catch(report(file))
+  for (const file of context.keys) {
+    await readKeys(backup, file).catch(report(file))
     await pause?.()
   }
   return problems
 }
 
-/** Verifies all files of a context, and returns a message for each file that is corrupt, missing or unreadable. */
-export async function verifyContextFiles(
-  fs: FileSystem,
-  directory: string,
-  context: ContextManifest,
-  pause?: ThrottleHook
-): Promise<string[]> {
-  const problems: string[] = []
-  for (const file of contextFiles(context)) {
-    const problem = await verifyBackupFile(fs, directory, file, pause)
-    if (problem !== undefined) problems.push(`${file.path} ${problem}`)
-  }
-  return problems
+/** Reads a file of a backup; see `BackupRepository.read`. */
+export function readBackupFile(
+  { repository, directory, manifest }: Backup,
+  file: BackupFile
+): AsyncIterable<Buffer> {
+  return repository.read(directory, manifest.owner, file)
 }
 
-/** Verifies the size and checksum of a file. Returns a description of the problem, or undefined if the file is intact. */
-export async function verifyBackupFile(
-  fs: FileSystem,
-  directory: string,
-  file: BackupFile,
-  pause?: ThrottleHook
-): Promise<string | undefined> {
-  const path = join(directory, file.path)
-  try {
-    const problem = await checkFileType(fs, directory, file.path)
-    if (problem !== undefined) return problem
-    const size = await sizeOf(fs, path)
-    if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
-    const sha256 = await sha256OfChunks(throttleChunks(readChunks(fs, path, size), pause))
-    return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was modified or replaced'
-  } catch (error) {
-    return unreadable(fs, path, error)
-  }
+/** Verifies every event in the content of a file. Throws a BackupFileError. */
+export async function verifyEvents(
+  { path, summary }: SegmentFile,
+  chunks: AsyncIterable<Buffer>
+): Promise<void> {
+  await verifySegmentChunks(path, chunks, summary).catch((error: unknown) => {
+    if (!(error instanceof StorageCorruptionError)) throw error
+    throw new BackupFileError(`does not contain the events that the manifest describes (${reasonOf(error)})`)
+  })
 }
 
-/** Returns a problem unless `file` is a regular file inside the backup. A link could expose any file, and reading a pipe could block. */
-async function checkFileType(fs: FileSystem, directory: string, file: string): Promise<string | undefined> {
-  const path = join((await fs.realPath?.(directory)) ?? directory, file)
-  if (!(await fs.exists(path))) return 'is missing'
-  if (await hasSymbolicLink(fs, path))
-    return 'is reached through a symbolic link: replace the link with a copy'
-  return (await fs.isRegularFile?.(path)) === false ? 'is not a regular file' : undefined
-}
-
-async function unreadable(fs: FileSystem, path: string, error: unknown): Promise<string> {
-  return (await fs.exists(path).catch(() => true)) ? `cannot be read (${reasonOf(error)})` : 'is missing'
+/** Returns the content of a key file. Throws a BackupFileError unless it is intact, and has the keys of a context. */
+export async function readKeys(backup: Backup, file: BackupFile): Promise<Buffer> {
+  const items = await concat(readBackupFile(backup, file))
+  const problem = findInvalidKeys(items, builtInSchema().keyKinds)
+  if (problem !== undefined) throw new BackupFileError(problem)
+  return items
 }

@@ -4,8 +4,11 @@ import * as Type from './type.js'
 
 /** One backup directory. The optional members come from the manifest, which an incomplete or unreadable backup lacks. */
 export const BackupEntry = Type.Object({
-  name: Type.String({ description: 'Path relative to `location`', examples: ['daily/monday'] }),
-  folder: Type.String({ description: 'Absolute path on the node', examples: ['/backups/daily/monday'] }),
+  name: Type.String({ description: 'Path relative to `location`, or a URL', examples: ['daily/monday'] }),
+  folder: Type.String({
+    description: 'Absolute path on the node, or a URL',
+    examples: ['/backups/daily/monday']
+  }),
   state: Type.StringEnum(['current', 'stale', 'reduced', 'running', 'incomplete', 'unreadable'], {
     description:
       'A `current` backup has everything that was acknowledged before it started. A `stale` one can be restored, but may lack data. A `reduced` one has only some of its contexts left. The others cannot be restored.'

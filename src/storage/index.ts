@@ -34,6 +34,7 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
+export { type ObjectEntry, ObjectStore } from './object-store.js'
 export type { RunJob } from './read-scheduler.js'
 export type {
   Cacheable,
@@ -114,7 +115,7 @@ export {
 } from './segments/segment.js'
 export { UnreadableSegmentError } from './segments/segment-errors.js'
 export { EventDeletedError } from './segments/segment-list.js'
-export { isSameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
+export { isSameSegment, scanFile, verifySegment, verifySegmentChunks } from './segments/segment-summary.js'
 export type {
   Corruption,
   CorruptSegment,

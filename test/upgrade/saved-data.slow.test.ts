@@ -2,10 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { verifyCommand } from '../../plugins/backup/commands/verify-command.js'
 import { reduceBackup, withoutContexts } from '../../plugins/backup/create/reduce.js'
-import { openBackup } from '../../plugins/backup/verify.js'
 import { NodeFileSystem } from '../../src/storage/index.js'
+import { openDirectory, verifyDirectory } from '../plugins/backup/directory-backups.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { EventClient } from '../support/event-client.js'
@@ -81,10 +80,10 @@ t.test(
   async t => {
     const fs = new NodeFileSystem()
     const directory = realpathSync(join(unpack('backup', LAST_RELEASE), 'backup'))
-    const { manifest } = await openBackup(fs, directory)
-    await reduceBackup(fs, { directory, manifest: withoutContexts(manifest, ['default']) })
+    const { repository, manifest } = await openDirectory(fs, directory)
+    await reduceBackup({ repository, directory, manifest: withoutContexts(manifest, ['default']) })
     const text = /Pruning removed default from this backup.*\nAll files are intact/
-    t.match(await verifyCommand(directory), { exitCode: 3, text })
+    t.match(await verifyDirectory(directory), { exitCode: 3, text })
     const command = [join(releaseServer(LAST_RELEASE), 'bin/myelin.cjs'), 'backup', 'verify', directory]
     t.match(spawnSync(process.execPath, command, { encoding: 'utf8' }), { status: 3, stdout: text })
   }

@@ -1,13 +1,8 @@
 import { setTimeout } from 'node:timers/promises'
 import type { NamedCommand } from '../../../src/cli/index.js'
-import type {
-  BackupProgress,
-  BackupReport,
-  BackupRequest,
-  BackupStarted,
-  BackupStatus
-} from '../backup-status.js'
+import type { BackupProgress, BackupReport, BackupStarted, BackupStatus } from '../backup-status.js'
 import { isContextMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
+import { isUrl, parseBucketUrl } from '../repository/locations.js'
 import { describeContext, joinLines } from './output.js'
 
 const POLL_MS = 250
@@ -19,8 +14,9 @@ const ADVICE = 'Run the same command again to resume the backup'
 /** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
 export const createCommand: NamedCommand['run'] = async (options, server, warn) => {
   const keep = options.text('keep')
-  const request: BackupRequest = {
-    folder: options.operands[0]!,
+  const target = options.operands[0]!
+  const request = {
+    ...(isUrl(target) ? { url: parseBucketUrl(target) } : { folder: target }),
     ...(keep !== undefined && { keep: Number(keep) }),
     ...(options.has('prune-expired') && { pruneExpired: true }),
     ...(options.has('stored-only') && { storedOnly: true })

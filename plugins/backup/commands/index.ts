@@ -1,20 +1,25 @@
 import type { NamedCommand } from '../../../src/cli/index.js'
-import type { PrepareKernel } from './restore-command.js'
+import type { PrepareKernel } from './locate.js'
 
 /** Returns the subcommands of `myelin backup`. Their code is loaded lazily, so that other commands start quickly. */
 export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
   const group = 'Backups'
-  const operands = { usage: '<directory>', description: 'the backup directory' }
+  const operands = { usage: '<location>', description: 'the directory or URL of a backup' }
+  const latest = {
+    flags: '--latest',
+    description: 'use the newest current backup under that directory or URL'
+  }
   return [
     {
       name: 'backup create',
       group,
       summary: 'back up a running node',
       description:
-        'The node writes the backup to its own disk. Run the same command again to resume an interrupted backup. The exit code is 3 if the backup was written, but is not current.',
+        'The node writes the backup to its own disk, or to a bucket with its own credentials. Run the same command again to resume an interrupted backup. The exit code is 3 if the backup was written, but is not current.',
       operands: {
         ...operands,
-        description: 'a new directory inside axoniq.axonserver.controldb-backup-location'
+        description:
+          'a new directory inside axoniq.axonserver.controldb-backup-location, or s3://bucket/prefix, within which the node names the backup'
       },
       options: [
         {
@@ -37,10 +42,11 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
     {
       name: 'backup list',
       group,
-      summary: "list the backups on a running node's disk",
+      summary: 'list the backups of a node, or in a directory or bucket',
       description:
-        'Lists the backups in axoniq.axonserver.controldb-backup-location, newest first. Only their manifests are read; use backup verify to check the other files.',
-      run: async (...args) => (await import('./list-command.js')).listCommand(...args)
+        'By default, a running node lists the backups in axoniq.axonserver.controldb-backup-location and myelin.backup.destination, newest first. Only their manifests are read; use backup verify to check the other files.',
+      operands: { usage: '[location]', description: 'a directory or URL to search, without asking a node' },
+      run: async (...args) => (await import('./list-command.js')).listCommand(prepareKernel, ...args)
     },
     {
       name: 'backup verify',
@@ -50,7 +56,12 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact, but is not current or has been reduced.',
       operands,
       isLocal: true,
-      run: async options => (await import('./verify-command.js')).verifyCommand(options.operands[0]!)
+      options: [latest],
+      async run(options) {
+        const { openOperand } = await import('./locate.js')
+        const backup = await openOperand(options.operands[0]!, options.has('latest'), () => prepareKernel([]))
+        return (await import('./verify-command.js')).verifyCommand(backup)
+      }
     },
     {
       name: 'backup restore',
@@ -60,6 +71,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         "Run this command in the node's working directory, with the same properties that you use to start the node. The node bootstraps a new cluster, which other nodes can join.",
       operands,
       options: [
+        latest,
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
         { flags: '--as <name>', description: 'restore a single context under a new name' },
         {

@@ -1,14 +1,23 @@
 import type { BackupEntry, BackupList } from '../../../src/api/index.js'
 import { autoWidthTable, type NamedCommand } from '../../../src/cli/index.js'
+import { BackupCatalog } from '../backup-catalog.js'
 import { formatTime } from '../format-time.js'
+import { locate, type PrepareKernel } from './locate.js'
 import { joinLines } from './output.js'
 
 /** The node reads every manifest the first time. */
 const TIMEOUT_MS = 120_000
 
 /** Implements `myelin backup list`. The table goes to standard output, and any problems to standard error. */
-export const listCommand: NamedCommand['run'] = async (_options, server, warn) => {
-  const list = await server.get<BackupList>('/v1/backups/list', TIMEOUT_MS)
+export async function listCommand(
+  prepareKernel: PrepareKernel,
+  ...[options, server, warn]: Parameters<NamedCommand['run']>
+): Promise<string> {
+  const [operand] = options.operands
+  const list: Omit<BackupList, 'node'> & { node?: string } =
+    operand === undefined
+      ? await server.get<BackupList>('/v1/backups/list', TIMEOUT_MS)
+      : await new BackupCatalog(await locate(operand, () => prepareKernel([]))).list()
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list
   for (const { name, problem, removedContexts, retained } of backups) {
@@ -21,7 +30,7 @@ export const listCommand: NamedCommand['run'] = async (_options, server, warn) =
   if (schedule?.failure !== undefined) warn(schedule.failure)
   const table =
     backups.length === 0
-      ? `${node} has no backups in ${location}\n`
+      ? `${node === undefined ? 'There are' : `${node} has`} no backups in ${location}\n`
       : autoWidthTable([['Directory', 'Taken', 'Node', 'State', 'Size', 'Contexts'], ...backups.map(toRow)])
   if (schedule?.nextAtMs === undefined) return table
   return `${table}The next scheduled backup starts at ${formatTime(schedule.nextAtMs)}\n`

@@ -10,7 +10,6 @@ import { firstTokenOfCheckpoint } from '../../../src/eventstore/index.js'
 import {
   findTlsEnablingProperty,
   formatAddress,
-  type Kernel,
   nodeIdentity,
   type Settings
 } from '../../../src/kernel/index.js'
@@ -20,31 +19,30 @@ import type { Manifest } from '../manifest.js'
 import { nodeDirectories } from '../node-directories.js'
 import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
-import { openBackup } from '../verify.js'
+import { openOperand, type PrepareKernel } from './locate.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
-
-/** Loads the configuration and plugins of the node in the working directory, with `properties` as overrides. Does not start the plugins. */
-export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
 /** Implements `myelin backup restore`, and returns the text to print. */
 export async function restoreCommand(parsed: ParsedArguments, prepareKernel: PrepareKernel): Promise<string> {
-  const [directory, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
-  if (directory === undefined || stray !== undefined)
+  const [location, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
+  if (location === undefined || stray !== undefined)
     throw new Error(
       `${stray === undefined ? 'No backup directory was given' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
     )
   const fs = new NodeFileSystem()
-  const { manifest, problems } = await openBackup(fs, directory)
+  const prepare = () => prepareKernel(parsed.operands.filter(operand => PROPERTY.test(operand)))
+  const backup = await openOperand(location, parsed.has('latest'), prepare)
+  const { directory, manifest, problems } = backup
   if (problems.length > 0 && parsed.list('context').length === 0)
     throw corruptBackupError(directory, problems[0]!)
   const names = chooseContexts(manifest, parsed)
   if (!parsed.has('yes')) rejectTruncatedContexts(manifest, names)
-  const kernel = await prepareKernel(parsed.operands.filter(operand => PROPERTY.test(operand)))
+  const kernel = await prepare()
   try {
-    const options = { fs, directory, manifest, names, target: restoreTarget(kernel.settings) }
+    const options = { ...backup, fs, names, target: restoreTarget(kernel.settings) }
     if (parsed.has('into-cluster')) {
       const stores = await restoreIntoCluster(options)
       const node = describeNode(kernel.settings)

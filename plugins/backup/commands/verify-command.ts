@@ -1,23 +1,19 @@
-import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
 import { NOT_CURRENT_EXIT_CODE } from '../gaps.js'
-import { openBackup, verifyContextContent } from '../verify.js'
+import { type OpenedBackup, verifyContext } from '../verify.js'
 import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /**
  * Implements `myelin backup verify`. Returns a description of an intact backup, with exit code 0 if it is current and 3 otherwise. If the
  * backup is corrupt, throws an error that lists every problem and what can still be restored.
  */
-export async function verifyCommand(
-  directory: string,
-  fs: FileSystem = new NodeFileSystem()
-): Promise<{ text: string; exitCode: number }> {
-  const { manifest, problems } = await openBackup(fs, directory)
+export async function verifyCommand(backup: OpenedBackup): Promise<{ text: string; exitCode: number }> {
+  const { repository, directory, manifest, problems } = backup
   const { gaps } = manifest
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
   const intact: string[] = []
   for (const context of manifest.contexts) {
     const { name, checkpoint } = context
-    const fileProblems = await verifyContextContent(fs, directory, context)
+    const fileProblems = await verifyContext(backup, context)
     if (fileProblems.length === 0) {
       intact.push(name)
       report.push(describeContext(name, checkpoint.segments.nextToken - 1, gaps))
@@ -33,7 +29,8 @@ export async function verifyCommand(
     intact.length === 0
       ? 'No context can be restored from the backup in this state.'
       : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${directory} --context ${intact.join(',')}`
-  const repair =
-    'If a full segment is corrupt, replace its file with the file of the same name from another backup or node, then verify the backup again.'
+  const repair = repository.isRemote
+    ? 'Delete any corrupt block. If the node still has the data, its next backup uploads what is missing, which also repairs this one.'
+    : 'If a full segment is corrupt, replace its file with the file of the same name from another backup or node, then verify the backup again.'
   throw new Error([`${directory} is corrupt.`, ...report, usable, repair].join('\n'))
 }

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import {
   BACKUP_SUFFIX,
   firstTokenOfCheckpoint,
@@ -9,22 +8,11 @@ import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../sr
 import {
   type FileSystem,
   isSameSegment,
-  type SegmentSummary,
   StorageCorruptionError,
   segmentFileName,
-  verifySegment,
-  withFile
+  verifySegmentChunks
 } from '../../../src/storage/index.js'
-import {
-  hasSymbolicLink,
-  readChunks,
-  removeSymbolicLinks,
-  removeTree,
-  sha256OfChunks,
-  type ThrottleHook,
-  throttleChunks,
-  writeFile
-} from '../files.js'
+import { readChunks, throttleChunks } from '../files.js'
 import { type BackupGap, describeGaps } from '../gaps.js'
 import {
   type BackupFile,
@@ -32,56 +20,50 @@ import {
   type ContextManifest,
   contextFiles,
   FORMAT_VERSION,
-  INCOMPLETE_FILE,
   type Manifest,
-  type SegmentFile,
-  writeManifest
+  type SegmentFile
 } from '../manifest.js'
-import { verifyBackupFile, verifyNewBackup } from '../verify.js'
-import { markIncomplete, readEarlierBackups, readIncompleteOwner } from './earlier-backups.js'
+import type {
+  BackupDraft,
+  BackupRepository,
+  DraftOptions,
+  EarlierFile,
+  NewFile
+} from '../repository/backup-repository.js'
+import { readEarlierBackups } from './earlier-backups.js'
 import type { PinnedNodeState } from './node-state.js'
 
-export interface BackupWriterOptions {
+export interface BackupWriterOptions extends Omit<DraftOptions, 'owner' | 'earlier'> {
+  readonly repository: BackupRepository
+  /** The node's own disk. */
   readonly fs: FileSystem
   readonly clock: Clock
-  /** The backup directory, as an absolute path without symbolic links. */
-  readonly directory: string
   readonly state: PinnedNodeState
   readonly node: string
-  readonly takenAtMs: number
   /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
-  /** Whether to read the whole backup back, and leave it incomplete unless it is intact. */
-  readonly isVerified?: boolean
-  readonly pause: ThrottleHook
-  /** Minimum free disk space. The backup fails if it would leave less. */
-  readonly freeBytesMin: number
-  /** Counters that the writer updates as it goes. */
-  readonly progress: { writtenBytes: number; reusedBytes: number }
-}
-
-/** A segment file in an earlier backup. */
-interface EarlierFile {
-  readonly directory: string
-  readonly takenAtMs: number
-  readonly file: SegmentFile
 }
 
 /** Thrown if the node cannot supply a segment, in which case the context is skipped. Any other error aborts the backup. */
 class SourceError extends Error {}
 
-/** Writes the pinned state of a node to a backup directory. */
+/** Writes the pinned state of a node to a repository. */
 export class BackupWriter {
-  /** The newest copy of each segment file in earlier backups, by relative path. */
-  readonly #earlier = new Map<string, EarlierFile>()
+  private constructor(
+    private readonly options: BackupWriterOptions,
+    private readonly earlier: DraftOptions['earlier'],
+    private readonly draft: BackupDraft
+  ) {}
 
-  constructor(private readonly options: BackupWriterOptions) {}
+  /** Writes the backup and returns its manifest. The backup is incomplete until it is durable. */
+  static async write(options: BackupWriterOptions): Promise<Manifest> {
+    const earlier = await findEarlierFiles(options)
+    const draft = await options.repository.begin({ ...options, owner: options.state.owner, earlier })
+    return new BackupWriter(options, earlier, draft).#write()
+  }
 
-  /** Writes the backup and returns its manifest. The directory is marked as incomplete until the backup is durable. */
-  async write(): Promise<Manifest> {
-    const { fs, directory, state } = this.options
-    await this.#prepare()
-    await this.#findEarlier()
+  async #write(): Promise<Manifest> {
+    const { state } = this.options
     // Write the state store keys first, because the store cannot reclaim space while they are pinned.
     const keys = await this.#writeKeys()
     const contexts: ContextManifest[] = []
@@ -95,17 +77,8 @@ export class BackupWriter {
         gaps.set(context, { context, cause: 'unreadable', detail: error.message })
       }
     }
-    this.#earlier.clear()
-    await this.#keepOnly(
-      CONTEXTS_DIRECTORY,
-      contexts.map(({ group }) => this.#contextDirectory(group))
-    )
     const manifest = this.#buildManifest(contexts, [...gaps.values()])
-    await writeManifest(fs, directory, manifest)
-    await fs.syncDirectory(directory)
-    if (this.options.isVerified) await verifyNewBackup(fs, directory, this.options.pause)
-    await fs.remove(join(directory, INCOMPLETE_FILE))
-    await fs.syncDirectory(directory)
+    await this.draft.commit(manifest)
     return manifest
   }
 
@@ -128,40 +101,14 @@ export class BackupWriter {
     return { format: FORMAT_VERSION, version, node, owner, takenAtMs, gaps, warnings, admin, contexts }
   }
 
-  async #prepare(): Promise<void> {
-    const { fs, directory, state } = this.options
-    if (!['', state.owner].includes(await readIncompleteOwner(fs, directory)))
-      throw new Error(`Another node has started a backup in ${directory}: choose a new directory`)
-    await fs.createDirectory(directory)
-    await removeSymbolicLinks(fs, directory)
-    await markIncomplete(fs, directory, state.owner)
-    await fs.createDirectory(join(directory, CONTEXTS_DIRECTORY))
-    for (const group of state.contexts.keys())
-      await fs.createDirectory(join(directory, this.#contextDirectory(group)))
-  }
-
-  /**
-   * Indexes the segment files of all earlier backups. The newest backup alone is not enough, because it may lack a context. Only one
-   * manifest is in memory at a time, however many backups there are.
-   */
-  async #findEarlier(): Promise<void> {
-    const { fs, directory, state } = this.options
-    for await (const backup of readEarlierBackups(fs, directory, state.owner)) {
-      if (backup.manifest === undefined) continue
-      const { takenAtMs, contexts } = backup.manifest
-      for (const file of contexts.flatMap(({ segments }) => segments))
-        if (takenAtMs > (this.#earlier.get(file.path)?.takenAtMs ?? Number.NEGATIVE_INFINITY))
-          this.#earlier.set(file.path, { directory: backup.directory, takenAtMs, file })
-    }
-  }
-
   async #writeKeys(): Promise<ReadonlyMap<number, BackupFile[]>> {
     const { state, pause } = this.options
     const byGroup = new Map(state.pinned.contexts.map(({ group }) => [group, [] as BackupFile[]]))
     for await (const { group, items } of state.pinned.keys(pause)) {
       const files = byGroup.get(group)!
       const path = `${this.#contextDirectory(group)}/${files.length}.keys`
-      files.push({ path, bytes: items.length, sha256: await this.#writeFile(path, items.length, [items]) })
+      await pause()
+      files.push(await this.draft.write({ path, bytes: items.length }, [items]))
     }
     return byGroup
   }
@@ -173,74 +120,52 @@ export class BackupWriter {
     for (const source of context.segments) {
       const { summary } = source
       const path = `${this.#contextDirectory(group)}/${segmentFileName(summary.segment, BACKUP_SUFFIX)}`
-      const reused = (await this.#link(path, summary)) ?? (await this.#resume(path, summary))
-      if (reused !== undefined) this.options.progress.reusedBytes += summary.fileLength
-      segments.push({
-        path,
-        bytes: summary.fileLength,
-        sha256: reused ?? (await this.#copy(source, path)),
-        summary
-      })
+      await this.options.pause()
+      segments.push({ ...(await this.#writeSegment(source, path)), summary })
     }
-    const saved = { name, group, position, checkpoint, readers, segments, keys }
-    await this.#keepOnly(
-      this.#contextDirectory(group),
-      contextFiles(saved).map(({ path }) => path)
-    )
-    return saved
+    return { name, group, position, checkpoint, readers, segments, keys }
   }
 
-  /**
-   * Hard-links an identical segment from an earlier backup and returns its SHA-256. Returns undefined if no file can be linked. The file is
-   * verified first, because corruption would otherwise spread to all later backups.
-   */
-  async #link(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, directory, pause } = this.options
-    const earlier = this.#earlier.get(path)
-    if (earlier === undefined || !isSameSegment(earlier.file.summary, summary)) return undefined
-    if ((await verifyBackupFile(fs, earlier.directory, earlier.file, pause)) !== undefined) return undefined
-    const source = join(earlier.directory, path)
-    if (await hasSymbolicLink(fs, source)) return undefined
-    // Linking fails if the file system has no hard links, or if an interrupted run already wrote the file.
-    return fs.link?.(source, join(directory, path)).then(
-      () => earlier.file.sha256,
-      () => undefined
-    )
+  /** Reuses a segment from an earlier or interrupted backup, or else copies it. */
+  async #writeSegment(source: PinnedSegment, path: string): Promise<BackupFile> {
+    const { clock, pause } = this.options
+    const { summary } = source
+    const earlier = this.earlier.get(path)
+    const isUnchanged = earlier !== undefined && isSameSegment((earlier.file as SegmentFile).summary, summary)
+    if (isUnchanged && (await this.draft.share(earlier))) return earlier.file
+    // The scan reads ahead. Yield before pausing, so that the previous chunk is verified first and the throttle counts that work.
+    const beforeRead = () => yieldToEventLoop(clock).then(pause)
+    const file: NewFile = {
+      path,
+      bytes: summary.fileLength,
+      // Without this, a corrupt source would produce a backup that appears intact.
+      check: stored => verifySegmentChunks(path, stored, { ...summary, beforeRead })
+    }
+    return (await this.draft.resume?.(file)) ?? this.#copy(source, file)
   }
 
-  /** Reuses the file from an interrupted run and returns its SHA-256, or undefined if the file is missing or does not match `summary`. */
-  async #resume(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, directory, pause } = this.options
-    const target = join(directory, path)
-    if (!(await fs.exists(target)) || (await this.#findCorruption(path, summary)) !== undefined)
-      return undefined
-    await withFile(fs, target, 'write', file => file.sync())
-    return sha256OfChunks(throttleChunks(readChunks(fs, target, summary.fileLength), pause))
-  }
-
-  /** Copies a segment and returns its SHA-256. A corrupt segment is repaired first, if possible. */
-  async #copy(source: PinnedSegment, path: string): Promise<string> {
-    if (source.fetch !== undefined) return this.#copyOnce(source, path)
+  /** Copies a segment. A corrupt segment is repaired first, if possible. */
+  async #copy(source: PinnedSegment, file: NewFile): Promise<BackupFile> {
+    if (source.fetch !== undefined) return this.#copyOnce(source, file)
     if (!source.isIntact() && (await source.verify()) === 'corrupt')
       throw new SourceError(
         `${source.path} is corrupt and cannot be repaired: keep the earlier backups, and run "myelin status" for details`
       )
-    return this.#copyOnce(source, path).catch(async (error: unknown) => {
+    return this.#copyOnce(source, file).catch(async (error: unknown) => {
       if (!(error instanceof SourceError) || (await source.verify()) !== 'repaired') throw error
-      return this.#copyOnce(source, path)
+      return this.#copyOnce(source, file)
     })
   }
 
-  /** Copies a segment and verifies every event in the copy. Otherwise a corrupt source would produce a backup that appears intact. */
-  async #copyOnce(source: PinnedSegment, path: string): Promise<string> {
-    const { summary } = source
-    const chunks = throttleChunks(this.#read(source), this.options.pause)
-    const sha256 = await this.#writeFile(path, summary.fileLength, chunks)
-    const corruption = await this.#findCorruption(path, summary)
-    if (corruption === undefined) return sha256
-    throw new SourceError(
-      `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${corruption}`
-    )
+  async #copyOnce(source: PinnedSegment, file: NewFile): Promise<BackupFile> {
+    try {
+      return await this.draft.write(file, throttleChunks(this.#read(source), this.options.pause))
+    } catch (error) {
+      if (!(error instanceof StorageCorruptionError)) throw error
+      throw new SourceError(
+        `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${reasonOf(error)}`
+      )
+    }
   }
 
   async *#read({ path, summary, fetch }: PinnedSegment): AsyncGenerator<Buffer> {
@@ -251,43 +176,27 @@ export class BackupWriter {
     }
   }
 
-  async #findCorruption(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, clock, directory, pause } = this.options
-    // The scan reads ahead. Yield before pausing, so that the previous chunk is verified first and the throttle counts that work.
-    const beforeRead = () => yieldToEventLoop(clock).then(pause)
-    try {
-      await verifySegment(fs, join(directory, path), { ...summary, beforeRead })
-      return undefined
-    } catch (error) {
-      if (error instanceof StorageCorruptionError) return reasonOf(error)
-      throw error
-    }
-  }
-
-  async #writeFile(path: string, bytes: number, chunks: AsyncIterable<Buffer> | Buffer[]): Promise<string> {
-    const { fs, directory, freeBytesMin, progress, pause } = this.options
-    await pause()
-    const free = await fs.freeBytes(directory)
-    if (free - bytes < freeBytesMin)
-      throw new Error(
-        `Not enough disk space for ${directory}: ${free} bytes are free, the next file needs ${bytes}, and ${freeBytesMin} must stay free. Free up some space`
-      )
-    const sha256 = await writeFile(fs, join(directory, path), chunks)
-    progress.writtenBytes += bytes
-    return sha256
-  }
-
-  /** Removes leftovers of an interrupted run by deleting everything in the subdirectory except `paths`. Then fsyncs the subdirectory. */
-  async #keepOnly(subdirectory: string, paths: readonly string[]): Promise<void> {
-    const { fs, directory } = this.options
-    const absolute = join(directory, subdirectory)
-    const expected = new Set(paths)
-    for (const name of await fs.list(absolute))
-      if (!expected.has(`${subdirectory}/${name}`)) await removeTree(fs, join(absolute, name))
-    await fs.syncDirectory(absolute)
-  }
-
   #contextDirectory(group: number): string {
     return `${CONTEXTS_DIRECTORY}/${this.options.state.contexts.get(group)!.directory}`
   }
+}
+
+/**
+ * Indexes the files of all earlier backups. The newest backup alone is not enough, because it may lack a context. Only one manifest is in
+ * memory at a time, however many backups there are.
+ */
+async function findEarlierFiles({
+  repository,
+  directory,
+  state
+}: BackupWriterOptions): Promise<Map<string, EarlierFile>> {
+  const files = new Map<string, EarlierFile>()
+  for await (const backup of readEarlierBackups(repository, directory, state.owner)) {
+    if (backup.manifest === undefined) continue
+    const { takenAtMs, contexts } = backup.manifest
+    for (const file of contexts.flatMap(contextFiles))
+      if (takenAtMs > (files.get(file.path)?.takenAtMs ?? Number.NEGATIVE_INFINITY))
+        files.set(file.path, { directory: backup.directory, takenAtMs, file })
+  }
+  return files
 }

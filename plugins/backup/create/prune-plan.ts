@@ -7,7 +7,7 @@ import {
 import type { TokenRange } from '../../../src/storage/index.js'
 import type { RetainedBackup } from '../backup-status.js'
 import type { ContextManifest, SegmentFile } from '../manifest.js'
-import type { Backup } from './earlier-backups.js'
+import type { Backup } from '../repository/backup-repository.js'
 import { withoutContexts } from './reduce.js'
 
 export interface ContextInBackup {
@@ -61,7 +61,7 @@ export async function planPruning(
     }
     const { directory, manifest } = candidate
     if (redundant.length > 0)
-      remaining[i] = { directory, manifest: withoutContexts(manifest, namesOf(redundant)) }
+      remaining[i] = { ...candidate, manifest: withoutContexts(manifest, namesOf(redundant)) }
     const erased = remaining[i]!.manifest.contexts.filter(context => predatesErasure(context, newer))
     retained.push({ folder: directory, reasons, erasedContexts: namesOf(erased) })
   }

@@ -3,12 +3,23 @@ import { join } from 'node:path'
 import { haveSameTermStarts } from '../../../src/consensus/index.js'
 import { BACKUP_SUFFIX, findPlaceholderTokens, formatRanges } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
-import { type FileSystem, scanFile } from '../../../src/storage/index.js'
+import { verifySegmentChunks } from '../../../src/storage/index.js'
 import type { BackupReport, RetainedBackup } from '../backup-status.js'
-import { readChunks, sha256OfChunks, type ThrottleHook, throttleChunks } from '../files.js'
-import { CONTEXTS_DIRECTORY, type ContextManifest, type SegmentFile } from '../manifest.js'
-import { verifyContextFiles } from '../verify.js'
-import { type Backup, readEarlierBackups, removeBackup } from './earlier-backups.js'
+import { drain, type ThrottleHook, throttleChunks } from '../files.js'
+import {
+  type BackupFile,
+  CONTEXTS_DIRECTORY,
+  contextDirectoriesOf,
+  contextFiles,
+  type SegmentFile
+} from '../manifest.js'
+import {
+  type Backup,
+  type BackupRepository,
+  fileProblem,
+  skipUnreadable
+} from '../repository/backup-repository.js'
+import { readEarlierBackups } from './earlier-backups.js'
 import {
   type ContextInBackup,
   type PruneChecks,
@@ -16,7 +27,7 @@ import {
   planPruning,
   tokenRangesLostByPruning
 } from './prune-plan.js'
-import { contextDirectoriesOf, findLeftovers, reduceBackup, removeContextDirectories } from './reduce.js'
+import { findLeftovers, reduceBackup } from './reduce.js'
 
 export type PruneResult = Pick<BackupReport, 'removed' | 'reduced' | 'kept' | 'warnings'>
 
@@ -26,20 +37,16 @@ const REASONS_MAX = 5
  * Removes sibling backups that exceed `keep` or were interrupted. One that holds data that no other backup has is retained, but is reduced to
  * the contexts with that data, so that it does not preserve what has been erased from the others.
  */
-export async function prune(
-  fs: FileSystem,
-  created: Backup,
-  policy: PrunePolicy,
-  pause: ThrottleHook
-): Promise<PruneResult> {
+export async function prune(created: Backup, policy: PrunePolicy, pause: ThrottleHook): Promise<PruneResult> {
+  const { repository } = created
   const { owner } = created.manifest
   const complete: Backup[] = []
   const interrupted: string[] = []
-  for await (const { directory, manifest } of readEarlierBackups(fs, created.directory, owner))
+  for await (const { directory, manifest } of readEarlierBackups(repository, created.directory, owner))
     if (manifest === undefined) interrupted.push(directory)
-    else complete.push({ directory, manifest })
+    else complete.push({ repository, directory, manifest })
   const backups = [created, ...complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs)]
-  const checks = new FileReplicaChecks(fs, created, pause)
+  const checks = new FileReplicaChecks(created, pause)
   const { remove, remaining, retained } = await planPruning(backups, policy, checks)
   const kept = [...retained]
   const removed: string[] = []
@@ -49,7 +56,7 @@ export async function prune(
     work().catch((error: unknown) => void failures.push(`Failed to remove ${what}: ${reasonOf(error)}`))
   const discard = (directory: string) =>
     attempt(`the older backup ${directory}`, async () => {
-      await removeBackup(fs, directory, owner)
+      await repository.remove(directory, owner)
       removed.push(directory)
     })
   const reduce = (folder: string, contexts: readonly string[], work: () => Promise<void>) =>
@@ -62,15 +69,15 @@ export async function prune(
   for (const backup of remaining) {
     const { removedContexts } = backup.manifest
     // A backup that the plan leaves as it is has leftovers if an earlier run was interrupted.
-    if (removedContexts && (!backups.includes(backup) || (await findLeftovers(fs, backup)).length > 0))
-      await reduce(backup.directory, removedContexts, () => reduceBackup(fs, backup))
+    if (removedContexts && (!backups.includes(backup) || (await findLeftovers(backup)).length > 0))
+      await reduce(backup.directory, removedContexts, () => reduceBackup(backup))
   }
   for (const directory of interrupted) {
-    const { reasons, redundant } = await evaluateInterrupted(fs, directory, remaining)
+    const { reasons, redundant } = await evaluateInterrupted(repository, directory, remaining)
     if (reasons.length > 0) kept.push({ folder: directory, reasons })
     if (reasons.length === 0) await discard(directory)
     else if (redundant.length > 0)
-      await reduce(directory, redundant, () => removeContextDirectories(fs, directory, redundant))
+      await reduce(directory, redundant, async () => repository.removeContexts?.(directory, redundant))
   }
   const expired = policy.pruneExpired ? await describeExpired(backups, remaining, checks) : []
   return { removed, reduced, kept, warnings: [...kept.map(describeRetained), ...failures, ...expired] }
@@ -81,15 +88,15 @@ export async function prune(
  * restored, but may hold the last copy of event files.
  */
 async function evaluateInterrupted(
-  fs: FileSystem,
+  repository: BackupRepository,
   directory: string,
   remaining: readonly Backup[]
 ): Promise<{ reasons: string[]; redundant: string[] }> {
   const saved = new Set(remaining.flatMap(({ manifest }) => contextDirectoriesOf(manifest)))
   const reasons: string[] = []
   const redundant: string[] = []
-  for (const name of await fs.list(join(directory, CONTEXTS_DIRECTORY))) {
-    const files = saved.has(name) ? [] : await fs.list(join(directory, CONTEXTS_DIRECTORY, name))
+  for (const name of await repository.list(join(directory, CONTEXTS_DIRECTORY))) {
+    const files = saved.has(name) ? [] : await repository.list(join(directory, CONTEXTS_DIRECTORY, name))
     if (files.some(file => file.endsWith(BACKUP_SUFFIX)))
       reasons.push(`it has event files of ${name}, which no complete backup holds`)
     else redundant.push(name)
@@ -129,23 +136,29 @@ async function describeExpired(
 }
 
 class FileReplicaChecks implements PruneChecks {
-  readonly #isIntact: Map<ContextManifest, boolean>
+  /** The results so far, by `#identityOf`. */
+  readonly #isIntact = new Map<string, boolean>()
 
-  /** The new backup, `created`, is assumed to be intact, because its files have just been verified. */
+  /** The new backup, `created`, is assumed to be intact, because its files were verified as they were written or shared. */
   constructor(
-    private readonly fs: FileSystem,
-    created: Backup,
+    private readonly created: Backup,
     private readonly pause: ThrottleHook
   ) {
-    this.#isIntact = new Map(created.manifest.contexts.map(context => [context, true]))
+    for (const file of created.manifest.contexts.flatMap(contextFiles))
+      this.#isIntact.set(this.#identityOf(created.directory, file), true)
   }
 
   async isIntact({ directory, context }: ContextInBackup): Promise<boolean> {
-    if (!this.#isIntact.has(context)) {
-      const problems = await verifyContextFiles(this.fs, directory, context, this.pause)
-      this.#isIntact.set(context, problems.length === 0)
+    for (const file of contextFiles(context)) {
+      const identity = this.#identityOf(directory, file)
+      if (!this.#isIntact.has(identity))
+        this.#isIntact.set(
+          identity,
+          (await drain(this.#read(directory, file)).catch(fileProblem)) === undefined
+        )
+      if (!this.#isIntact.get(identity)) return false
     }
-    return this.#isIntact.get(context)!
+    return true
   }
 
   /**
@@ -181,21 +194,20 @@ class FileReplicaChecks implements PruneChecks {
    */
   async #transactionDigest(
     directory: string,
-    { path, summary }: SegmentFile,
+    file: SegmentFile,
     before: number
   ): Promise<string | undefined> {
     const hash = createHash('sha256')
     try {
-      const file = await this.fs.open(join(directory, path), 'read')
-      await scanFile(file, { ...summary, beforeRead: this.pause }, record => {
+      await verifySegmentChunks(file.path, this.#read(directory, file), file.summary, record => {
         const { firstToken, count, logIndex, logTerm, storedAtMs } = record
         if (firstToken < before)
           hash.update(
             JSON.stringify([firstToken, count, logIndex, logTerm, storedAtMs, findPlaceholderTokens(record)])
           )
-      }).finally(() => file.close())
-    } catch {
-      return undefined
+      })
+    } catch (error) {
+      return skipUnreadable(error)
     }
     return hash.digest('hex')
   }
@@ -203,10 +215,27 @@ class FileReplicaChecks implements PruneChecks {
   /** Returns whether `shorter` is a prefix of `longer`. This is true for any two copies of a segment, because segments are append-only. */
   async #isPrefix(shorter: SegmentFile, longer: SegmentFile, directory: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
-    const chunks = throttleChunks(
-      readChunks(this.fs, join(directory, longer.path), shorter.bytes),
-      this.pause
-    )
-    return (await sha256OfChunks(chunks).catch(() => undefined)) === shorter.sha256
+    const hash = createHash('sha256')
+    let left = shorter.bytes
+    try {
+      for await (const chunk of this.#read(directory, longer)) {
+        hash.update(chunk.subarray(0, left))
+        left -= chunk.length
+        if (left <= 0) break
+      }
+    } catch (error) {
+      skipUnreadable(error)
+    }
+    return hash.digest('hex') === shorter.sha256
+  }
+
+  #read(directory: string, file: BackupFile): AsyncIterable<Buffer> {
+    const { repository, manifest } = this.created
+    return throttleChunks(repository.read(directory, manifest.owner, file), this.pause)
+  }
+
+  /** Files with the same identity are stored once. */
+  #identityOf(directory: string, { path, sha256 }: BackupFile): string {
+    return this.created.repository.isRemote ? sha256 : join(directory, path)
   }
 }

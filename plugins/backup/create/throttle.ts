@@ -17,10 +17,16 @@ const PAUSE_MS_MAX = 2000
 const BUSY_UTILIZATION = 0.4
 
 /** Returns a hook that limits a backup to `timePercent` of the time on a busy node, and barely slows the backup on an idle node. */
-export function createBackupThrottle(options: ThrottleOptions, signal: AbortSignal): ThrottleHook {
+export function createBackupThrottle(
+  options: ThrottleOptions,
+  signal: AbortSignal,
+  isRemote: boolean
+): ThrottleHook {
   const { timePercent, clock, measureUtilization } = options
   let load = 1
-  const costMs = (workedMs: number) => Math.max(workedMs * (100 / timePercent - 1) * load, PAUSE_MS_MIN)
+  // With a bucket, the rest of a long step is spent waiting for the network, which costs the node nothing.
+  const workedMs = (stepMs: number) => (isRemote ? Math.min(stepMs, 2 * SLICE_MS) : stepMs)
+  const costMs = (stepMs: number) => Math.max(workedMs(stepMs) * (100 / timePercent - 1) * load, PAUSE_MS_MIN)
   const dutyCycle = new Throttle({ clock, costMs, pauseMsMax: PAUSE_MS_MAX, signal })
   return async () => {
     signal.throwIfAborted()

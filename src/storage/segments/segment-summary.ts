@@ -6,6 +6,8 @@ import type { Segment } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
 import type { SegmentSummary } from './types.js'
 
+type ReadableFile = Pick<OpenFile, 'path' | 'read'>
+
 /** Returns the summary of a segment. Returns undefined if a corrupt footer has left the expected content unknown. */
 export function summarizeSegment(segment: Segment): SegmentSummary | undefined {
   const { firstToken, nextToken, dataLength, fileLength, recordsCrc, version } = segment
@@ -47,15 +49,55 @@ export async function verifySegment(
     const size = await file.size()
     if (size !== expected.fileLength)
       throw corruptSegmentError(path, size, `the file should have ${expected.fileLength} bytes`)
-    const found = await scanFile(file, expected, visit)
-    const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
-    const hasFooter = size === expected.dataLength || (await hasValidFooter(file, expected))
-    if (!isWhole || !hasFooter)
-      throw corruptSegmentError(path, expected.dataLength, 'it is not the expected segment')
+    await verifyContent(file, expected, visit)
   })
 }
 
-async function hasValidFooter(file: OpenFile, expected: SegmentSummary): Promise<boolean> {
+/** Like `verifySegment`, for a file that arrives as a stream. `path` names it in errors. */
+export async function verifySegmentChunks(
+  path: string,
+  chunks: AsyncIterable<Buffer>,
+  expected: SegmentToVerify,
+  visit?: RecordVisitor
+): Promise<void> {
+  const iterator = chunks[Symbol.asyncIterator]()
+  let rest: Buffer | undefined = Buffer.alloc(0)
+  // The position can be ignored, because a verification reads each byte once, in order.
+  const read = async (target: Buffer) => {
+    let count = 0
+    while (rest !== undefined && count < target.length) {
+      const copied: number = rest.copy(target, count)
+      count += copied
+      rest = count < target.length ? (await iterator.next()).value : rest.subarray(copied)
+    }
+    return count
+  }
+  try {
+    await verifyContent({ path, read }, expected, visit)
+    if ((await read(Buffer.alloc(1))) > 0)
+      throw corruptSegmentError(
+        path,
+        expected.fileLength,
+        `the file should have ${expected.fileLength} bytes`
+      )
+  } finally {
+    await iterator.return?.()
+  }
+}
+
+async function verifyContent(
+  file: ReadableFile,
+  expected: SegmentToVerify,
+  visit?: RecordVisitor
+): Promise<void> {
+  const found = await scanFile(file, expected, visit)
+  const isWhole = found.nextToken === expected.nextToken && found.recordsCrc === expected.recordsCrc
+  const hasFooter = expected.fileLength === expected.dataLength || (await hasValidFooter(file, expected))
+  if (!isWhole || !hasFooter)
+    throw corruptSegmentError(file.path, expected.dataLength, 'it is not the expected segment')
+}
+
+async function hasValidFooter(file: ReadableFile, expected: SegmentSummary): Promise<boolean> {
   const bytes = Buffer.allocUnsafe(expected.fileLength - expected.dataLength)
   await createExactReader(file)(bytes, expected.dataLength)
   return isIntactFooter(bytes, expected)
@@ -82,7 +124,7 @@ export function decodeTrailerSummary(bytes: Buffer, fileLength: number): Segment
 
 /** Verifies and visits the records of a file, up to `dataLength`. */
 export function scanFile(
-  file: OpenFile,
+  file: ReadableFile,
   { segment, dataLength, beforeRead }: SegmentToVerify,
   visit: RecordVisitor = () => {}
 ): Promise<ScanResult> {
@@ -94,7 +136,7 @@ export function scanFile(
 }
 
 /** Returns a read function that fills its target completely, or throws StorageCorruptionError if the file is too short. */
-export function createExactReader(file: OpenFile): (target: Buffer, position: number) => Promise<void> {
+export function createExactReader(file: ReadableFile): (target: Buffer, position: number) => Promise<void> {
   return async (target, position) => {
     const count = await file.read(target, position)
     if (count < target.length) throw corruptSegmentError(file.path, position + count, 'the file is truncated')

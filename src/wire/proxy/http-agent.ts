@@ -1,4 +1,5 @@
 import type { Agent, ClientRequest } from 'node:http'
+import type { AgentOptions } from 'node:https'
 import type { Socket } from 'node:net'
 import { formatAddress } from '../../kernel/index.js'
 import { connectThrough, proxyHeaders } from './proxy-connection.js'
@@ -20,7 +21,7 @@ interface AgentMethods {
  * Returns an agent for `node:http` or `node:https` that honours the proxy variables, as the global `fetch` does in a node. A request's TLS
  * options apply to the target and not to the proxy. A plain HTTP request through a proxy cannot have an `Expect` header.
  */
-export function createHttpAgent(protocol: 'http:' | 'https:'): Agent {
+export function createHttpAgent(protocol: 'http:' | 'https:', options?: AgentOptions): Agent {
   const isSecure = protocol === 'https:'
   const { Agent } = isSecure ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
   const inherited = Agent.prototype as unknown as AgentMethods
@@ -43,7 +44,7 @@ export function createHttpAgent(protocol: 'http:' | 'https:'): Agent {
       return undefined
     }
   }
-  return Object.assign(new Agent(), methods)
+  return Object.assign(new Agent(options), methods)
 }
 
 /**

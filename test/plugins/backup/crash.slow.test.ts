@@ -1,8 +1,6 @@
 import t from 'tap'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeFile } from '../../../plugins/backup/files.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { OfflineSegments } from '../../../src/storage/index.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
@@ -10,6 +8,7 @@ import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
+import { openDirectory, verifyDirectory } from './directory-backups.js'
 import { BackupVolume } from './memory-backups.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 3 : 1
@@ -18,8 +17,8 @@ const SEEDS = process.env.CI_FULL === '1' ? 3 : 1
 async function completeBackups({ fs, directories: folders }: BackupVolume): Promise<string[]> {
   const whole: string[] = []
   for (const name of await folders) {
-    if ((await openBackup(fs, `/backups/${name}`).catch(() => undefined)) === undefined) continue
-    await verifyCommand(`/backups/${name}`, fs)
+    if ((await openDirectory(fs, `/backups/${name}`).catch(() => undefined)) === undefined) continue
+    await verifyDirectory(`/backups/${name}`, fs)
     whole.push(name)
   }
   return whole

@@ -1,5 +1,4 @@
 import t, { type Test } from 'tap'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import { createNodes, join, until } from '../../cluster/memory/memory-nodes.js'
@@ -7,6 +6,7 @@ import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retenti
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { contentOf, useEverything } from './all-features.js'
+import { verifyDirectory } from './directory-backups.js'
 import { BackupVolume, gapsIn } from './memory-backups.js'
 
 const ROLES = { a: 'PRIMARY', active: 'ACTIVE_BACKUP', passive: 'PASSIVE_BACKUP' }
@@ -21,7 +21,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
   const volume = new BackupVolume()
   for (const name of names) {
     t.same(gapsIn(await volume.create(tiered.nodes.node(name), name)), [], `the backup of ${name} is current`)
-    t.equal((await verifyCommand(`/backups/${name}`, volume.fs)).exitCode, 0)
+    t.equal((await verifyDirectory(`/backups/${name}`, volume.fs)).exitCode, 0)
 
     const nodes = createNodes(t)
     nodes.extentBytes = tiered.nodes.extentBytes

@@ -1,9 +1,7 @@
 import t, { type Test } from 'tap'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { sha256Of } from '../../../plugins/backup/files.js'
 import { MANIFEST_FILES } from '../../../plugins/backup/manifest.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import { encodeKeyValue } from '../../../src/eventstore/core/state/key-values.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
@@ -11,6 +9,7 @@ import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { useEverything } from './all-features.js'
+import { openDirectory, verifyDirectory } from './directory-backups.js'
 import { BackupVolume } from './memory-backups.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
@@ -59,7 +58,7 @@ t.test('a backup with an altered manifest', async t => {
   await volume.create(tiered.nodes.node('a'), '1')
   const events = await streamOf(tiered.store('a'), 0)
   await tiered.nodes.remove()
-  const original = JSON.stringify((await openBackup(volume.fs, BACKUP)).manifest)
+  const original = JSON.stringify((await openDirectory(volume.fs, BACKUP)).manifest)
 
   const putManifest = (json: string) => {
     for (const name of MANIFEST_FILES)
@@ -76,7 +75,7 @@ t.test('a backup with an altered manifest', async t => {
   const rejectsEverywhere = async (t: Test, error: RegExp, name: string) => {
     const disk = new MemoryDisk()
     disk.fs.put(UNRELATED_FILE, Buffer.alloc(0))
-    await t.rejects(verifyCommand(BACKUP, volume.fs), error, `verify: ${name}`)
+    await t.rejects(verifyDirectory(BACKUP, volume.fs), error, `verify: ${name}`)
     await t.rejects(volume.restore('1', 'new', disk), error, `restore: ${name}`)
     await t.rejects(
       volume.restoreOptions('1', disk, { [CONTEXT]: 'copy' }).then(restoreIntoCluster),

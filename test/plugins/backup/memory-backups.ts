@@ -6,15 +6,17 @@ import { BackupService } from '../../../plugins/backup/backup-service.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { writeFile } from '../../../plugins/backup/files.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
+import { isUrl, repositoryOf } from '../../../plugins/backup/repository/locations.js'
 import { restoreAsNewCluster } from '../../../plugins/backup/restore.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
-import type { FileSystem } from '../../../src/storage/index.js'
+import type { FileSystem, ObjectStore } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk, type MemoryNode } from '../../cluster/memory/memory-node.js'
 import type { MemoryNodes } from '../../cluster/memory/memory-nodes.js'
 import { mounted } from '../../support/mounted-file-system.js'
 
+export const VERIFY_INTERVAL_MS = 7 * 24 * 3_600_000
 const LOCATION = '/backups'
 const DIRECTORIES: NodeDirectories = {
   events: '/events',
@@ -31,7 +33,10 @@ const clock = { ...systemClock, now: () => ++nowMs }
 
 /** A backup disk, mounted at `/backups` on the nodes that use it. It can fail independently of them. */
 export class BackupVolume {
-  constructor(readonly fs = new FaultyFileSystem({ seed: 1 })) {}
+  constructor(
+    readonly fs = new FaultyFileSystem({ seed: 1 }),
+    readonly objectStores: readonly ObjectStore[] = []
+  ) {}
 
   get directories(): Promise<string[]> {
     return this.fs.list(LOCATION).then(names => names.filter(name => !name.startsWith('_')))
@@ -54,6 +59,8 @@ export class BackupVolume {
       location: LOCATION,
       directories: DIRECTORIES,
       freeBytesMin: 0,
+      objectStores: this.objectStores,
+      verifyIntervalMs: VERIFY_INTERVAL_MS,
       timePercent: 100,
       measureUtilization: () => () => 0,
       eventStore: node.eventStore,
@@ -80,9 +87,10 @@ export class BackupVolume {
     disk: MemoryDisk,
     names?: Record<string, string>
   ): Promise<RestoreOptions> {
-    const folder = `${LOCATION}/${name}`
-    const { manifest } = await openBackup(this.fs, folder)
+    const folder = isUrl(name) ? name : `${LOCATION}/${name}`
+    const { manifest, repository } = await openBackup(repositoryOf(this, folder), folder)
     return {
+      repository,
       directory: folder,
       manifest,
       names: new Map(names ? Object.entries(names) : manifest.contexts.map(({ name }) => [name, name])),

@@ -16,9 +16,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
 import type { BackupStatus } from '../../../plugins/backup/backup-status.js'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeManifest } from '../../../plugins/backup/manifest.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import type { BackupList } from '../../../src/api/index.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
 import { GetEventsRequest } from '../../../src/wire/generated/event.js'
@@ -28,6 +26,7 @@ import { runMyelin } from '../../support/command-line.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { openDirectory, verifyDirectory } from './directory-backups.js'
 
 const fs = new NodeFileSystem()
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
@@ -93,11 +92,11 @@ t.test('backups of one node', async t => {
     for (const endMs = Date.now() + 60_000; Date.now() < endMs; await delay(1))
       if (statSync(at('b/1', FIRST), { throwIfNoEntry: false })?.size) break
     await server.stop('SIGKILL')
-    await t.rejects(verifyCommand(at('b/1')), /is incomplete/)
+    await t.rejects(verifyDirectory(at('b/1')), /is incomplete/)
     server = await start()
     t.ok((await backUp('b/1')).last!.reusedBytes > 0)
     t.match(
-      (await verifyCommand(at('b/1'))).text,
+      (await verifyDirectory(at('b/1'))).text,
       /default: events up to token 99\n {2}empty: no events\nAll files are intact/
     )
   })
@@ -152,12 +151,12 @@ t.test('backups of one node', async t => {
     flipBit(at('b/2', FIRST))
     mkdirSync(at('b/foreign'))
     await writeManifest(fs, at('b/foreign'), {
-      ...(await openBackup(fs, at('b/1'))).manifest,
+      ...(await openDirectory(fs, at('b/1'))).manifest,
       owner: 'another node'
     })
     await backUp('b/3', 2)
     t.same(readdirSync(at('b')), ['2', '3', 'foreign'])
-    await t.resolves(verifyCommand(at('b/3')), 'the corruption does not spread')
+    await t.resolves(verifyDirectory(at('b/3')), 'the corruption does not spread')
   })
 
   await t.test('corruption on the node makes a backup not current, and removes no older one', async t => {
@@ -191,7 +190,10 @@ t.test('backups of one node', async t => {
   })
 
   await t.test('verify detects every kind of corruption, and reports what can be restored', async t => {
-    const other = at('b/good', (await openBackup(fs, at('b/good'))).manifest.contexts[0]!.segments[1]!.path)
+    const other = at(
+      'b/good',
+      (await openDirectory(fs, at('b/good'))).manifest.contexts[0]!.segments[1]!.path
+    )
     const corruptions = [
       flipBit,
       rmSync,
@@ -203,16 +205,16 @@ t.test('backups of one node', async t => {
       for (const corrupt of corruptions) {
         corrupt(join(copy, file))
         const usable = file.startsWith('manifest') ? 'default,empty' : 'empty'
-        await t.rejects(verifyCommand(copy), new RegExp(` ${file} .*--context ${usable}\n`, 's'))
+        await t.rejects(verifyDirectory(copy), new RegExp(` ${file} .*--context ${usable}\n`, 's'))
         cpSync(at('b/good', file), join(copy, file))
       }
     cpSync(at('b/foreign/manifest'), join(copy, 'manifest'))
-    await t.rejects(verifyCommand(copy), /come from different backups/)
+    await t.rejects(verifyDirectory(copy), /come from different backups/)
   })
 
   await t.test('a manifest cannot name paths outside the backup and the node', async t => {
     const copy = copyOf('b/good')
-    const json = JSON.stringify((await openBackup(fs, copy)).manifest)
+    const json = JSON.stringify((await openDirectory(fs, copy)).manifest)
     for (const [key, error] of Object.entries({
       path: /is invalid: the path "a.*outside"/,
       directory: /is invalid: the path "a.*outside"/,
@@ -220,7 +222,7 @@ t.test('backups of one node', async t => {
     })) {
       const altered = JSON.parse(json, (name, value) => (name === key ? 'a/../../outside' : value))
       await writeManifest(fs, copy, altered)
-      await t.rejects(openBackup(fs, copy), error, key)
+      await t.rejects(openDirectory(fs, copy), error, key)
     }
   })
 
@@ -229,14 +231,14 @@ t.test('backups of one node', async t => {
       const copy = copyOf('b/good')
       rmSync(join(copy, file), { recursive: true })
       symlinkSync(at('b/good', file), join(copy, file))
-      await t.rejects(verifyCommand(copy), /is reached through a symbolic link/, file)
+      await t.rejects(verifyDirectory(copy), /is reached through a symbolic link/, file)
     }
     const copy = copyOf('b/good')
     rmSync(join(copy, FIRST))
     execFileSync('mkfifo', [join(copy, FIRST)])
-    await t.rejects(verifyCommand(copy), /is not a regular file/)
+    await t.rejects(verifyDirectory(copy), /is not a regular file/)
     symlinkSync(at('b/good'), join(root, 'latest'))
-    await t.resolves(verifyCommand(join(root, 'latest')))
+    await t.resolves(verifyDirectory(join(root, 'latest')))
   })
 
   await t.test(
@@ -253,7 +255,7 @@ t.test('backups of one node', async t => {
       ].map(path => `/v1/backup/${path}`)
       for (const file of events.filenames.concat(...(await Promise.all(lists.map(get<string[]>)))))
         cpSync(file, join(root, 'by-script', relative(folder, file)))
-      await t.resolves(verifyCommand(join(root, 'by-script')))
+      await t.resolves(verifyDirectory(join(root, 'by-script')))
       t.same(
         await get(`/v1/backup/filenames?lastSegmentBackedUp=${events.lastClosedSegment}`),
         events.filenames.slice(-1)
@@ -320,7 +322,7 @@ t.test('backups of one node', async t => {
       exitCode: 1,
       errors: /is not a valid name/
     })
-    await writeManifest(fs, copy, { ...(await openBackup(fs, copy)).manifest, version: '999.0.0' })
+    await writeManifest(fs, copy, { ...(await openDirectory(fs, copy)).manifest, version: '999.0.0' })
     t.match(await restore(copy), { exitCode: 1, errors: /was written by Myelin 999.0.0/ })
     t.same(readdirSync(join(root, 'restored')), [])
   })

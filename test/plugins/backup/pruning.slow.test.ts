@@ -1,7 +1,6 @@
 import t, { type Test } from 'tap'
 import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { writeFile } from '../../../plugins/backup/files.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { readFile } from '../../../src/storage/index.js'
 import { coldCopy } from '../../cluster/memory/cold-copy.js'
@@ -9,6 +8,7 @@ import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
+import { openDirectory } from './directory-backups.js'
 import { BackupVolume } from './memory-backups.js'
 
 const FIRST = 'orders/00000000000000000000.events'
@@ -40,7 +40,7 @@ t.test('reuses the newest copy of each file, however the earlier backups are nam
   const { tiered, volume, create } = await withBackups(t)
   await tiered.fill(25)
   await create('1b', {})
-  const { contexts } = (await openBackup(volume.fs, '/backups/1b')).manifest
+  const { contexts } = (await openDirectory(volume.fs, '/backups/1b')).manifest
   const bytes = contexts.flatMap(({ segments }) => segments).reduce((sum, file) => sum + file.bytes, 0)
   t.equal((await create('3', {})).reusedBytes, bytes)
 })

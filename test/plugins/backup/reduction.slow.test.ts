@@ -1,15 +1,14 @@
 import t, { type Test } from 'tap'
 import { BackupCatalog } from '../../../plugins/backup/backup-catalog.js'
 import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import { aggregateFeature, pluginFeature } from '../../../src/eventstore/index.js'
 import { createNodes, until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
+import { openDirectory, verifyDirectory } from './directory-backups.js'
 import { BackupVolume } from './memory-backups.js'
 
 const ADDRESS = 'ann@example.com'
@@ -52,7 +51,7 @@ function secretsOn({ fs }: BackupVolume): string[] {
 }
 
 async function contextsIn({ fs }: BackupVolume, name: string): Promise<string[]> {
-  return (await openBackup(fs, `/backups/${name}`)).manifest.contexts.map(({ name }) => name)
+  return (await openDirectory(fs, `/backups/${name}`)).manifest.contexts.map(({ name }) => name)
 }
 
 type Fixture = Awaited<ReturnType<typeof withTwoContexts>>
@@ -88,7 +87,7 @@ for (const [reason, cause] of Object.entries(REASONS))
       t.same(report.reduced, [{ folder: '/backups/1', contexts: ['people'] }])
       t.match(report.kept, [{ folder: '/backups/1', erasedContexts: { length: 0 } }])
       t.same(secretsOn(volume), [])
-      t.match((await verifyCommand('/backups/1', volume.fs)).text, /orders: events up to token 14/)
+      t.match((await verifyDirectory('/backups/1', volume.fs)).text, /orders: events up to token 14/)
       t.same((await create('3')).reduced, [], 'a reduction happens once')
       t.same(await volume.directories, ['1', '3'])
     }
@@ -202,7 +201,7 @@ t.test('a reduced backup', async t => {
         await copy.create(node, '2', { keep: 1 }).catch(() => {})
         hasEnded = copy.fs.operations < lastStep
         copy.fs.crash()
-        await verifyCommand('/backups/1', copy.fs)
+        await verifyDirectory('/backups/1', copy.fs)
         outcomes.add(`${await contextsIn(copy, '1')} with ${secretsOn(copy).length > 0 ? 'secrets' : 'none'}`)
 
         await copy.create(node, '3', { keep: 1 })
@@ -230,12 +229,12 @@ t.test('a reduced backup', async t => {
       [reduced, warnings.at(-1)],
       [[], 'Failed to remove people from the older backup /backups/1: disk full']
     )
-    t.equal((await verifyCommand('/backups/1', volume.fs)).exitCode, 0)
+    t.equal((await verifyDirectory('/backups/1', volume.fs)).exitCode, 0)
   })
 
   await t.test('does not pass for a whole one', async t => {
     await create('3')
-    t.match(await verifyCommand('/backups/1', volume.fs), {
+    t.match(await verifyDirectory('/backups/1', volume.fs), {
       exitCode: 3,
       text: /^REDUCED backup of a.*\n {2}orders: events up to token 14\nPruning removed people .*\nAll files are intact/
     })

@@ -63,5 +63,5 @@ t.test('a restore needs the event storage, enough free space, and files that sta
   await files.verify()
   const saved = files.contexts[0]!
   volume.fs.flipBit(`/backups/monday/${saved.segments[0]!.path}`, 3000, 0)
-  await t.rejects(files.copyEvents(saved, '/restored'), /has changed since it was verified/)
+  await t.rejects(files.copyEvents(saved, '/restored'), /has failed: .*events does not match its checksum/)
 })

@@ -7,12 +7,12 @@ import {
   RETRY_DELAY_MS
 } from '../../../plugins/backup/backup-schedule.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeFile } from '../../../plugins/backup/files.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
+import { verifyDirectory } from './directory-backups.js'
 import { BackupVolume } from './memory-backups.js'
 
 const HOUR_MS = 3_600_000
@@ -165,11 +165,11 @@ t.test('a backup that fails verification stays incomplete, prunes nothing, and i
   for (const folder of ['s/2', 's/3'])
     await t.rejects(backups.createVerified({ folder, keep: 1 }), /Verification failed: contexts\/default/)
   t.strictSame(await volume.fs.list('/backups/s'), ['1', '2'])
-  await t.rejects(verifyCommand('/backups/s/2', volume.fs), /is incomplete/)
+  await t.rejects(verifyDirectory('/backups/s/2', volume.fs), /is incomplete/)
   isCorrupting = false
   t.match(await backups.createVerified({ folder: 's/4', keep: 1 }), {
     folder: '/backups/s/2',
     removed: ['/backups/s/1']
   })
-  t.equal((await verifyCommand('/backups/s/2', volume.fs)).exitCode, 0)
+  t.equal((await verifyDirectory('/backups/s/2', volume.fs)).exitCode, 0)
 })

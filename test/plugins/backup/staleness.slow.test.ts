@@ -1,15 +1,14 @@
 import t from 'tap'
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { replaceFile } from '../../../plugins/backup/files.js'
 import { backupHealth, backupMetrics } from '../../../plugins/backup/health.js'
 import { writeManifest } from '../../../plugins/backup/manifest.js'
 import { BackupScriptSessions } from '../../../plugins/backup/script-backups.js'
-import { openBackup } from '../../../plugins/backup/verify.js'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { checkpointed, createNodes, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
+import { openDirectory, verifyDirectory } from './directory-backups.js'
 import { BackupVolume, gapsIn, passBackupTime, trackAges } from './memory-backups.js'
 
 const NO_MAXIMUM = { clock: systemClock, ageMsMax: 0 }
@@ -27,7 +26,7 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
       if (role === 'PRIMARY') await eventually(() => tiered.admin.transferLeadership(CONTEXT, 'a'))
       await tiered.fill(5)
       t.match(await volume.create(nodes.node('x'), '1'), { current: true, contexts: [{ lastToken: 4 }] })
-      t.match(await verifyCommand('/backups/1', volume.fs), { exitCode: 0 })
+      t.match(await verifyDirectory('/backups/1', volume.fs), { exitCode: 0 })
       const before = await trackAges(t, nodes, 'x', await volume.backupsOf(nodes.node('x')))
       before.list()
       await before.stop()
@@ -38,7 +37,7 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
       const stale = await volume.create(nodes.node('x'), '2')
       t.match(stale, { current: false, contexts: [{ lastToken: 4 }] })
       t.same(gapsIn(stale), ['_admin unconfirmed', 'orders unconfirmed'])
-      t.match(await verifyCommand('/backups/2', volume.fs), {
+      t.match(await verifyDirectory('/backups/2', volume.fs), {
         exitCode: 3,
         text: /token 4 \(may be stale\)\nThis backup is NOT CURRENT/
       })
@@ -147,7 +146,7 @@ t.test('a corrupt or closed replica excludes only its own context from the backu
   await nodes.node('a').disk.fs.remove(FIRST.replace('00.events', '10.events'))
   await tiered.restart('a')
   t.same(gapsIn(await volume.create(nodes.node('a'), '2')), ['orders unavailable'])
-  t.match(await verifyCommand('/backups/2', volume.fs), { exitCode: 3, text: /lacks orders/ })
+  t.match(await verifyDirectory('/backups/2', volume.fs), { exitCode: 3, text: /lacks orders/ })
   const restored = await createNodes(t).start('new', await volume.restore('2', 'new'))
   t.equal(restored.eventStore.get('other').lastToken(), 0)
 })
@@ -185,15 +184,15 @@ t.test('a backup from before the previous release is refused, is not pruned, and
   const a = tiered.nodes.node('a')
   const volume = new BackupVolume()
   const { gaps: _gaps, ...report } = await volume.create(a, '1')
-  const { manifest } = await openBackup(volume.fs, '/backups/1')
+  const { manifest } = await openDirectory(volume.fs, '/backups/1')
   await writeManifest(volume.fs, '/backups/1', { ...manifest, version: '0.3.0' })
   await replaceFile(volume.fs, '/backups/_last-backup.json', JSON.stringify(report))
 
   const refusal = /written by Myelin 0.3.0.*Restore it with Myelin 0.4/
-  await t.rejects(verifyCommand('/backups/1', volume.fs), refusal)
+  await t.rejects(verifyDirectory('/backups/1', volume.fs), refusal)
   t.equal((await volume.backupsOf(a)).status.last, undefined)
   t.match(await volume.create(a, '2', { keep: 1 }), { current: true, removed: { length: 0 } })
-  await t.rejects(openBackup(volume.fs, '/backups/1'), refusal, 'it is still there')
+  await t.rejects(openDirectory(volume.fs, '/backups/1'), refusal, 'it is still there')
 })
 
 t.test('a script gets current files, or an error', async t => {
@@ -252,6 +251,6 @@ t.test("a tenant's backup gives way to the operator's, and does not pass for one
   await (await backups.start({ folder: 'operator' })).done.finally(() => finished.push('operator'))
   await ofTenant
   t.same(finished, ['operator', 'tenant'])
-  t.match(await verifyCommand('/backups/tenant', volume.fs), { exitCode: 0 })
+  t.match(await verifyDirectory('/backups/tenant', volume.fs), { exitCode: 0 })
   t.match(backups.status, { last: { folder: '/backups/operator' }, running: undefined, failed: undefined })
 })

@@ -18,6 +18,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'plugin-state',
   'context-plugins',
   'routing',
+  's3',
   'backup',
   'access-control',
   'rest',
@@ -428,6 +429,17 @@ export const MYELIN_PROPERTIES = [
       '.backup.prune-expired',
       false,
       'Also remove older scheduled backups whose only unique data consists of events deleted by retention.'
+    ),
+    text(
+      '.backup.destination',
+      null,
+      'URL of a [bucket](../how-to/back-up-to-a-bucket.md) for scheduled backups, such as `s3://backups/myelin`. They are then written to `scheduled` under it, and not to the disk.'
+    ),
+    duration(
+      '.backup.verify-interval',
+      '7d',
+      'How often backups to a bucket download and verify each file that they reuse. With `0`, every backup verifies all files, as in a directory.',
+      { min: 0, unit: 'h' }
     ),
     int(
       '.backup.time-percent',

@@ -1,6 +1,6 @@
 import { restoreIntoCluster } from '../../../../plugins/backup/restore-into-cluster.js'
-import { openBackup } from '../../../../plugins/backup/verify.js'
 import { reasonOf } from '../../../../src/kernel/index.js'
+import { openDirectory } from '../../../plugins/backup/directory-backups.js'
 import { mounted } from '../../../support/mounted-file-system.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
@@ -83,8 +83,7 @@ async function restore({ machine, folder, context }: Source, { machine: target }
   const what = `${context.name} in ${folder} on ${machine.name}`
   const stores = await restoreIntoCluster({
     fs,
-    directory: folder,
-    manifest: (await openBackup(fs, folder)).manifest,
+    ...(await openDirectory(fs, folder)),
     names: new Map([[context.name, RESTORED]]),
     target: { directories: NODE_DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin: 0 }
   }).catch((error: unknown) => {

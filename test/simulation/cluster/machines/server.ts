@@ -95,6 +95,7 @@ export class Server extends VirtualNode {
     this.access = new ClusterAccess(this.cluster, new PasswordHasher())
     this.plugins = world.has('plugins') ? new ServerPlugins(this) : undefined
     this.backups = new BackupService({
+      verifyIntervalMs: 0,
       node: name,
       location: BACKUP_LOCATION,
       directories: NODE_DIRECTORIES,

@@ -1,6 +1,7 @@
 import type { ClusterMutant } from './mutants.js'
 
 const WRITER = 'plugins/backup/create/backup-writer'
+const DRAFT = 'plugins/backup/repository/directory-draft'
 const PLAN = 'plugins/backup/create/prune-plan'
 
 export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
@@ -18,10 +19,9 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     description: 'a resumed backup overwrites files that it shares with earlier backups',
     patches: [
       {
-        file: WRITER,
-        find: 'const sha256 = await writeFile(',
-        replace:
-          "await fs.open(join(directory, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
+        file: DRAFT,
+        find: 'await writeFile(',
+        replace: "await fs.open(target, 'write').then(file => file.truncate(0), () => {}); await writeFile("
       }
     ],
     invariant: 'backup retention',
@@ -69,7 +69,13 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-copies-corruption',
     description: 'a backup does not verify the events that it has copied',
-    patches: [{ file: WRITER, find: 'if (corruption === undefined)', replace: 'if (true)' }],
+    patches: [
+      {
+        file: DRAFT,
+        find: 'await check?.(readChunks(fs, target, await',
+        replace: 'void (readChunks(fs, target, await'
+      }
+    ],
     invariant: 'current backup',
     with: ['backups', 'bitFlips'],
     seed: 3
@@ -79,9 +85,9 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     description: 'a backup hard-links a file from an earlier backup without verifying it',
     patches: [
       {
-        file: WRITER,
-        find: 'await verifyBackupFile(fs, earlier.directory, earlier.file, pause)',
-        replace: 'undefined'
+        file: DRAFT,
+        find: 'problem !== undefined',
+        replace: 'false'
       }
     ],
     invariant: 'current backup',
@@ -91,7 +97,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-unsynced-directory',
     description: 'a backup is marked complete before its context directories are fsynced',
-    patches: [{ file: WRITER, find: 'await fs.syncDirectory(absolute)', replace: '' }],
+    patches: [{ file: DRAFT, find: 'await fs.syncDirectory(absolute)', replace: '' }],
     invariant: 'backup retention',
     with: ['backups', 'interruptedBackups'],
     seed: 1
@@ -124,8 +130,8 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'plugins/backup/create/prune',
-        find: 'return this.#isIntact.get(context)',
-        replace: 'return true'
+        find: '!this.#isIntact.get(identity)',
+        replace: 'false'
       }
     ],
     invariant: 'backup retention',

@@ -1,0 +1,26 @@
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
+import { createClient } from './client.js'
+import { type S3Limits, S3Requests } from './s3-requests.js'
+
+export interface WorkerCall {
+  readonly method: keyof S3Requests
+  readonly request: unknown
+  /** Takes one `WorkerReply`. */
+  readonly port: MessagePort
+}
+
+export type WorkerReply = { readonly result: unknown } | { readonly error: string }
+
+const limits = workerData as S3Limits
+const requests = new S3Requests(await createClient(limits.silenceMs), limits)
+
+parentPort!.on('message', async ({ method, request, port }: WorkerCall) => {
+  const cancelled = new AbortController()
+  port.on('close', () => cancelled.abort())
+  try {
+    const result = await requests[method](request as never, cancelled.signal)
+    port.postMessage({ result }, result instanceof Uint8Array ? [result.buffer as ArrayBuffer] : [])
+  } catch (error) {
+    port.postMessage({ error: (error as Error).message })
+  }
+})
