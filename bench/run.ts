@@ -2,7 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { backup, dashboards, scrub, search, transformation } from './limits/background.js'
+import { backup, backupToBucket, dashboards, scrub, search, transformation } from './limits/background.js'
+import { bucket } from './limits/bucket.js'
 import { forwarding, joining, leaderShutdown } from './limits/cluster.js'
 import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
@@ -29,6 +30,8 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   receipts,
   scrub,
   backup,
+  'backup-to-bucket': backupToBucket,
+  bucket,
   search,
   transformation,
   dashboards,

@@ -5,11 +5,13 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import type { BackupStatus } from '../../plugins/backup/backup-status.js'
 import type { ScrubStatus } from '../../src/api/index.js'
+import { BUCKET, startSeaweedFs } from '../../test/support/seaweedfs.js'
 import { TransformationClient } from '../../test/support/transformation-client.js'
 import { closedLoop, type Load } from '../measuring/load.js'
 import { type Metric, ratioOf, type Subject } from '../measuring/rounds.js'
 import type { Run } from '../measuring/run.js'
 import { type Myelin, withMyelin } from '../systems/myelin.js'
+import { withSystems } from '../systems/system.js'
 import { fill, openLoad, WORKLOADS } from '../workloads.js'
 
 const CONTEXT = { classic: true, context: 'default' }
@@ -32,23 +34,31 @@ export function scrub(run: Run): Promise<void> {
 export function backup(run: Run): Promise<void> {
   return withAppends(run, { events: 300_000, inFlight: 64 }, async (myelin, load) => {
     let round = 0
-    const backUp = async () => {
-      // Each backup has its own parent directory, so that it copies every file instead of linking to an earlier backup.
-      const body = JSON.stringify({ folder: `round-${round++}/backup` })
-      await request(myelin, '/v1/backups', {
-        method: 'POST',
-        headers: { 'Content-Type': 'application/json' },
-        body
-      })
-      for (;;) {
-        const { running, failed } = await json<BackupStatus>(myelin, '/v1/backups')
-        if (failed !== undefined) throw new Error(failed.reason)
-        if (running === undefined) return
-        await delay(POLL_MS)
-      }
-    }
-    run.atLeast('rate ratio', await ratioDuring(run, load, 'a backup', 'perSecond', backUp), 0.9)
+    // Each backup has its own parent directory, so that it copies every file instead of linking to an earlier backup.
+    const task = () => backUp(myelin, { folder: `round-${round++}/backup` })
+    run.atLeast('rate ratio', await ratioDuring(run, load, 'a backup', 'perSecond', task), 0.9)
   })
+}
+
+export function backupToBucket(run: Run): Promise<void> {
+  return withSystems([() => startSeaweedFs()], ([seaweed]) =>
+    withAppends(run, { events: 300_000, inFlight: 16, env: seaweed!.env }, async (myelin, load) => {
+      let round = 0
+      const task = () => backUp(myelin, { url: `s3://${BUCKET}/round-${round++}` })
+      run.atMost('p99 ratio', await ratioDuring(run, load, 'a backup', 'p99Ms', task), 1.5)
+    })
+  )
+}
+
+async function backUp(myelin: Myelin, target: object): Promise<void> {
+  const headers = { 'Content-Type': 'application/json' }
+  await request(myelin, '/v1/backups', { method: 'POST', headers, body: JSON.stringify(target) })
+  for (;;) {
+    const { running, failed } = await json<BackupStatus>(myelin, '/v1/backups')
+    if (failed !== undefined) throw new Error(failed.reason)
+    if (running === undefined) return
+    await delay(POLL_MS)
+  }
 }
 
 export function search(run: Run): Promise<void> {
@@ -116,20 +126,27 @@ export function transformation(run: Run): Promise<void> {
 
 function withAppends(
   run: Run,
-  defaults: { readonly events: number; readonly inFlight: number },
+  defaults: {
+    readonly events: number
+    readonly inFlight: number
+    readonly env?: Readonly<Record<string, string>>
+  },
   work: (myelin: Myelin, load: Load, events: number) => Promise<void>
 ): Promise<void> {
-  return withMyelin({ contexts: ['default'], classicContext: 'default' }, async myelin => {
-    const events = run.overrides.events ?? defaults.events
-    await fill(myelin, events, CONTEXT)
-    const load = (await openLoad(myelin, {
-      ...WORKLOADS['classic-append-1'],
-      ...CONTEXT,
-      inFlight: defaults.inFlight
-    }))!
-    await closedLoop(load, run.schedule().warmUpSeconds)
-    await work(myelin, load, events).finally(() => load.close())
-  })
+  return withMyelin(
+    { contexts: ['default'], classicContext: 'default', env: defaults.env ?? {} },
+    async myelin => {
+      const events = run.overrides.events ?? defaults.events
+      await fill(myelin, events, CONTEXT)
+      const load = (await openLoad(myelin, {
+        ...WORKLOADS['classic-append-1'],
+        ...CONTEXT,
+        inFlight: defaults.inFlight
+      }))!
+      await closedLoop(load, run.schedule().warmUpSeconds)
+      await work(myelin, load, events).finally(() => load.close())
+    }
+  )
 }
 
 /** Measures appends while a task runs, but for no longer than the baseline, so that they do not inflate the store. */

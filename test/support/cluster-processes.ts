@@ -41,7 +41,10 @@ export class ClusterProcesses {
     properties: Properties = {}
   ): Promise<void> {
     const all = { ...(await this.autocluster(names[0]!, contexts)), ...properties }
-    await Promise.all(names.map(name => this.start(name, { properties: all })))
+    const starts = names.map(name => this.start(name, { properties: all }))
+    // If one fails, `remove` would miss those that are still starting.
+    await Promise.allSettled(starts)
+    await Promise.all(starts)
     await this.formed(names, contexts)
   }
 
