@@ -75,7 +75,10 @@ export async function runDemo(
     await runUniversity(address, stop.signal, async () => {
       await run('backup create first')
       isReady = true
-      environment.print(describeDemo(kernel, address, directory))
+      const summary = { dashboard: kernel.resolve(DashboardAddress).url, grpc: address, directory }
+      environment.print(
+        request.isJson ? `${JSON.stringify(summary)}\n` : describeDemo(kernel, address, directory)
+      )
     }).catch(error => {
       if (!isReady) throw error
       // Somebody may have deleted its context or its stream in the dashboard, and wants to see what happens.

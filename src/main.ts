@@ -122,7 +122,8 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
     warnIfUnauthenticated(kernel.settings, log)
     void warnIfAdvertisedHostIsClosed(kernel.settings, log)
     publishEndpoint(kernel, process.cwd(), log)
-    if (explain) print(`${kernel.explain().join('\n')}\n`)
+    const printProse = kernel.settings.string('logging.format') === 'json' ? printError : print
+    if (explain) printProse(`${kernel.explain().join('\n')}\n`)
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`
     )

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import type { NamedCommand } from '../../src/cli/index.js'
+import { type NamedCommand, UsageError } from '../../src/cli/index.js'
 import type { CreatedCertificates } from './certificates/make-certificates.js'
 
 const DEFAULT_DIRECTORY = 'certs'
@@ -19,7 +19,8 @@ export const certsCommand: NamedCommand = {
   },
   options: [
     {
-      flags: '-c, --client <names...>',
+      flags: '--client <names...>',
+      formerFlags: '-c <names...>',
       description: 'create client certificates for these applications or users'
     },
     {
@@ -28,26 +29,25 @@ export const certsCommand: NamedCommand = {
     },
     { flags: '--days <count>', description: `validity period in days; default: ${DEFAULT_DAYS}` }
   ],
-  async run(given) {
+  async run(given, { isJson }) {
     const nodes = given.operands.map(node => node.split(',').filter(name => name !== ''))
     const clients = given.list('client')
     // Imported lazily, because every CLI command loads this file.
     const { makeCertificates } = await import('./certificates/make-certificates.js')
-    return describe(
-      makeCertificates({
-        directory: given.text('directory') ?? DEFAULT_DIRECTORY,
-        nodes: nodes.length + clients.length > 0 ? nodes : [[hostname()]],
-        clients,
-        days: wholeDays(given.text('days') ?? DEFAULT_DAYS)
-      })
-    )
+    const created = makeCertificates({
+      directory: given.text('directory') ?? DEFAULT_DIRECTORY,
+      nodes: nodes.length + clients.length > 0 ? nodes : [[hostname()]],
+      clients,
+      days: wholeDays(given.text('days') ?? DEFAULT_DAYS)
+    })
+    return isJson ? `${JSON.stringify(created)}\n` : describe(created)
   }
 }
 
 function wholeDays(text: string): number {
   const days = Number(text)
   if (Number.isInteger(days) && days >= 1 && days <= 3650) return days
-  throw new Error(`--days is "${text}"; expected an integer from 1 to 3650`)
+  throw new UsageError(`--days is "${text}"; expected an integer from 1 to 3650`)
 }
 
 /** Lists the new files, along with the properties and command-line options that use them. */

@@ -7,8 +7,9 @@ const dist = process.env.MYELIN_DIST
   : new URL('../../dist/', import.meta.url)
 
 export async function outputs() {
-  const { ADMIN_COMMANDS, COMMON_OPTIONS } = await import(new URL('src/cli/index.js', dist).href)
-  return [{ path: 'docs/reference/command-line.md', content: document(ADMIN_COMMANDS, COMMON_OPTIONS) }]
+  const { ADMIN_COMMANDS, COMMON_OPTIONS, ownOptions } = await import(new URL('src/cli/index.js', dist).href)
+  const commands = ADMIN_COMMANDS.map(command => ({ ...command, options: ownOptions(command) }))
+  return [{ path: 'docs/reference/command-line.md', content: document(commands, COMMON_OPTIONS) }]
 }
 
 function document(commands, commonOptions) {
@@ -32,17 +33,52 @@ The \`myelin\` executable runs the server and administers it. These commands are
 * \`myelin certs\` creates [certificates](../how-to/enable-tls.md).
 * \`myelin backup\` creates, lists, verifies and restores [backups](../how-to/back-up.md).
 
-The commands on this page call a running server over HTTP. Those that also exist in \`axonserver-cli\` have the same names, options, output and
-exit codes, so scripts work with either program.
+The commands on this page call a running server over HTTP. Some of them [follow \`axonserver-cli\`](#commands-of-axonserver-cli), so that scripts
+work with either program.
 
 Send commands that change the cluster to any admin node (a member of \`_admin\`), and commands that only list something to any node. Send
 \`register-node\` to the node that is joining.
 
 ## Common options
 
-Every command accepts these options:`
+Every command accepts \`-o\`, and those that call a server accept all of these options:`
 
 const conventions = `Options that take a list accept either \`a,b\` or \`a b\`.
+
+A duration is written as \`30s\`, \`5m\`, \`1h\` or \`7d\`. A time is either ISO 8601 with its zone, such as \`2026-03-01T14:30:00Z\`, or an age:
+\`1h\` means one hour ago by this machine's clock. To resume an interrupted command, give it a fixed time or a token, because an age moves.
+
+## JSON output
+
+With \`-o json\`, standard output holds only JSON: one value, or one per line from a command that streams, such as \`events\` or \`start\`. A
+command that has no data to show prints \`{"success":true,"message":"..."}\`. Warnings, progress and errors go to standard error as text.
+
+## Confirmation
+
+A command that destroys something asks you to type its name, or that of its context. Without a terminal it needs \`--yes\`, and otherwise
+fails before it sends a request. \`--dry-run\` needs neither. Such a command refuses an empty value, which an unset variable would give to an
+option, and every command refuses an empty \`--context\`.
+
+## Commands of axonserver-cli
+
+The commands that are marked *As in \`axonserver-cli\`* keep that program's names, options, output and exit codes. They therefore differ from
+the rest:
+
+* **In a script, they act without \`--yes\`**, even \`delete-context\`. Only those that delete a context's events ask at a terminal.
+* \`-o json\` affects only lists and changes to plugins, and any other format means text.
+* An empty option counts as absent.
+* A usage error exits with 1, and an unknown or missing option also prints the help.
+
+## Shell completion
+
+| Shell | File | Line to add |
+|---|---|---|
+| bash | \`~/.bashrc\` | \`eval "$(myelin completion bash)"\` |
+| zsh | \`~/.zshrc\`, after \`compinit\` | \`eval "$(myelin completion zsh)"\` |
+| fish | \`~/.config/fish/config.fish\` | \`myelin completion fish \\| source\` |
+
+With \`myelin\` on the \`PATH\`, Tab then completes commands, actions, options and file names. It calls no server and runs no plugin, so it
+knows the names of plugins' commands, but not their options.
 
 ## In a node's directory
 
@@ -82,15 +118,18 @@ as \`_\` in a table. JSON keeps its exact values, and what \`export\` writes to 
 ## Errors and exit codes
 
 A successful command exits with code 0. A failed command prints the reason to standard error, and exits with the HTTP status of the response.
-Shells show that status modulo 256, so 400 appears as 144, 403 as 147, 404 as 148 and 503 as 247. The exit code is 1 if there was no response
-or the options were invalid. [Errors](errors.md) explains the error codes in brackets.
+Shells show that status modulo 256, so 400 appears as 144, 403 as 147, 404 as 148 and 503 as 247. The exit code is 1 if there was no response.
+[Errors](errors.md) explains the error codes in brackets.
+
+A usage error, such as an unknown option or a missing \`--yes\`, exits with 64. No command uses that code for a result.
 
 List commands finish within 5 seconds even if a node hangs, and report the nodes that did not respond on standard error.`
 
-function section({ name, summary, description, options, example }) {
+function section({ name, summary, description, options, example, isAxonCompatible }) {
   const blocks = [
     `### ${name}`,
     `${summary[0].toUpperCase()}${summary.slice(1)}.${description === undefined ? '' : ` ${description}`}`,
+    isAxonCompatible && '*As in `axonserver-cli`.*',
     options.length > 0 && optionList(options),
     `\`\`\`\nmyelin ${example}\n\`\`\``
   ]

@@ -1,4 +1,3 @@
-import type { Command } from 'commander'
 import type { PluginCommandEntry } from '../kernel/index.js'
 import type { NamedCommand, Terminal } from './cli-command.js'
 
@@ -12,13 +11,16 @@ export interface StartRequest {
 }
 
 export interface DemoRequest {
-  readonly httpPort?: number
-  readonly grpcPort?: number
+  readonly httpPort: number | undefined
+  readonly grpcPort: number | undefined
   readonly bindAddress: string
+  readonly isJson: boolean
 }
 
 export interface ConfigCheckResult {
   readonly text: string
+  /** What `-o json` prints. */
+  readonly report: object
   readonly exitCode: number
 }
 
@@ -39,12 +41,5 @@ export interface CliEnvironment extends Terminal {
   findCommands(): Promise<readonly PluginCommandEntry[]>
 }
 
-/** Registers commands with the argument parser. Their actions report the exit code through `finish`. */
-export type CommandRegistrar = (
-  program: Command,
-  environment: CliEnvironment,
-  finish: (exitCode: number) => void
-) => void
-
-/** The exit code for invalid command-line usage. */
-export const USAGE_EXIT_CODE = 2
+/** The exit code for a wrong command line: `EX_USAGE` of sysexits.h. The low codes are results, such as those of `status`. */
+export const USAGE_EXIT_CODE = 64

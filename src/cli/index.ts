@@ -1,12 +1,15 @@
 import { Command, CommanderError } from 'commander'
-import { normalizeAdminArguments, registerAdminCommands } from './commands/admin/index.js'
-import { registerConfigCommand, registerDemoCommand, registerStartCommand } from './commands/server.js'
+import { addCommand } from './add-command.js'
+import type { NamedCommand } from './cli-command.js'
+import { ADMIN_COMMANDS } from './commands/admin/commands.js'
+import { serverCommands } from './commands/server.js'
 import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
 import { addPluginCommands } from './plugin-commands.js'
 
-export type { NamedCommand } from './cli-command.js'
 /** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
-export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
+export { COMMON_OPTIONS, ownOptions } from './add-command.js'
+export type { NamedCommand } from './cli-command.js'
+export { ADMIN_COMMANDS } from './commands/admin/commands.js'
 export { autoWidthTable } from './commands/admin/table.js'
 export type {
   CliEnvironment,
@@ -15,7 +18,7 @@ export type {
   StartRequest
 } from './environment.js'
 export { limitOldGeneration, limitYoungGeneration } from './heap-limits.js'
-export type { ParsedArguments } from './options.js'
+export { type ParsedArguments, UsageError } from './options.js'
 export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
 export {
@@ -34,6 +37,22 @@ export {
   writeBanner
 } from './startup-messages.js'
 
+const completionCommand: NamedCommand = {
+  name: 'completion',
+  group: 'Server',
+  summary: 'print the completion script for bash, zsh or fish',
+  description:
+    'Add eval "$(myelin completion bash)" to ~/.bashrc, the same with zsh to ~/.zshrc after compinit, or "myelin completion fish | source" to config.fish.',
+  operands: { usage: '<shell>', description: 'bash, zsh or fish', choices: ['bash', 'zsh', 'fish'] },
+  isLocal: true,
+  run: async args => (await import('./completion.js')).completionScript(args.operands[0]!)
+}
+
+/** Returns all commands but those of third-party plugins, in the order of the help. */
+export function builtInCommands(environment: CliEnvironment): NamedCommand[] {
+  return [...serverCommands(environment), ...environment.commands, completionCommand, ...ADMIN_COMMANDS]
+}
+
 /** Parses the arguments, runs the command, and returns the process exit code. */
 export async function runCommandLine(argv: readonly string[], environment: CliEnvironment): Promise<number> {
   let exitCode = 0
@@ -41,16 +60,21 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   const finish = (code: number) => {
     exitCode = code
   }
-  registerStartCommand(program, environment, finish)
-  registerDemoCommand(program, environment, finish)
-  registerConfigCommand(program, environment, finish)
-  // Registering them would only delay a server's start.
-  if (argv[0] !== 'start') registerAdminCommands(program, environment, finish)
+  const commands = builtInCommands(environment)
+  // Registering the others would only delay a server's start.
+  for (const command of commands)
+    if (argv[0] !== 'start' || command.name === 'start') addCommand(program, command, environment, finish)
+  const isCompleting = argv[0] === 'complete' && argv[1] === '--'
   try {
-    await addPluginCommands(program, argv, environment, finish)
+    // A Tab must not run code that the working directory names, so it gets only the names of the plugins' commands.
+    await addPluginCommands(program, isCompleting ? [] : argv, environment, finish)
   } catch (error) {
     environment.printError(`${(error as Error).message}\n`)
     return 1
+  }
+  if (isCompleting) {
+    environment.print((await import('./completion.js')).complete(program, commands, argv.slice(2)))
+    return 0
   }
   try {
     await program.parseAsync(argumentsFor(program, argv), { from: 'user' })
@@ -63,14 +87,21 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
 
 /** Strips the options from an unknown command. Otherwise `-h` would make the parser print help instead of rejecting the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
-  const [name = 'help'] = argv
+  const [name = 'help'] = argv[0] === 'help' ? argv.slice(1) : argv
   const isKnown =
     name.startsWith('-') || name === 'help' || program.commands.some(command => command.name() === name)
-  return isKnown && argv.length > 0 ? normalizeAdminArguments(argv) : [name]
+  return isKnown && argv.length > 0 ? normalizeArguments(argv) : [name]
+}
+
+/** Rewrites arguments that the parser cannot handle: multi-letter short options (`-prop`), and short options with `=` (`-h=node-1`). */
+function normalizeArguments(argv: readonly string[]): readonly string[] {
+  return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
 }
 
 function createProgram({ version, print, printError }: CliEnvironment): Command {
+  // Without positional options, the program would take the --version of a command such as pause-plugin for its own.
   return new Command('myelin')
+    .enablePositionalOptions()
     .description('An event store and message router that speaks the Axon Server protocol.')
     .version(version, '-V, --version', 'print the version')
     .commandsGroup('Server:')

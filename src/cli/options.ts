@@ -1,6 +1,24 @@
+import { parseDuration, parseTime } from '../kernel/index.js'
+
+/** The values of `-o`, as in `axonserver-cli`. */
+export const OUTPUT_FORMATS = ['txt', 'json']
+
+/** Reports that the command line is wrong, whatever the state of the server. Throw it before anything is changed. */
+export class UsageError extends Error {}
+
+/**
+ * Parses an ISO 8601 time with its zone, or an age such as `1h`, into milliseconds since the epoch. Returns undefined for anything else,
+ * including a plain number, which is a token wherever a time is accepted.
+ */
+export function parseTimeOrAge(text: string): number | undefined {
+  return /^\d{1,7}[smhd]$/.test(text) ? Date.now() - parseDuration(text, 's')! : parseTime(text)
+}
+
 export interface OptionDefinition {
-  /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */
+  /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. A `<count>` or a `<duration>` is validated. */
   readonly flags: string
+  /** An earlier spelling, such as `--wait <seconds>`. It still works, but the help and the completion omit it. */
+  readonly formerFlags?: string
   readonly description: string
   /** The environment variable to use if the option is not given. */
   readonly variable?: string
@@ -26,7 +44,7 @@ export class ParsedArguments {
   /** Returns an option's value. Throws if it is absent or empty. */
   required(name: string): string {
     const text = this.text(name)
-    if (text === undefined) throw new Error(`--${name} must not be empty`)
+    if (text === undefined) throw new UsageError(`--${name} must not be empty`)
     return text
   }
 
@@ -39,8 +57,23 @@ export class ParsedArguments {
   integer(name: string): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
-    if (!/^\d{1,15}$/.test(text)) throw new Error(`--${name} must be a non-negative integer, not "${text}"`)
+    if (!/^\d{1,15}$/.test(text))
+      throw new UsageError(`--${name} must be a non-negative integer, not "${text}"`)
     return Number(text)
+  }
+
+  /** Returns an option's value, such as `5m` or a number of seconds, in milliseconds, or undefined if it is absent. Throws if it is invalid. */
+  durationMs(name: string): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    const durationMs = parseDuration(text, 's')
+    if (durationMs !== undefined && durationMs >= 0) return durationMs
+    throw new UsageError(`--${name} must be a duration, such as 30s or 5m, not "${text}"`)
+  }
+
+  /** Throws if an option was given an empty value. */
+  refuseEmpty(name: string): void {
+    if ([this.options[name]].flat().includes('')) throw new UsageError(`--${name} must not be empty`)
   }
 
   /** Returns whether an option was given, even with an empty value. */
@@ -72,7 +105,7 @@ export class ParsedArguments {
       entries.filter(Boolean).map(entry => {
         const end = entry.indexOf('=')
         if (end < 1)
-          throw new Error(
+          throw new UsageError(
             `"${entry}" is not a valid property; use key=value, and separate multiple properties with commas`
           )
         return [entry.slice(0, end), entry.slice(end + 1)]

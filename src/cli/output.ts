@@ -3,7 +3,7 @@ import { escapeControls, escapeLine } from '../kernel/index.js'
 
 /**
  * Writes chunks to `output`, respecting backpressure. Control characters are escaped, except in a `Buffer` that does not go to a terminal.
- * Returns silently if the reader closes the pipe, as in `myelin events -f | head`.
+ * Returns silently if the reader closes the pipe, as in `myelin events --follow | head`.
  */
 export async function printChunks(
   chunks: AsyncIterable<string | Buffer>,

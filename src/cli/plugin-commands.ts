@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { PluginCommandEntry } from '../kernel/index.js'
+import { addCommand } from './add-command.js'
 import type { CliCommand } from './cli-command.js'
-import { addCommand } from './commands/admin/index.js'
 import type { CliEnvironment } from './environment.js'
 
 /**
@@ -28,7 +28,12 @@ export async function addPluginCommands(
         `Ignoring the command ${name} from plugin ${plugin}, because that name is already in use\n`
       )
     else if (name === requested)
-      addCommand(program, { ...(await load(file)), name, group: 'Plugins' }, environment, finish)
+      addCommand(
+        program,
+        { ...(await load(file)), name, group: 'Plugins', isAxonCompatible: false },
+        environment,
+        finish
+      )
     else program.command(name).helpGroup('Plugins:').summary(`provided by ${plugin}`)
   }
 }

@@ -34,8 +34,8 @@ t.test('myelin certs creates a CA and certificates for nodes and clients', async
   t.match(again, { exitCode: 0, output: /^Authority: certs.ca\.pem\n/ })
   t.equal(read('ca').serialNumber, authority.serialNumber, 'the existing CA is reused')
   t.ok(read('node-2').checkIssued(authority))
-  t.match(await runMyelin(['certs', '--days', 'many'], directory), {
-    exitCode: 1,
-    errors: /--days is "many"/
+  t.match(await runMyelin(['certs', '--days', '0'], directory), {
+    exitCode: 64,
+    errors: /--days is "0"/
   })
 })

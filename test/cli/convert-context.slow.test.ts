@@ -69,7 +69,7 @@ t.test(
       errors: /cannot be undone.*aggregate cache.*\nshop +1 .*No backup of default is known/s,
       output: /cannot be undone/
     })
-    t.match(await myelin('convert-context', '-c', 'default'), {
+    t.match(await myelin('convert-context', '-c', 'default', '--yes'), {
       exitCode: 0,
       errors: /^$/,
       output: /already a DCB context/
@@ -122,7 +122,10 @@ t.test(
 
     t.match(await myelin('register-context', '-c', 'second'), { exitCode: 0 })
     t.match(await myelin('backup', 'create', 'saved'), { exitCode: 0 })
-    t.match((await myelin('convert-context', '-c', 'second')).errors, /last backup of second is \d+ s old/)
+    t.match(
+      (await myelin('convert-context', '-c', 'second', '--yes')).errors,
+      /last backup of second is \d+ s old/
+    )
     await server.stop('SIGKILL')
     t.match(await runMyelin(['backup', 'restore', join(root, 'node', 'saved')], join(root, 'restored')), {
       exitCode: 0

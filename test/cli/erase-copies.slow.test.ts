@@ -1,16 +1,10 @@
-/** `myelin erase` changes nobody else's data, and names every copy that it leaves. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { rpcs } from '../../src/client/index.js'
 import { collect } from '../client/support/helpers.js'
 import { MASTER } from '../plugins/encryption/fixtures.js'
 import { until } from '../support/cluster-processes.js'
-import { runInProcess } from '../support/command-line.js'
+import { runAtTerminal, runInProcess } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
-import { killOnExit } from '../support/process-guard.js'
-import { shippedServer } from '../support/shipped-server.js'
 import { testServer } from '../support/test-server.js'
 
 const ANN = 'ann@masked.example'
@@ -96,15 +90,14 @@ t.test('a scheduled event that is published, or stored, after the preview is nam
   const { append, schedule, publish, url } = await start(t)
   await append([joined()])
   const published = await schedule({ customerId: 7, email: ANN })
-  const child = spawn(process.execPath, [shippedServer(), 'erase', '-S', url, ...MASK], { detached: true })
-  killOnExit(child)
-  await once(child.stderr, 'readable')
-  await publish(published)
-  const late = await schedule({ to: ANN })
-  child.stdin.end('default\n')
-  const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr)])
-  t.match(errors, `${published} (published, replaced or cancelled`)
-  t.match(errors, late)
+  let late = ''
+  const { output } = await runAtTerminal(['erase', '-S', url, ...MASK], async () => {
+    await publish(published)
+    late = await schedule({ to: ANN })
+    return 'default'
+  })
+  t.match(output, `${published} (published, replaced or cancelled`)
+  t.match(output, late)
   t.match(output, 'Some of the data may remain')
 })
 

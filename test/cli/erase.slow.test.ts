@@ -5,7 +5,7 @@ import t from 'tap'
 import { type Client, connect, type NewEvent, rpcs } from '../../src/client/entry.js'
 import { TransformationState } from '../../src/wire/generated/event.js'
 import { until } from '../support/cluster-processes.js'
-import { runInProcess, runMyelin } from '../support/command-line.js'
+import { runAtTerminal, runInProcess, runMyelin } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
 import { killOnExit } from '../support/process-guard.js'
 import { ServerProcess } from '../support/server-process.js'
@@ -164,31 +164,31 @@ t.test('an aggregate is erased from the disks, with its snapshots, and can still
     output: /3 events and 2 snapshots.*\n1 .*\n1502 .*\n2403 .*Nothing was changed/s
   })
   t.notMatch(preview.output, /secret/)
-  t.match(await runMyelin([...common, '-a', id]), {
+  t.match(await runAtTerminal([...common, '-a', id], () => 'yes'), {
     exitCode: 1,
-    errors: /Nothing was changed, because the input did not match/
+    output: /Nothing was changed, because the input did not match/
   })
   t.equal(await newest(client), undefined, 'neither has started a transformation')
   t.not(filesWith(server.directory, 'secret-address').length, 0)
 
-  t.match(await runMyelin([...common, '-a', id], undefined, 'customers\n'), {
+  t.match(await runAtTerminal([...common, '-a', id], () => 'customers'), {
     exitCode: 0,
     output:
-      /^Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nThe erasure is number 1.*\nNo known copy/
+      /Erased 3 events and 2 snapshots.*\nEvery member has erased.*\nThe erasure is number 1.*\nNo known copy/
   })
   t.same(filesWith(server.directory, 'secret-address'), [])
   t.equal(await countErased(client), 3)
   t.same(await typesOf(client, id), ['empty', 'empty', 'empty'])
   t.same(await typesOf(client, 'bob'), ['State'])
   t.notMatch((await newest(client))!.description, /ada/)
-  t.match(await erase('-a', id), {
+  t.match(await erase('-a', id, '--yes'), {
     exitCode: 0,
     errors: /Already erased: 3 events/,
     output: /^Checked the previous/
   })
   await t.rejects(client.events.append([eventOf(id, 2, 'again')]), { code: 'AXONIQ-2000' })
   await client.events.append([eventOf(id, 3, 'new')])
-  t.match(await runMyelin([...common, '-a', 'nobody']), { exitCode: 3 })
+  t.match(await runMyelin([...common, '-a', 'nobody', '--yes']), { exitCode: 3 })
 })
 
 t.test('a search erases only what matches, and the aggregate is then loaded from its events', async t => {
@@ -201,7 +201,7 @@ t.test('a search erases only what matches, and the aggregate is then loaded from
       aggregate: position('ada', sequence)
     })
   for (const invalid of ['payloadType = "Moved" | limit(1)', 'last hour', 'select(token)', ' '])
-    t.match(await erase(invalid, '--yes'), { exitCode: 1 }, `"${invalid}" is refused`)
+    t.match(await erase(invalid, '--yes'), { exitCode: 64 }, `"${invalid}" is refused`)
 
   const query = 'aggregateIdentifier = "ada" | payloadData contains "wrong"'
 
@@ -221,18 +221,18 @@ t.test('the preview and the exit code are true to what is on the disks', async t
   const request = { $case: 'deleteEvent', value: { token: 0 } } as const
   for await (const _ of client.call(TransformEvents, [{ transformationId, sequence: 0, request }])) break
   await all(client.call(ApplyTransformation, [{ transformationId, lastSequence: 0 }]))
-  t.match(await erase('-a', 'ada'), { exitCode: 0 })
+  t.match(await erase('-a', 'ada', '--yes'), { exitCode: 0 })
   t.same(filesWith(server.directory, 'deleted-elsewhere'), [], 'blank events that were never compacted')
 
   // Any new transformation makes the members report that they need another compaction.
   await all(client.call(CancelTransformation, await all(client.call(StartTransformation, [{}]))))
-  t.match(await erase('-a', 'misspelled'), { exitCode: 3, output: /^No events match/ })
+  t.match(await erase('-a', 'misspelled', '--yes'), { exitCode: 3, output: /^No events match/ })
 })
 
 t.test('nothing is erased in a context or on a server that the user may not have meant', async t => {
   const { client, erase } = await createContext('default')
   await client.events.append([eventOf('ada', 0, 'kept'), ...filler(1)])
-  t.match(await erase('-a', 'ada', '--yes', '-c', ''), { exitCode: 1, errors: /--context .*empty/ })
+  t.match(await erase('-a', 'ada', '--yes', '-c', ''), { exitCode: 64, errors: /--context .*empty/ })
 
   // As with `docker run -p`, the gRPC port that the node reports may belong to another node on this machine.
   const mapping = createServer(socket => {
@@ -352,7 +352,7 @@ t.test(
       ['--tag', 'a=1', '--tag', 'b=2'],
       ['-a', '7', '--field', 'email']
     ])
-      t.match(await erase(...invalid, '--yes'), { exitCode: 1 })
+      t.match(await erase(...invalid, '--yes'), { exitCode: 64 })
     t.match(await erase('--tag', 'customer=7', '--yes'), {
       exitCode: 5,
       output: /3 events with DCB tags.*--field/s
@@ -400,7 +400,11 @@ t.test(
       t.same(data, { customerId: 7, email: '', copy: '' }, 'the scheduled event has kept its token')
       break
     }
-    t.match(await erase(...command), { exitCode: 0, errors: /Already erased: 2 events/, output: /^Checked/ })
+    t.match(await erase(...command, '--yes'), {
+      exitCode: 0,
+      errors: /Already erased: 2 events/,
+      output: /^Checked/
+    })
   }
 )
 
@@ -414,7 +418,10 @@ t.test(
       { type: 'Legacy', data: Buffer.from('<email/>'), tags: { customer: '7' } }
     ])
     const command = ['--tag', 'customer=7', '--field', '$.email', '--yes']
-    t.match(await erase(...command), { exitCode: 5, output: /Cannot be masked: 1 event.*--skip-unreadable/s })
+    t.match(await erase(...command), {
+      exitCode: 5,
+      output: /Cannot be masked: 1 event.*--skip-unreadable/s
+    })
     t.match(await erase(...command, '--skip-unreadable'), {
       exitCode: 0,
       errors: /Warning: An erased value is also a tag value.*\n {2}address/,

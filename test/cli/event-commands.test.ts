@@ -37,10 +37,10 @@ await t.test('append stores the payload as given, and numbers the events of an a
   for (const [args, errors] of [
     [['Paid', '-a', 'o1', '--sequence', '1'], /sequence/i],
     [['Paid', '-a', 'o2'], /has no events.*--aggregate-type/],
-    [['Paid', '{amount:1}'], /not valid JSON/],
     [['Paid', '--tag', 'a=b'], /DCB/]
   ] as const)
     t.match(await myelin('append', ...args), { exitCode: 1, errors })
+  t.match(await myelin('append', 'Paid', '{amount:1}'), { exitCode: 64, errors: /not valid JSON/ })
   const stored = []
   for await (const event of client.events.aggregate('o1'))
     stored.push({ ...event, text: event.bytes.toString() })
@@ -84,19 +84,25 @@ await t.test('streams are listed, reset, resized and deleted', async t => {
     (await runMyelin(['streams', '-S', server.url])).output,
     /^ID +Segments +Clients +Lag +Behind +Advanced +State +Parked +Filter\nmail +2 +0 +2 .* no client +0\n$/
   )
-  t.match(await myelin('streams', 'skip', 'mail'), { exitCode: 1, errors: /not known to be stuck/ })
+  t.match(await myelin('streams', 'skip', 'mail', '--yes'), { exitCode: 1, errors: /not known to be stuck/ })
   t.match(await myelin('streams', 'pause', 'mail'), { exitCode: 0 })
   t.match(await myelin('streams'), { output: /mail .* paused/ })
-  t.match(await myelin('streams', 'reset', 'mail', '--to', 'head'), { exitCode: 0 })
+  t.match(await myelin('streams', 'reset', 'mail', '--to', 'head', '--yes'), { exitCode: 0 })
   t.match(await myelin('streams', 'resize', 'mail', '--segments', '3'), { output: /from 2 to 3/ })
   t.match((await myelin('streams', 'list', 'mail')).output, /^Segment.*\n(\d +1 +0 +-\n){3}$/)
-  t.match(await myelin('streams', 'reset', 'mail', '--to', '2026-02-30T12:00Z'), {
-    exitCode: 1,
+  t.match(await myelin('streams', 'reset', 'mail', '--to', '2026-02-30T12:00Z', '--yes'), {
+    exitCode: 64,
     errors: /--to must be/
   })
-  t.match(await myelin('streams', 'delete', 'mail', '--to', 'head'), { exitCode: 1, errors: /expected/ })
-  t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 0 })
-  t.match(await myelin('streams', 'delete', 'mail'), { exitCode: 1, errors: /no persistent stream mail/ })
+  t.match(await myelin('streams', 'delete', 'mail', '--to', 'head', '--yes'), {
+    exitCode: 64,
+    errors: /expected/
+  })
+  t.match(await myelin('streams', 'delete', 'mail', '--yes'), { exitCode: 0 })
+  t.match(await myelin('streams', 'delete', 'mail', '--yes'), {
+    exitCode: 1,
+    errors: /no persistent stream mail/
+  })
 })
 
 await t.test('events are exported, imported into another context, and erased there', async t => {

@@ -48,7 +48,7 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
     /context default, tokens 0 to 2, .*\n {2}retained because too few members/
   )
   t.match(await runMyelin(['quarantine', 'purge', purged!, '-S', second.url]), {
-    exitCode: 1,
+    exitCode: 64,
     errors: /Nothing was changed/
   })
   t.match(await nodes.run('node-2', 'quarantine', 'purge', '../default', '--yes'), {
@@ -60,7 +60,7 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
   await until('node-2 can bootstrap a cluster', async () => (await nodes.contexts('node-2')).length === 0)
   await run('node-2', 'init-cluster')
   t.match(
-    await run('node-2', `quarantine restore ${retained} --as saved`),
+    await run('node-2', `quarantine restore ${retained} --into saved`),
     new RegExp(
       `Restored 3 events\\. .*\n {2}myelin register-context -c saved -S http://localhost:${(await nodes.ports('node-2')).http}\n`
     )
@@ -93,7 +93,7 @@ t.test('the command that a restore suggests works for a node that is not a membe
   await until('there is an entry', async () => /too few/.test(await run('node-2', 'quarantine list')))
   const [id] = (await run('node-2', 'quarantine list')).split('\n')
   const [, command] = /myelin (register-context .*)/.exec(
-    await run('node-2', `quarantine restore ${id} --as old`)
+    await run('node-2', `quarantine restore ${id} --into old`)
   )!
   t.match(await runMyelin(command!.split(' ')), { exitCode: 0 }, command!)
   await until('the context has its events', async () => (await lastToken('old').catch(() => -1)) === 2)

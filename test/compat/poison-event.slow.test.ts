@@ -85,7 +85,7 @@ t.test(
     await shows('status', /has no client: java.{0,90} stuck at event 37/)
     applications = start()
     await Promise.all(applications.map(application => application.printed('poisoned', 1, DEADLINE_MS)))
-    for (const stream of STREAMS) await shows(`streams skip ${stream}`, /Parked event 37/)
+    for (const stream of STREAMS) await shows(`streams skip ${stream} --yes`, /Parked event 37/)
     await handles(99)
     for (const stream of STREAMS) t.same([...new Set(rows(stream))], range(100).toSpliced(37, 1), stream)
 

@@ -38,7 +38,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     },
     checkServer: async (...check) => {
       outcome.check = check
-      return { text: 'checked\n', exitCode: 1 }
+      return { text: 'checked\n', report: {}, exitCode: 1 }
     },
     commands: [],
     showStatus: () => {},
@@ -59,8 +59,8 @@ t.test('start passes every property to the server, and returns its exit code', a
 t.test('rejects an argument that is not a property before starting', async t => {
   for (const argv of [['foo'], ['--a.b', 'c'], ['-x']]) {
     const { exitCode, complaint, start } = await run('start', ...argv)
-    t.equal(exitCode, 2)
-    t.match(complaint, /unexpected argument .* for myelin start. Specify properties as --name=value/)
+    t.equal(exitCode, 64)
+    t.match(complaint, /myelin start: unexpected argument .*Specify properties as --name=value/)
     t.equal(start, undefined)
   }
 })
@@ -71,19 +71,22 @@ t.test('config check takes a file, properties, or both', async t => {
   t.strictSame((await run('config', 'check', 'a.properties')).check, [[], 'a.properties'])
   t.match(await run('config', 'check', '--a=b', 'a.yml'), { check: [['--a=b'], 'a.yml'] })
   t.match(await run('config', 'check', '--a=b'), { check: [['--a=b'], undefined] })
-  t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /unexpected argument b/ })
+  t.match(await run('config', 'check', 'a', 'b'), { exitCode: 64, complaint: /unexpected argument b/ })
 })
 
-t.test('an unknown command or option gives a clear error and exit code 2', async t => {
-  t.match(await run('strat'), { exitCode: 2, complaint: /unknown command 'strat'\n\(Did you mean start\?\)/ })
+t.test('an unknown command or option gives a clear error and exit code 64', async t => {
+  t.match(await run('strat'), {
+    exitCode: 64,
+    complaint: /unknown command 'strat'\n\(Did you mean start\?\)/
+  })
   for (const options of [[], ['-h', 'x'], ['--help']]) {
     const { exitCode, printed, complaint } = await run('regsiter-node', ...options)
-    t.equal(exitCode, 2)
+    t.equal(exitCode, 64)
     t.equal(printed, '')
     t.match(complaint, /unknown command 'regsiter-node'\n\(Did you mean register-node\?\)/)
   }
-  t.match(await run('config', 'chekc'), { exitCode: 2, complaint: /unknown command 'chekc'/ })
-  t.match(await run('--axoniq.axonserver.port=1'), { exitCode: 2, complaint: /unknown option/ })
+  t.match(await run('config', 'chekc'), { exitCode: 64, complaint: /unknown command 'chekc'/ })
+  t.match(await run('--axoniq.axonserver.port=1'), { exitCode: 64, complaint: /unknown option/ })
 })
 
 t.test('version and help exit with code 0', async t => {

@@ -1,4 +1,7 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import type { CliEnvironment } from '../../src/cli/index.js'
+import { shellQuote } from '../../src/kernel/index.js'
 import { inheritedEnvironment } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
 
@@ -23,11 +26,29 @@ export function runMyelin(args: readonly string[], cwd?: string, input = ''): Pr
   })
 }
 
+/** Runs a `myelin` command at a terminal, and types the result of `answer` when it asks for confirmation. `output` has both streams. */
+export async function runAtTerminal(args: readonly string[], answer: () => string | Promise<string>) {
+  const line = [process.execPath, shippedServer(), ...args].map(shellQuote).join(' ')
+  const child = spawn('script', ['--quiet', '--return', '--command', line, '/dev/null'], {
+    env: { ...inheritedEnvironment, SHELL: '/bin/sh' }
+  })
+  const closed = once(child, 'close')
+  let output = ''
+  for await (const chunk of child.stdout) {
+    output += chunk
+    if (output.endsWith('to confirm: ')) child.stdin.write(`${await answer()}\n`)
+  }
+  return { exitCode: (await closed)[0] as number, output: output.replaceAll('\r', '') }
+}
+
 /**
  * Runs a `myelin` command that calls a server, without the cost of a process. Use it where the command is only a means. It must name the
  * server with `-S`, and cannot read standard input.
  */
-export async function runInProcess(args: readonly string[]): Promise<Outcome> {
+export async function runInProcess(
+  args: readonly string[],
+  overrides: Partial<CliEnvironment> = {}
+): Promise<Outcome> {
   const [{ runCommandLine }, { backupCommands }] = await Promise.all([
     import('../../src/cli/index.js'),
     import('../../plugins/backup/commands/index.js')
@@ -48,7 +69,8 @@ export async function runInProcess(args: readonly string[]): Promise<Outcome> {
     runDemo: needsProcess,
     checkServer: needsProcess,
     findCommands: needsProcess,
-    commands: backupCommands(needsProcess)
+    commands: backupCommands(needsProcess),
+    ...overrides
   })
   // An HTTP status can be the exit code, of which the operating system keeps one byte.
   return { exitCode: exitCode % 256, output, errors }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { until } from './cluster-processes.js'
-import { runMyelin } from './command-line.js'
+import { runAtTerminal, runMyelin } from './command-line.js'
 import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 
@@ -19,8 +19,8 @@ export interface StepOptions {
   readonly exitCode?: number
   /** Whether to retry the command until it prints what the manual shows. Use it only for idempotent commands. */
   readonly eventually?: boolean
-  /** The text to send to the command's standard input. */
-  readonly input?: string
+  /** The name to type when the command asks for confirmation. The command then runs at a terminal. */
+  readonly typed?: string
   /** Normalizes the output before it is compared with the manual. */
   readonly generalise?: (output: string) => string
 }
@@ -61,13 +61,13 @@ export class Manual {
 
   /** Runs the next command and resolves with its standard output. Rejects if the exit code or the output is not as expected. */
   async runNext(step: StepOptions = {}): Promise<string> {
-    const { directory, exitCode = 0, eventually, input, generalise = text => text } = step
+    const { directory, exitCode = 0, eventually, typed, generalise = text => text } = step
     const { command, printed } = this.#steps.shift() ?? assert.fail('the manual has no more commands')
     const { urlOf, localise = text => text } = this.options
     const local = (await localise(command)).replace(/http:\/\/(\S+):8024/, (_, node) => urlOf(node))
     let last = { exitCode: -1, output: '', errors: '' }
     const isAsShown = async () => {
-      last = await runMyelin(local.split(' '), directory, input)
+      last = await (typed === undefined ? runMyelin(local.split(' '), directory) : runConfirmed(local, typed))
       const isSame = printed === '' || patternOf(printed).test(normalised(generalise(last.output)))
       return last.exitCode === exitCode && isSame
     }
@@ -78,6 +78,12 @@ export class Manual {
     )
     return last.output
   }
+}
+
+/** The manual does not show the warning and the prompt. */
+async function runConfirmed(command: string, typed: string) {
+  const { exitCode, output } = await runAtTerminal(command.split(' '), () => typed)
+  return { exitCode, output: output.replace(/.*\nType .* to confirm: .*\n/, ''), errors: '' }
 }
 
 function readGuide(reference: string): string {

@@ -73,9 +73,14 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       options: [
         latest,
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
-        { flags: '--as <name>', description: 'restore a single context under a new name' },
         {
-          flags: '--yes',
+          flags: '--into <name>',
+          formerFlags: '--as <name>',
+          description: 'restore a single context under a new name'
+        },
+        {
+          flags: '--allow-incomplete',
+          formerFlags: '--yes',
           description: 'also restore contexts whose earliest events were deleted by retention'
         },
         {

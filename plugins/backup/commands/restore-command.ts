@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { ParsedArguments } from '../../../src/cli/index.js'
+import { type ParsedArguments, UsageError } from '../../../src/cli/index.js'
 import {
   BackedUpMetadata,
   DELETES_LAST_COPY_PROPERTY,
@@ -28,8 +28,9 @@ const PROPERTY = /^(--|-D)[^=]+\./
 /** Implements `myelin backup restore`, and returns the text to print. */
 export async function restoreCommand(parsed: ParsedArguments, prepareKernel: PrepareKernel): Promise<string> {
   const [location, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
+  if (location?.startsWith('-')) throw new UsageError(`unknown option '${location}'`)
   if (location === undefined || stray !== undefined)
-    throw new Error(
+    throw new UsageError(
       `${stray === undefined ? 'No backup directory was given' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
     )
   const fs = new NodeFileSystem()
@@ -39,7 +40,7 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
   if (problems.length > 0 && parsed.list('context').length === 0)
     throw corruptBackupError(directory, problems[0]!)
   const names = chooseContexts(manifest, parsed)
-  if (!parsed.has('yes')) rejectTruncatedContexts(manifest, names)
+  if (!parsed.has('allow-incomplete')) rejectTruncatedContexts(manifest, names)
   const kernel = await prepare()
   try {
     const options = { ...backup, fs, names, target: restoreTarget(kernel.settings) }
@@ -102,7 +103,7 @@ function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string 
 function chooseContexts(manifest: Manifest, parsed: ParsedArguments): ReadonlyMap<string, string> {
   const saved = manifest.contexts.map(({ name }) => name)
   const selected = parsed.list('context')
-  const newName = parsed.text('as')
+  const newName = parsed.text('into')
   const unknown = selected.find(name => !saved.includes(name))
   const { removedContexts: removed = [] } = manifest
   // Only an explicit choice of contexts may become a cluster, because the result would otherwise pass for the whole one.
@@ -114,7 +115,7 @@ function chooseContexts(manifest: Manifest, parsed: ParsedArguments): ReadonlyMa
   if (unknown !== undefined)
     throw new Error(`The backup has no context ${unknown}: choose from ${saved.join(', ')}`)
   if (newName !== undefined && selected.length !== 1)
-    throw new Error('--as renames a single context: select it with --context')
+    throw new UsageError('--into renames a single context: select it with --context')
   return new Map((selected.length > 0 ? selected : saved).map(name => [name, newName ?? name]))
 }
 
@@ -124,7 +125,7 @@ function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<stri
     .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOfCheckpoint(checkpoint)}`)
   if (truncated.length > 0)
     throw new Error(
-      `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without those events, run the command again with --yes`
+      `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without those events, run the command again with --allow-incomplete`
     )
 }
 

@@ -4,6 +4,8 @@ import { ConfigurationError } from './configuration-error.js'
 
 export interface ConfigCheckOutput {
   readonly text: string
+  /** The content of `text` as data. */
+  readonly report: Record<'errors' | 'warnings' | 'notes' | 'properties', readonly unknown[]>
   /** 1 if there are any errors or warnings, otherwise 0. */
   readonly exitCode: number
 }
@@ -17,7 +19,8 @@ export function checkConfiguration(
     return describe(readConfiguration(options), findings)
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error
-    return { text: section('Errors', error.problems), exitCode: 1 }
+    const report = { errors: error.problems, warnings: [], notes: [], properties: [] }
+    return { text: section('Errors', error.problems), report, exitCode: 1 }
   }
 }
 
@@ -46,7 +49,8 @@ function describe(reading: UncheckedConfiguration, found: Findings): ConfigCheck
       ? 'The configuration is valid.\n'
       : `${counted(problems.length, 'error')}, ${counted(warnings.length, 'warning')}.\n`
   ]
-  return { text: text.filter(block => block !== '').join('\n'), exitCode: isValid ? 0 : 1 }
+  const report = { errors: problems, warnings, notes: [...reading.notes, ...found.notes], properties: set }
+  return { text: text.filter(block => block !== '').join('\n'), report, exitCode: isValid ? 0 : 1 }
 }
 
 function counted(count: number, noun: string): string {

@@ -473,16 +473,16 @@ t.test('bad requests are refused before anything is written', async t => {
   await Context.create(t, source, 'other-kind', true)
   await Context.create(t, target, 'other-kind')
   const before = await targetContexts()
-  const refused = async (pattern: RegExp, outcome: ReturnType<typeof runImport>) =>
-    t.match(await outcome, { exitCode: 1, errors: pattern })
+  const refused = async (pattern: RegExp, outcome: ReturnType<typeof runImport>, exitCode = 1) =>
+    t.match(await outcome, { exitCode, errors: pattern })
   await refused(/is classic. Convert it.*Nothing was written/, runImport('fine,other-kind'))
   await refused(/Cannot connect to context missing/, runImport('fine,missing'))
   await refused(/apply to one context/, runImport('fine,other-kind', '--into', 'x'))
-  await refused(/--context must not be empty/, runImport(''))
-  await refused(/--until must not be empty/, runImport('fine', '--until', ''))
+  await refused(/--context must not be empty/, runImport(''), 64)
+  await refused(/--until must not be empty/, runImport('fine', '--until', ''), 64)
   await refused(/not a valid name/, runImport('fine', '--into', '_admin'))
   await refused(/--until 2 is outside .*tokens 0 to 1/, runImport('fine', '--until', '2'))
-  await refused(/a time with its zone/, runImport('fine', '--until', '2026-02-30T12:00Z'))
+  await refused(/a time with its zone/, runImport('fine', '--until', '2026-02-30T12:00Z'), 64)
   await refused(
     /both context default/,
     runInProcess(['import', '-S', target.url, '--from', target.address, '-c', 'default'])

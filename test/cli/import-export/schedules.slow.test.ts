@@ -86,7 +86,7 @@ await t.test('a failed switch-over arms the source again, and an interrupted one
   await until('the import fails', () => original.append([overdue(0)]).then(() => hasFailed))
   await failing
   t.same([(await list(source)).mode, (await list(target)).mode], ['armed', 'disarmed'])
-  await source.run('schedules', 'disarm', '-c', 'live')
+  await source.run('schedules', 'disarm', '-c', 'live', '--yes')
   await forth('--switch-over')
   t.has(await list(target), { mode: 'armed', pending: 1 })
 })

@@ -27,7 +27,7 @@ t.test('an import copies the pause of a stream, and loses no parked event unless
   t.match(await copy(target, source), { exitCode: 1, errors: /left as it is.*parked events in the target/ })
   t.match(await source.run('streams'), /paused +1/)
 
-  await source.run('streams', 'discard', 'mail')
+  await source.run('streams', 'discard', 'mail', '--yes')
   t.match(await copy(source, target), { exitCode: 0 })
   await source.run('streams', 'resume', 'mail')
   await copy(source, target)

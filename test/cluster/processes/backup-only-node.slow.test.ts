@@ -121,7 +121,7 @@ t.test('the commands of the manual set up a backup-only node, and rebuild the cl
   const history = await readAll('node-1')
   await Promise.all(PRIMARIES.map(name => nodes.kill(name)))
   for (const name of PRIMARIES) rmSync(join(nodes.server(name).directory, 'data'), { recursive: true })
-  await manual.runNext({ eventually: true, input: `${BACKUP}\n` })
+  await manual.runNext({ eventually: true, typed: BACKUP })
   await append(BACKUP, ...CONTEXTS)
   t.strictSame(await readAll(BACKUP, countsBefore), history, 'the second site serves every event')
   await nodes.run(BACKUP, 'register-context', '-c', 'meanwhile')

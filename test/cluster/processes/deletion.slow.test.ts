@@ -1,12 +1,10 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { runAtTerminal } from '../../support/command-line.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
-import { shippedServer } from '../../support/shipped-server.js'
 import { eventually } from '../retention/tiered-nodes.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']
@@ -97,19 +95,22 @@ t.test(
       { skip: process.platform !== 'linux' },
       async t => {
         const names = async () => (await nodes.contexts('node-1')).map(({ context }) => context)
-        const command = `delete-context -c orders -S ${url}`
+        const command = ['delete-context', '-c', 'orders', '-S', url]
         t.match(
-          await atTerminal(command, 'yes'),
+          (await runAtTerminal(command, () => 'yes')).output,
           /cannot be undone.*Type orders to confirm.*Nothing was changed/s
         )
         t.same(await names(), ['_admin', 'orders'])
-        await atTerminal(command, 'orders')
+        await runAtTerminal(command, () => 'orders')
         t.same(await names(), ['_admin'])
         await until('the files are deleted', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
         await until('no file contains an aggregate id', () =>
           NODES.every(name => !isInAnyFile('order-', at(name)))
         )
-        t.match(await atTerminal(`${command} --yes`, ''), /Context orders does not exist/)
+        t.match(
+          (await runAtTerminal([...command, '--yes'], () => '')).output,
+          /Context orders does not exist/
+        )
       }
     )
   }
@@ -127,17 +128,4 @@ function isInAnyFile(text: string, directory: string): boolean {
   } catch {
     return true
   }
-}
-
-/** Runs a command in a pseudo-terminal and types `answer` at its prompt. Returns the terminal output. */
-async function atTerminal(command: string, answer: string): Promise<string> {
-  const env = { ...process.env, SHELL: '/bin/sh', NODE: process.execPath, SERVER: shippedServer() }
-  const child = spawn('script', ['-qc', `"$NODE" "$SERVER" ${command}`, '/dev/null'], { env })
-  let shown = ''
-  child.stdout.on('data', chunk => {
-    shown += chunk
-    if (shown.endsWith('to confirm: ')) child.stdin.write(`${answer}\n`)
-  })
-  await once(child, 'close')
-  return shown
 }

@@ -18,13 +18,13 @@ t.test(
     )
     await nodes.server('node-1').waitFor(/myelin continue-alone/, 90_000)
     t.match((await nodes.run('node-1', 'continue-alone', '--yes', '-t', CLIENT_TOKEN)).errors, / 403 /)
-    t.match(await cluster.run('continue-alone'), { exitCode: 1, errors: /Nothing was changed/ })
+    t.match(await cluster.run('continue-alone'), { exitCode: 64, errors: /Nothing was changed/ })
     t.match(await cluster.run('continue-alone', '--dry-run', '--yes'), {
       exitCode: 0,
       output: /would recover/
     })
     t.equal(await cluster.get('/v1/recoveries'), '[]')
-    await manual.runNext({ input: 'node-1\n' })
+    await manual.runNext({ typed: 'node-1' })
     await cluster.storesEvents()
     t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
 
@@ -64,7 +64,7 @@ t.test(
     await until('the health report names the recovery command', async () =>
       (await cluster.get('/actuator/health')).includes('myelin continue-alone -c default -S')
     )
-    await manual.runNext({ input: 'node-1\n' })
+    await manual.runNext({ typed: 'node-1' })
     t.equal((await cluster.run('continue-alone', '-g', 'seats', '--yes')).errors, '')
     await cluster.storesEvents()
 

@@ -169,7 +169,7 @@ t.test(
       exitCode: 1,
       output: new RegExp(`^Repaired tokens 0\ndefault: tokens ${late} in`)
     })
-    t.match(await cluster.run('n1', 'repair', '-c', 'default', '--accept-loss'), {
+    t.match(await cluster.run('n1', 'repair', '-c', 'default', '--accept-loss', '--yes'), {
       exitCode: 0,
       output: `Replaced tokens ${late} with empty placeholder events`
     })

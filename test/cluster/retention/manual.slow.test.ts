@@ -138,9 +138,9 @@ t.test(
     t.same(manual.remaining, [])
     for (const name of PRIMARIES) await nodes.kill(name)
 
-    t.match(await restore('cut'), { exitCode: 1, errors: /default starts at token \d+.*--yes/ })
+    t.match(await restore('cut'), { exitCode: 1, errors: /default starts at token \d+.*--allow-incomplete/ })
     t.same(readdirSync(join(root, 'cut')), [])
-    t.match(await restore('cut', '--yes'), {
+    t.match(await restore('cut', '--allow-incomplete'), {
       exitCode: 0,
       output: /default starts at token \d+.*was disabled/s
     })

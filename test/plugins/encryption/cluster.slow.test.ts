@@ -123,11 +123,11 @@ t.test('an Axon Framework application on three nodes', options, async t => {
   })
 
   await t.test('shredding erases the key on the members that are up, and names the other', async t => {
-    const { exitCode, output } = await cluster.run('gateway', 'shred', 'ada', '--wait', '0')
+    const { exitCode, output } = await cluster.run('gateway', 'shred', 'ada', '--timeout', '0', '--yes')
     t.equal(exitCode, 4)
     t.match(output, /^ada: shredded\n.*node-3 has not yet erased/s)
     await until('only node-3 is left', async () => {
-      const { output } = await cluster.run('node-2', 'shred', 'ada', '--wait', '2')
+      const { output } = await cluster.run('node-2', 'shred', 'ada', '--timeout', '2', '--yes')
       return output.match(/^\S+(?= has not yet)/gm)?.join() === 'node-3'
     })
     for (const node of ['node-1', 'node-2', 'gateway'])
@@ -138,7 +138,7 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     t.not(filesWithKey(directoryOf('node-3'), adaKey).length, 0)
     await (await start('node-3')).waitFor(/compaction finished/, DEADLINE_MS)
     t.strictSame(filesWithKey(directoryOf('node-3'), adaKey), [])
-    t.match(await run('node-3', 'shred', 'ada'), /^ada: already shredded\nEvery replica has erased/)
+    t.match(await run('node-3', 'shred', 'ada', '--yes'), /^ada: already shredded\nEvery replica has erased/)
     for (const node of NODES) t.not(filesWithKey(directoryOf(node), bobKey).length, 0, 'other keys remain')
   })
 
@@ -173,7 +173,7 @@ t.test('an Axon Framework application on three nodes', options, async t => {
     t.equal((await runMyelin(['backup', 'restore', join(backups, 'before')], directory)).errors, '')
     await start('restored')
     await becomes('the data is back', async () => [...new Set(await read('restored', 'ada'))], [ADA])
-    t.match(await run('restored', 'shred', 'ada'), /^ada: shredded\nEvery replica has erased/)
+    t.match(await run('restored', 'shred', 'ada', '--yes'), /^ada: shredded\nEvery replica has erased/)
     t.strictSame(new Set(await read('restored', 'ada')), new Set([null]))
     t.strictSame(filesWithKey(directory, adaKey), [])
   })

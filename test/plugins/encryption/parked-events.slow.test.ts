@@ -56,8 +56,8 @@ t.test('encrypted events are parked, shredded and retried through a messaging-on
   t.strictSame(filesWith(root, EMAIL), [])
   for (const node of NODES) t.notMatch(cluster.server(node).output, EMAIL)
 
-  t.match(await run('streams skip mail'), /Parked event 2/)
-  await run('streams discard mail --event 2')
+  t.match(await run('streams skip mail --yes'), /Parked event 2/)
+  await run('streams discard mail --event 2 --yes')
   await run('streams retry mail')
   await until('both are retried', () => handled.length >= 2)
   t.strictSame(handled, ['bob@example.com', null])

@@ -31,7 +31,7 @@ async function setUp(t: Test) {
   await activate()
   for (const id of ['ada', 'bob']) await register(url, id, `${id}@example.com`)
   const [, bobKey] = wrappedKeys(directory)
-  await run('shred', 'ada')
+  await run('shred', 'ada', '--yes')
   const restartWithout = async (names: string[], properties = {}) => {
     await cluster.kill('node')
     for (const name of names) rmSync(join(directory, name), { recursive: true })
@@ -77,6 +77,6 @@ t.test('a preserved store has the keys, the tombstones and the activation', asyn
   )
   await becomes('the context is served', () => read('bob'), 'bob@example.com')
   t.equal(await read('ada'), null)
-  t.match(await run('shred', 'bob'), /^bob: shredded\nEvery replica has erased/)
+  t.match(await run('shred', 'bob', '--yes'), /^bob: shredded\nEvery replica has erased/)
   t.strictSame(filesWithKey(directory, bobKey), [])
 })

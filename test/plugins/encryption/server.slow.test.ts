@@ -166,7 +166,7 @@ t.test('shredding', async t => {
   t.match(JSON.stringify(log), 'POST /v1/encryption/shred')
   t.notMatch(JSON.stringify(log), /ada-7|bob-8|typo-1/)
   await t.rejects(shred('-c', 'nowhere', '7'), /AXONIQ-1302/)
-  await t.rejects(shred('--wait', 'long', '7'), /--wait must be/)
+  await t.rejects(shred('--timeout', 'long', '7'), /--timeout must be/)
 })
 
 t.test('shredding needs the plugin, and the role TRANSFORM_ADMIN in the context', async t => {

@@ -91,8 +91,11 @@ t.test('one node', async t => {
     await server.clock.advance(0)
     t.match((await list('-c', 'classic', '--all')).events, [{ failure: /sequence/i }])
     for (const token of [EMAIL, `key:${EMAIL.slice(0, -1)}`])
-      await t.rejects(server.run('schedules', 'cancel', token, '-c', 'classic'), /has no scheduled event/)
-    await server.run('schedules', 'cancel', `key:${EMAIL}`, '-c', 'classic')
+      await t.rejects(
+        server.run('schedules', 'cancel', token, '-c', 'classic', '--yes'),
+        /has no scheduled event/
+      )
+    await server.run('schedules', 'cancel', `key:${EMAIL}`, '-c', 'classic', '--yes')
     t.same((await list('-c', 'classic', '--all')).events, [])
     t.notMatch(JSON.stringify(server.log), EMAIL)
   })
@@ -129,11 +132,11 @@ t.test('keys and disarming work through a messaging-only node, and survive a fai
   const client = await connect({ servers: [address], direct: true, context: 'shop' })
   t.teardown(() => client.close())
   await client.events.schedule(overdue('1', 'old'), { key: 'k', after: '1d' })
-  await cluster.succeed('m', 'schedules', 'disarm', '-c', 'shop')
+  await cluster.succeed('m', 'schedules', 'disarm', '-c', 'shop', '--yes')
   await cluster.kill((await leader())!)
   await t.rejects(client.events.cancelSchedule({ key: 'k' }), /disarmed|may or may not/)
   t.match(await cluster.succeed('m', 'schedules', '-c', 'shop'), /is disarmed.*key:k/s)
-  await cluster.succeed('m', 'schedules', 'arm', '-c', 'shop')
+  await cluster.succeed('m', 'schedules', 'arm', '-c', 'shop', '--yes')
   await client.events.schedule(overdue('1', 'new'), { key: 'k', after: 0 })
   t.match(await collect(client.events.stream(), 1), [{ data: 'new' }])
   const page = await fetch(`${url}/internal/dashboard/events?context=shop&tag=order=1`)

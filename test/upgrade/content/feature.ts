@@ -1,7 +1,7 @@
 import { type Client, connect } from '../../../src/client/entry.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { allSettled, listContexts, until } from '../../support/cluster-processes.js'
-import { runInProcess } from '../../support/command-line.js'
+import { type Outcome, runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
@@ -38,7 +38,11 @@ export interface WriteOptions {
 export const EVENT_API = '/io.axoniq.axonserver.grpc.event'
 
 /** Runs an idempotent CLI command, retrying until it succeeds. The arguments must not contain spaces. */
-export function myelin(server: ServerProcess, command: string, runCommand = runInProcess): Promise<void> {
+export function myelin(
+  server: ServerProcess,
+  command: string,
+  runCommand: (args: string[]) => Promise<Outcome> = runInProcess
+): Promise<void> {
   const run = async () => {
     const { exitCode, errors } = await runCommand([...command.split(' '), '-S', server.url])
     return exitCode === 0 ? 'succeeded' : errors

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import type { AggregatePosition, Client, NewEvent } from '../../../client/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
 
 export const append: AdminCommand = {
@@ -29,9 +29,9 @@ export const append: AdminCommand = {
       flags: '--sequence <number>',
       description: "fail unless this is the aggregate's next sequence number (default: whichever is next)"
     },
-    { flags: '--tag <tags>', description: 'tags as key=value, separated by commas', isRepeatable: true },
+    { flags: '--tag <key=value>', description: 'tags as key=value, separated by commas', isRepeatable: true },
     {
-      flags: '--metadata <entries>',
+      flags: '--metadata <key=value>',
       description: 'metadata as key=value, separated by commas',
       isRepeatable: true
     },
@@ -66,14 +66,14 @@ export const append: AdminCommand = {
 async function readEvent(args: ParsedArguments): Promise<NewEvent> {
   const [type = '', payload, ...rest] = args.operands
   const file = args.text('file')
-  if (rest.length > 0) throw new Error('expected "append TYPE [PAYLOAD]"; put the payload in quotes')
+  if (rest.length > 0) throw new UsageError('expected "append TYPE [PAYLOAD]"; put the payload in quotes')
   if (payload !== undefined && file !== undefined)
-    throw new Error('give either a payload or --file, not both')
+    throw new UsageError('give either a payload or --file, not both')
   const tags = parseTags(args.list('tag'))
   if (args.text('aggregate') === undefined) {
     for (const name of ['aggregate-type', 'sequence'])
-      if (args.text(name) !== undefined) throw new Error(`--${name} needs --aggregate`)
-  } else if (tags !== undefined) throw new Error('an event may have --tag or --aggregate, but not both')
+      if (args.text(name) !== undefined) throw new UsageError(`--${name} needs --aggregate`)
+  } else if (tags !== undefined) throw new UsageError('an event may have --tag or --aggregate, but not both')
   const metadata = args.map('metadata')
   const data =
     file === undefined
@@ -87,7 +87,7 @@ function parsePayload(text: string): Buffer {
   try {
     if (/^\s*[{[]/.test(text)) JSON.parse(text)
   } catch (error) {
-    throw new Error(
+    throw new UsageError(
       `the payload is not valid JSON (${(error as Error).message}). Check its quotes, or use --file to store it unchecked`
     )
   }
@@ -98,7 +98,7 @@ function parseTags(entries: readonly string[]): Record<string, string[]> | undef
   const tags = new Map<string, string[]>()
   for (const entry of entries) {
     const end = entry.indexOf('=')
-    if (end < 1) throw new Error(`"${entry}" is not a valid tag; use key=value`)
+    if (end < 1) throw new UsageError(`"${entry}" is not a valid tag; use key=value`)
     const key = entry.slice(0, end)
     tags.set(key, [...(tags.get(key) ?? []), entry.slice(end + 1)])
   }

@@ -1,5 +1,4 @@
 import type { AdminCommand } from '../../cli-command.js'
-import type { OptionDefinition } from '../../options.js'
 import { exportCommand, importCommand } from '../import-export/commands.js'
 import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
@@ -51,32 +50,24 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Metrics: [metrics]
 }
 
-export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands]) =>
-  commands.map(command => ({ group, options: [], example: command.name, ...command }))
+/** The commands of `axonserver-cli`. */
+const AXON_COMMANDS = new Set(
+  `cluster init-cluster register-node unregister-node update-license metrics purge-events
+  contexts register-context update-context delete-context add-node-to-context delete-node-from-context
+  replication-groups register-replication-group delete-replication-group
+  add-node-to-replication-group delete-node-from-replication-group
+  applications register-application delete-application users register-user delete-user
+  plugins upload-plugin configure-plugin activate-plugin pause-plugin unregister-plugin delete-plugin`.split(
+    /\s+/
+  )
 )
 
-/** The options shared by all admin commands. If a command defines the same short flag, the shared option has only its long form. */
-export const COMMON_OPTIONS: readonly OptionDefinition[] = [
-  {
-    flags: '-S, --server <url>',
-    variable: 'MYELIN_SERVER',
-    description:
-      'URL of the server (default: the node that runs in the current directory, or else http://localhost:8024)'
-  },
-  { flags: '-s, --https', description: 'use HTTPS if -S is not given' },
-  { flags: '-i, --insecure-ssl', description: "do not verify the server's certificate" },
-  {
-    flags: '--cacert <file>',
-    variable: 'MYELIN_CACERT',
-    description: 'CA certificates (PEM) to trust instead of the public CAs'
-  },
-  { flags: '--cert <file>', description: 'client certificate (PEM), for mutual TLS' },
-  { flags: '--key <file>', description: 'private key (PEM) for --cert' },
-  { flags: '-o, --output <format>', description: 'set to json to print the result as JSON' },
-  {
-    flags: '-t, --access-token <token>',
-    variable: 'MYELIN_TOKEN',
-    description:
-      'access token (default: the system token in the current directory, if the server is on this machine)'
-  }
-]
+export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands]) =>
+  commands.map(command => ({
+    group,
+    options: [],
+    example: command.name,
+    isAxonCompatible: AXON_COMMANDS.has(command.name),
+    ...command
+  }))
+)

@@ -16,7 +16,7 @@ import {
   findEndpointFile,
   type NodeEndpoint
 } from '../../endpoint/endpoint-file.js'
-import type { ParsedArguments } from '../../options.js'
+import { type OptionDefinition, type ParsedArguments, UsageError } from '../../options.js'
 import { type AdminClientOptions, portOf } from './admin-client.js'
 import { isThisMachine } from './this-machine.js'
 import { type ClientTls, tlsOptions } from './tls-options.js'
@@ -33,6 +33,31 @@ type Connection = Pick<
   | 'isLocalNode'
   | 'unreachable'
 >
+
+/** The options of every command that calls a server. */
+export const CONNECTION_OPTIONS: readonly OptionDefinition[] = [
+  {
+    flags: '-S, --server <url>',
+    variable: 'MYELIN_SERVER',
+    description:
+      'URL of the server (default: the node that runs in the current directory, or else http://localhost:8024)'
+  },
+  { flags: '-s, --https', description: 'use HTTPS if -S is not given' },
+  { flags: '-i, --insecure-ssl', description: "do not verify the server's certificate" },
+  {
+    flags: '--cacert <file>',
+    variable: 'MYELIN_CACERT',
+    description: 'CA certificates (PEM) to trust instead of the public CAs'
+  },
+  { flags: '--cert <file>', description: 'client certificate (PEM), for mutual TLS' },
+  { flags: '--key <file>', description: 'private key (PEM) for --cert' },
+  {
+    flags: '-t, --access-token <token>',
+    variable: 'MYELIN_TOKEN',
+    description:
+      'access token (default: the system token in the current directory, if the server is on this machine)'
+  }
+]
 
 /** Where the system token is if no endpoint file names it. */
 const DEFAULT_TOKEN_FILE = 'security/.token'
@@ -51,7 +76,7 @@ export async function resolveConnection(
   const explicit = args.text('server')
   const server = explicit ?? defaultServer(file?.endpoint, args.has('https'))
   if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server))
-    throw new Error(
+    throw new UsageError(
       `-S must have the form http://host:port, with an IPv6 address in brackets, not "${server}"`
     )
   const url = new URL(server)

@@ -14,7 +14,7 @@ import {
   removalQuery,
   removeMember
 } from './members.js'
-import { confirmName, YES_OPTION } from './prompts.js'
+import { confirmName } from './prompts.js'
 import { autoWidthTable, byName, formatAge, formatMembers, sortedTable } from './table.js'
 
 /** The commands that manage contexts and their members. */
@@ -87,8 +87,9 @@ export const contextCommands: readonly AdminCommand[] = [
     summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
     description:
       'The context stays available, and keeps its events, tokens and snapshots. Each new aggregate event uses its position as its sequence number, so sequence numbers will have gaps. Before it acts, even with --yes, the command prints the risks, the connected applications and the age of the last backup. Read docs/how-to/migrate-to-axon-framework-5.md first.',
-    options: [CONTEXT_OPTION, YES_OPTION],
+    options: [CONTEXT_OPTION],
     example: 'convert-context -c orders',
+    confirmation: () => 'after-preview',
     run: async (args, client, warn) => {
       const context = args.required('context')
       const contexts = await client.get<ContextJson[]>('/v1/public/context')
@@ -103,11 +104,14 @@ export const contextCommands: readonly AdminCommand[] = [
   {
     name: 'delete-context',
     summary: 'delete a context and all of its events',
-    options: [CONTEXT_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
+    options: [CONTEXT_OPTION, PRESERVE_STORE_OPTION],
     example: 'delete-context -c orders',
+    confirmation: args => {
+      const name = args.required('context')
+      return { name, warning: `This deletes the context ${name}. ${describeEventDeletion(args)}` }
+    },
     run: async (args, client) => {
       const name = args.required('context')
-      await confirmName(args, name, `This deletes the context ${name}. ${describeEventDeletion(args)}`)
       await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${removalQuery(args)}`)
     }
   },

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { LosslessNumber, parse, stringify } from 'lossless-json'
 import { escapeLine } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
 import { fixedWidthTable } from './table.js'
 
@@ -27,10 +27,11 @@ export const events: AdminCommand = {
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },
     {
-      flags: '-n, --limit <count>',
+      flags: '--limit <count>',
+      formerFlags: '-n <count>',
       description: `show at most this many of the newest rows (default: ${DEFAULT_LIMIT})`
     },
-    { flags: '-f, --follow', description: 'keep printing new events until interrupted' }
+    { flags: '--follow', formerFlags: '-f', description: 'keep printing new events until interrupted' }
   ],
   example: `events 'payloadType contains "Paid" | last hour' --follow`,
   run: async (args, client, warn) => show(args, client, warn)
@@ -95,9 +96,8 @@ function buildQuery(args: ParsedArguments): Record<'stages' | 'limit', string[]>
   const aggregate = args.text('aggregate')
   // The line break prevents a trailing backslash in the id from escaping the closing quote.
   if (aggregate !== undefined) stages.unshift(`aggregateIdentifier = "${aggregate.replaceAll('"', '\\"')}"\n`)
-  const count = args.text('limit')
-  if (count !== undefined && !/^[1-9]\d*$/.test(count))
-    throw new Error(`--limit must be a positive integer, not "${count}"`)
+  const count = args.integer('limit')
+  if (count === 0) throw new UsageError('--limit must be a positive integer')
   return { stages, limit: count === undefined ? [] : [`limit(${count})`] }
 }
 

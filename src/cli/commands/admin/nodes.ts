@@ -96,6 +96,10 @@ export const setNodeRole: AdminCommand = {
     }
   ],
   example: 'set-node-role -n backup-1 -r PASSIVE_BACKUP',
+  confirmation: args =>
+    args.required('role').toUpperCase() === 'MESSAGING_ONLY' && !args.has('future-only')
+      ? { name: args.required('node'), warning: 'The node will give up its replicas of all contexts.' }
+      : undefined,
   run: async (args, client) => {
     const path = `/v1/cluster/${encodeURIComponent(args.required('node'))}/role`
     const body = { role: args.required('role'), futureOnly: args.has('future-only') }

@@ -1,12 +1,13 @@
 import type { ProcessorJson } from '../../../api/index.js'
-import { escapeLine, parseDuration, shellQuote } from '../../../kernel/index.js'
+import { escapeLine, shellQuote } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
 import { autoWidthTable, byName, timeColumns } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
 const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
+const ACTIONS = [...LISTS, 'wait', ...CHANGES]
 /** How long the response to a wait may take after its timeout. */
 const RESPONSE_MS_MAX = 5000
 
@@ -17,7 +18,8 @@ export const processors: AdminCommand = {
     'The lag is the number of events from the first one that the slowest segment has yet to handle. "processors wait NAME" returns once the processor has handled all events that are stored now, and fails at the timeout. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
   operands: {
     usage: '[action-and-name...]',
-    description: `one of ${[...LISTS, 'wait', ...CHANGES].join(', ')}, followed by the name of a processor (default: list)`
+    description: `one of ${ACTIONS.join(', ')}, followed by the name of a processor (default: list)`,
+    choices: ACTIONS
   },
   options: [
     { flags: '-c, --context <name>', description: 'select only processors in this context' },
@@ -38,7 +40,7 @@ export const processors: AdminCommand = {
     const [action = 'list', name, ...rest] = args.operands
     const isChange = CHANGES.includes(action)
     if (rest.length > 0 || (isChange || action === 'wait' ? name === undefined : !LISTS.includes(action)))
-      throw new Error(
+      throw new UsageError(
         `expected "processors ${LISTS.join('|')} [NAME]" or "processors wait|${CHANGES.join('|')} NAME"`
       )
     if (action === 'wait') return wait(name!, args, client)
@@ -95,12 +97,11 @@ async function change(
     'PATCH',
     `/v1/components/${steps.map(encodeURIComponent).join('/')}/${action}?${query}`
   )
-  return `${client.isJson ? JSON.stringify({ success: true, message }) : escapeLine(message)}\n`
+  return `${client.isJson ? message : escapeLine(message)}\n`
 }
 
 async function wait(name: string, args: ParsedArguments, client: AdminClient): Promise<string> {
-  const timeoutMs = parseDuration(args.text('timeout') ?? '30s', 's')
-  if (timeoutMs === undefined) throw new Error('--timeout must be a duration, such as 30s or 5m')
+  const timeoutMs = args.durationMs('timeout') ?? 30_000
   const query = new URLSearchParams({
     kind: args.has('stream') ? 'stream' : 'processor',
     timeoutMs: String(timeoutMs)

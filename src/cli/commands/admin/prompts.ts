@@ -1,16 +1,11 @@
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { escapeControls } from '../../../kernel/index.js'
-import type { OptionDefinition, ParsedArguments } from '../../options.js'
+import { type OptionDefinition, type ParsedArguments, UsageError } from '../../options.js'
 
 export const YES_OPTION: OptionDefinition = {
   flags: '--yes',
   description: 'skip the confirmation prompt'
-}
-
-/** On a terminal, shows the warning and throws unless the user types `name`. Does not prompt in scripts or with `--yes`. */
-export async function confirmName(args: ParsedArguments, name: string, warning: string): Promise<void> {
-  if (isPrompting(args)) await promptForName(name, `${warning}\nType ${name} to confirm: `)
 }
 
 /** Returns whether `confirmName` would prompt. */
@@ -18,9 +13,17 @@ export function isPrompting(args: ParsedArguments): boolean {
   return !args.has('yes') && process.stdin.isTTY === true
 }
 
-/** Shows a prompt and throws unless the next line of standard input is `name`. */
-export async function promptForName(name: string, prompt: string): Promise<void> {
-  process.stderr.write(escapeControls(prompt))
+/** Throws if there is neither `--yes` nor a terminal. Reading the answer from a pipe could hang a script, or swallow its input. */
+export function requireConfirmable(args: ParsedArguments, warning = 'This cannot be undone.'): void {
+  if (!args.has('yes') && !isPrompting(args))
+    throw new UsageError(`${warning} Nothing was changed: add --yes, or confirm at a terminal`)
+}
+
+/** Shows the warning, and throws unless the user types `name` at a terminal. Does nothing with `--yes`. */
+export async function confirmName(args: ParsedArguments, name: string, warning: string): Promise<void> {
+  if (args.has('yes')) return
+  requireConfirmable(args, warning)
+  process.stderr.write(escapeControls(`${warning}\nType ${name} to confirm: `))
   const lines = createInterface({ input: process.stdin })
   const { value = '' } = await lines[Symbol.asyncIterator]().next()
   lines.close()

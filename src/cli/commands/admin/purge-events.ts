@@ -2,7 +2,6 @@ import type { ContextStatus } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { formatCount } from '../../progress.js'
 import { type AdminClient, explainMissingRoute } from './admin-client.js'
-import { confirmName, isPrompting, YES_OPTION } from './prompts.js'
 
 const CONTEXT = 'default'
 
@@ -11,14 +10,11 @@ export const purgeEvents: AdminCommand = {
   summary: 'delete all events and snapshots of the default context, in development mode',
   description:
     'This cannot be undone. Tokens start again at 0, so reset your projections too. It needs axoniq.axonserver.devmode.enabled=true. On a terminal, it shows the number of events and asks for confirmation.',
-  options: [YES_OPTION],
-  async run(args, client) {
-    if (isPrompting(args))
-      await confirmName(
-        args,
-        CONTEXT,
-        `This permanently deletes ${await describeEvents(client)} and all snapshots of context ${CONTEXT} at ${client.server}.`
-      )
+  confirmation: async (_args, client) => ({
+    name: CONTEXT,
+    warning: `This permanently deletes ${await describeEvents(client)} and all snapshots of context ${CONTEXT} at ${client.server}.`
+  }),
+  async run(_args, client) {
     await client
       .change('DELETE', '/v1/devmode/purge-events')
       .catch(

@@ -1,7 +1,6 @@
 import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { promptForName, YES_OPTION } from './prompts.js'
 
 const PATH = '/v1/quarantine'
 /** A long timeout, because the first listing reads the newest file of every entry. */
@@ -25,11 +24,18 @@ export const quarantineCommands: readonly AdminCommand[] = [
     name: 'quarantine restore',
     summary: 'restore a quarantine entry as the event store of a new context',
     operands: OPERANDS,
-    options: [{ flags: '--as <name>', description: 'name of the new context', isRequired: true }],
-    example: 'quarantine restore orders.member-4 --as orders-recovered',
+    options: [
+      {
+        flags: '--into <name>',
+        formerFlags: '--as <name>',
+        description: 'name of the new context',
+        isRequired: true
+      }
+    ],
+    example: 'quarantine restore orders.member-4 --into orders-recovered',
     run: async (args, client) => {
       const response = await client.change('POST', `${pathOf(args.operands)}/restore`, {
-        as: args.required('as')
+        as: args.required('into')
       })
       if (client.isJson) return `${response}\n`
       const restored = JSON.parse(response) as QuarantineRestoreResult
@@ -45,17 +51,14 @@ export const quarantineCommands: readonly AdminCommand[] = [
     summary: 'permanently delete a quarantine entry',
     description: 'This cannot be undone, and the entry may hold the last copy of some events.',
     operands: OPERANDS,
-    options: [YES_OPTION],
     example: 'quarantine purge orders.member-4',
+    confirmation: args => ({
+      name: args.operands[0]!,
+      warning: 'This may destroy the last copy of some events.'
+    }),
     run: async (args, client) => {
-      const id = args.operands[0]!
-      if (!args.has('yes'))
-        await promptForName(
-          id,
-          `This may destroy the last copy of some events. Type ${id} to confirm, or use --yes: `
-        )
       await client.change('DELETE', pathOf(args.operands))
-      return client.isJson ? '' : `Purged ${id}.\n`
+      return `Purged ${args.operands[0]}.\n`
     }
   }
 ]

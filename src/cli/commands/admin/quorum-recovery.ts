@@ -3,7 +3,7 @@ import type { AdminCommand } from '../../cli-command.js'
 import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
 import { queryString } from './members.js'
-import { promptForName, YES_OPTION } from './prompts.js'
+import { confirmName } from './prompts.js'
 import { autoWidthTable } from './table.js'
 
 /** Timeout for the preview. It is long because the node queries all other nodes. */
@@ -20,10 +20,10 @@ export const quorumRecovery: AdminCommand = {
       flags: '-g, --replication-group <name>',
       description: 'recover only the contexts of this replication group'
     },
-    { flags: '--dry-run', description: 'show what would happen without changing anything' },
-    YES_OPTION
+    { flags: '--dry-run', description: 'show what would happen without changing anything' }
   ],
   example: 'continue-alone --dry-run',
+  confirmation: () => 'after-preview',
   run: async (args, client) => recover(args, client)
 }
 
@@ -39,8 +39,7 @@ async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenera
     ? `${JSON.stringify(preview)}\n`
     : `${node} would recover ${target ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${replicaTable(replicas)}${warnings.join('\n')}\n`
   if (args.has('dry-run')) return
-  if (!args.has('yes'))
-    await promptForName(node, `This cannot be undone. Type ${node} to confirm, or use --yes: `)
+  await confirmName(args, node, 'This cannot be undone.')
   const response = await client.change('POST', '/v1/recoveries', { ...scope, node, cluster })
   yield client.isJson
     ? `${response}\n`

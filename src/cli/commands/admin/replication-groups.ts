@@ -14,7 +14,6 @@ import {
   removalQuery,
   removeMember
 } from './members.js'
-import { confirmName, YES_OPTION } from './prompts.js'
 import { formatMembers, sortedTable } from './table.js'
 
 const GROUP_OPTION: OptionDefinition = {
@@ -57,15 +56,17 @@ export const groupCommands: readonly AdminCommand[] = [
   {
     name: 'delete-replication-group',
     summary: 'delete a replication group, its contexts and all of their events',
-    options: [GROUP_OPTION, ALL_OPTION, PRESERVE_STORE_OPTION, YES_OPTION],
+    options: [GROUP_OPTION, ALL_OPTION, PRESERVE_STORE_OPTION],
     example: 'delete-replication-group -g sales',
+    confirmation: args => {
+      const name = args.required('replication-group')
+      return {
+        name,
+        warning: `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
+      }
+    },
     run: async (args, client) => {
       const name = args.required('replication-group')
-      await confirmName(
-        args,
-        name,
-        `This deletes the replication group ${name} and its contexts. ${describeEventDeletion(args)}`
-      )
       const path = `/v1/replicationgroups/${encodeURIComponent(name)}${removalQuery(args)}`
       return `${await client.change('DELETE', path)}\n`
     }

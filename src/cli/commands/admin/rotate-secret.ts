@@ -39,15 +39,16 @@ export const rotateSecret: AdminCommand = {
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '--check', description: 'change nothing, and only name what still needs a former secret' },
     {
-      flags: '--wait <seconds>',
-      description: `how long to wait for the members (default: ${WAIT_SECONDS}, or 0 with --check)`
+      flags: '--timeout <duration>',
+      formerFlags: '--wait <seconds>',
+      description: `how long to wait for the members (default: ${WAIT_SECONDS}s, or 0 with --check)`
     }
   ],
   example: 'rotate-secret -c orders',
   async run(args, client) {
     const context = args.nonEmpty('context', 'default')
     const isCheck = args.has('check')
-    const deadlineMs = performance.now() + 1000 * (args.integer('wait') ?? (isCheck ? 0 : WAIT_SECONDS))
+    const deadlineMs = performance.now() + (args.durationMs('timeout') ?? (isCheck ? 0 : 1000 * WAIT_SECONDS))
     const path = `/v1/encryption/rotation?${new URLSearchParams({ context })}`
     const explain = explainMissingRoute(
       'The node has not loaded the plugin encryption, or runs an older version of Myelin; see "myelin plugins"'

@@ -1,23 +1,18 @@
 import type { SchedulesJson } from '../../../api/index.js'
 import type { Client } from '../../../client/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import { counted } from '../../progress.js'
 import type { AdminClient } from './admin-client.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
-import { confirmName, YES_OPTION } from './prompts.js'
 import { autoWidthTable } from './table.js'
 
-/** `mode` is a `SchedulerMode`, whose module would slow down the start of every command. */
-const MODES = {
-  arm: {
-    mode: 0,
-    warning: 'Overdue events are published at once, even if another context publishes them too.'
-  },
-  disarm: {
-    mode: 1,
-    warning: 'No scheduled event is published, and applications cannot schedule or cancel any.'
-  }
+/** The values of `SchedulerMode`, whose module would slow down the start of every command. */
+const MODES = { arm: 0, disarm: 1 }
+const WARNINGS: Readonly<Record<string, string>> = {
+  cancel: 'The scheduled event will be deleted without being published.',
+  arm: 'Overdue events are published at once, even if another context publishes them too.',
+  disarm: 'No scheduled event is published, and applications cannot schedule or cancel any.'
 }
 
 export const schedules: AdminCommand = {
@@ -25,43 +20,43 @@ export const schedules: AdminCommand = {
   summary: 'list the scheduled events of a context, or cancel one',
   description:
     'The earliest events come first. The token of an event with a key is key:KEY. A disarmed context neither publishes nor accepts scheduled events. See docs/how-to/schedule-events.md.',
-  operands: { usage: '[action...]', description: 'list, cancel TOKEN, arm or disarm (default: list)' },
+  operands: {
+    usage: '[action...]',
+    description: 'list, cancel TOKEN, arm or disarm (default: list)',
+    choices: ['list', ...Object.keys(WARNINGS)]
+  },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '--all', description: 'also list the events that have failed, and sort by token' },
     { flags: '--prefix <text>', description: 'like --all, for the keys that start with this text' },
     { flags: '--limit <count>', description: 'the number of events to list, up to 1000 (default: 100)' },
     { flags: '--after <cursor>', description: 'continue an earlier list' },
-    YES_OPTION,
     GRPC_OPTION
   ],
   example: 'schedules --prefix pay/',
+  confirmation(args) {
+    const warning = WARNINGS[args.operands[0] ?? 'list']
+    return warning === undefined ? undefined : { name: args.nonEmpty('context', 'default'), warning }
+  },
   async run(args, server) {
     const [action = 'list', ...tokens] = args.operands
-    if (
-      !['list', 'cancel', 'arm', 'disarm'].includes(action) ||
-      tokens.length !== (action === 'cancel' ? 1 : 0)
-    )
-      throw new Error(
+    if (tokens.length !== (action === 'cancel' ? 1 : 0))
+      throw new UsageError(
         'expected "schedules list", "schedules cancel TOKEN", "schedules arm" or "schedules disarm"'
       )
     const context = args.nonEmpty('context', 'default')
     if (action === 'list') return list(args, server, context)
     const client = await server.connect(context)
     try {
-      if (action === 'arm' || action === 'disarm') {
-        const { mode, warning } = MODES[action]
-        await confirmName(args, context, warning)
-        await responsesOf(client.call((await loadRpcs()).Schedules.SetMode, [{ mode }]))
-      } else await cancel(client, tokens[0]!, context)
+      if (action === 'arm' || action === 'disarm')
+        await responsesOf(client.call((await loadRpcs()).Schedules.SetMode, [{ mode: MODES[action] }]))
+      else await cancel(client, tokens[0]!, context)
     } finally {
       await client.close()
     }
-    const message =
-      action === 'cancel'
-        ? `Cancelled ${tokens[0]}, unless it was just being published.`
-        : `The scheduled events of context ${context} are ${action}ed.`
-    return `${server.isJson ? JSON.stringify({ success: true, message }) : message}\n`
+    return action === 'cancel'
+      ? `Cancelled ${tokens[0]}, unless it was just being published.\n`
+      : `The scheduled events of context ${context} are ${action}ed.\n`
   }
 }
 
@@ -78,7 +73,7 @@ async function cancel(client: Client, token: string, context: string): Promise<v
 
 async function list(args: ParsedArguments, server: AdminClient, context: string): Promise<string> {
   const query = new URLSearchParams({ context, all: `${args.has('all')}` })
-  for (const name of ['prefix', 'limit', 'after']) if (args.isGiven(name)) query.set(name, args.text(name)!)
+  for (const name of ['prefix', 'limit', 'after']) if (args.text(name)) query.set(name, args.text(name)!)
   const page = await server.get<SchedulesJson>(`/v1/scheduled-events?${query}`)
   if (server.isJson) return `${JSON.stringify(page)}\n`
   const rows = page.events.map(({ dueMs, token, type, tags, failure }) => [

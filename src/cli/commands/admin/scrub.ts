@@ -2,7 +2,6 @@ import { setTimeout } from 'node:timers/promises'
 import type { RepairBody, RepairResult, ScrubStatus } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { CONTEXT_OPTION, queryString } from './members.js'
-import { confirmName, YES_OPTION } from './prompts.js'
 
 const POLL_MS = 250
 const POLLS_PER_LINE = 20
@@ -65,23 +64,24 @@ export const repair: AdminCommand = {
     },
     {
       flags: '--forget-directories',
+      formerFlags: '--forget-folders',
       description: 'stop using the directories that earlier commands specified with --from'
-    },
-    { flags: '--forget-folders', description: 'former name of --forget-directories' },
-    YES_OPTION
+    }
   ],
   example: 'repair -c default',
+  confirmation(args) {
+    const name = args.required('context')
+    const warning = `The corrupt events in ${name} will be lost permanently.`
+    return args.has('accept-loss') ? { name, warning } : undefined
+  },
   run: async (args, client) => {
     const context = args.required('context')
-    const acceptLoss = args.has('accept-loss')
-    if (acceptLoss)
-      await confirmName(args, context, `The corrupt events in ${context} will be lost permanently.`)
     const response = await client.change<RepairBody>('POST', '/v1/repair', {
       context,
       from: args.text('from'),
-      acceptLoss,
+      acceptLoss: args.has('accept-loss'),
       // A node of release 0.4 knows only this name.
-      forgetFolders: args.has('forget-directories') || args.has('forget-folders')
+      forgetFolders: args.has('forget-directories')
     })
     const status = JSON.parse(response) as RepairResult
     const corrupt = status.corrupt.filter(one => one.context === context)

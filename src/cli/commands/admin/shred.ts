@@ -3,7 +3,6 @@ import type { AdminCommand } from '../../cli-command.js'
 import { type AdminClient, explainMissingRoute } from './admin-client.js'
 import { describeRecord } from './erasures.js'
 import { GRPC_OPTION } from './grpc-connection.js'
-import { confirmName, YES_OPTION } from './prompts.js'
 
 /** The response of the route in plugins/encryption/shred-route.ts. */
 interface ShredResult {
@@ -37,26 +36,28 @@ export const shred: AdminCommand = {
       description:
         'append an event myelin.Shredded for each subject, so that applications can delete their copies (needs PUBLISH_EVENTS)'
     },
-    { flags: '--wait <seconds>', description: 'how long to wait for the members, at most 60 (default: 30)' },
-    YES_OPTION,
+    {
+      flags: '--timeout <duration>',
+      formerFlags: '--wait <seconds>',
+      description: 'how long to wait for the members, at most 60s (default: 30s)'
+    },
     GRPC_OPTION
   ],
   example: 'shred -c orders customer-7 customer-12',
+  confirmation(args) {
+    const name = args.text('context') ?? 'default'
+    const warning = `This permanently erases the encrypted fields of ${formatList(args.operands)} in context ${name}.`
+    return { name, warning }
+  },
   async run(args, client, warn) {
     const subjects = [...new Set(args.operands)]
     const context = args.text('context') ?? 'default'
-    const wait = args.text('wait')
-    if (wait !== undefined && !/^\d+$/.test(wait)) throw new Error('--wait must be a number of seconds')
-    await confirmName(
-      args,
-      context,
-      `This permanently erases the encrypted fields of ${formatList(subjects)} in context ${context}.`
-    )
+    const timeoutMs = args.durationMs('timeout')
     const inAdvance = args.has('in-advance')
     const body = {
       subjects,
       ...(inAdvance && { inAdvance }),
-      ...(wait !== undefined && { waitSeconds: Number(wait) })
+      ...(timeoutMs !== undefined && { waitSeconds: Math.ceil(timeoutMs / 1000) })
     }
     const response = await client
       .change('POST', `/v1/encryption/shred?${new URLSearchParams({ context })}`, body)

@@ -1,16 +1,17 @@
 import type { Client } from '../../../client/index.js'
-import { parseTime } from '../../../kernel/index.js'
 import type { StreamStatus } from '../../../wire/generated/persistent-streams.js'
 import type { ChangeStreamRequest } from '../../../wire/generated/stream-control.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, parseTimeOrAge, UsageError } from '../../options.js'
 import { GRPC_OPTION, loadRpcs, responsesOf } from './grpc-connection.js'
-import { confirmName, YES_OPTION } from './prompts.js'
+import { confirmName } from './prompts.js'
 import { lagOf, streamDetails, streamTable } from './stream-tables.js'
 import { byName } from './table.js'
 
 const USAGE =
   'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
+const ACTIONS = ['list', 'skip', 'retry', 'discard', 'pause', 'resume', 'reset', 'resize', 'delete']
+const DESTRUCTIVE_ACTIONS = ['skip', 'discard', 'reset', 'delete']
 const INT32_MAX = 2 ** 31 - 1
 
 /** The actions that each option applies to. */
@@ -31,15 +32,15 @@ export const streams: AdminCommand = {
     '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
   operands: {
     usage: '[action-and-id...]',
-    description:
-      'one of list, skip, retry, discard, pause, resume, reset, resize, delete, followed by the ID of a stream (default: list)'
+    description: `one of ${ACTIONS.join(', ')}, followed by the ID of a stream (default: list)`,
+    choices: ACTIONS
   },
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     {
       flags: '--to <position>',
       description:
-        'tail (the first event), head (the next new event), a token, or a time such as 2026-01-31T12:00:00Z'
+        'tail (the first event), head (the next new event), a token, a time such as 2026-01-31T12:00:00Z, or an age such as 1h'
     },
     { flags: '--segments <count>', description: 'the new number of segments' },
     {
@@ -52,13 +53,13 @@ export const streams: AdminCommand = {
       description:
         'the event to skip (default: the only stuck one), or to retry or discard (default: all parked ones)'
     },
-    YES_OPTION,
     GRPC_OPTION
   ],
   example: 'streams reset orders --to tail',
+  confirmation: args => (DESTRUCTIVE_ACTIONS.includes(args.operands[0]!) ? 'after-preview' : undefined),
   async run(args, server) {
     const [action = 'list', id, ...rest] = args.operands
-    if (rest.length > 0 || (action !== 'list' && id === undefined)) throw new Error(USAGE)
+    if (rest.length > 0 || (action !== 'list' && id === undefined)) throw new UsageError(USAGE)
     const change = action === 'list' ? undefined : await parseChange(action, args)
     const context = args.nonEmpty('context', 'default')
     const client = await server.connect(context)
@@ -71,10 +72,7 @@ export const streams: AdminCommand = {
         throw new Error(
           `context ${context} has no persistent stream ${id}; run "myelin streams" to list them`
         )
-      if (change !== undefined) {
-        const message = await change(client, found[0]!)
-        return `${server.isJson ? JSON.stringify({ success: true, message }) : message}\n`
-      }
+      if (change !== undefined) return `${await change(client, found[0]!)}\n`
       // A role that may list the streams may not be allowed to read the head.
       const head = await client.events.head().catch(() => undefined)
       if (server.isJson)
@@ -96,9 +94,9 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
       ([name, actions]) => args.text(name) !== undefined && !actions.includes(action)
     )
   )
-    throw new Error(USAGE)
-  if (action === 'skip') return skip(args, parseToken(args))
-  if (action === 'retry' || action === 'discard') return changeParked(action, args, parseToken(args))
+    throw new UsageError(USAGE)
+  if (action === 'skip') return skip(args, args.integer('event'))
+  if (action === 'retry' || action === 'discard') return changeParked(action, args, args.integer('event'))
   if (action === 'pause' || action === 'resume')
     return async (client, { streamId }) => {
       await control(client, streamId, { $case: 'paused', value: action === 'pause' })
@@ -113,11 +111,12 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
         `The handlers of ${streamId} will repeat or skip events, without being notified.`
       )
       await responsesOf(client.call(ResetStream, [{ streamId, options: { type } }]))
-      return `Reset ${streamId} to ${to}.`
+      return `Reset ${streamId} to ${type.$case === 'datetime' ? new Date(type.value).toISOString() : to}.`
     }
   }
   if (segments !== undefined) {
-    if (segments < 1 || segments > INT32_MAX) throw new Error(`a stream cannot have ${segments} segments`)
+    if (segments < 1 || segments > INT32_MAX)
+      throw new UsageError(`a stream cannot have ${segments} segments`)
     return async (client, { streamId, segments: { length } }) => {
       const policy = args
         .text('policy')
@@ -129,7 +128,7 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
       return `Changed the number of segments of ${streamId} from ${length} to ${segments}.`
     }
   }
-  if (action !== 'delete') throw new Error(USAGE)
+  if (action !== 'delete') throw new UsageError(USAGE)
   return async (client, { streamId }) => {
     await confirmName(
       args,
@@ -144,15 +143,11 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
 function parsePosition(to: string) {
   if (to === 'head' || to === 'tail') return { $case: to, value: {} } as const
   if (/^\d{1,15}$/.test(to)) return { $case: 'position', value: Number(to) } as const
-  const instantMs = parseTime(to)
+  const instantMs = parseTimeOrAge(to)
   if (instantMs !== undefined) return { $case: 'datetime', value: instantMs } as const
-  throw new Error(`--to must be tail, head, a token, or a time with a time zone, not "${to}"`)
-}
-
-function parseToken(args: ParsedArguments): number | undefined {
-  const token = args.integer('event')
-  if (token !== undefined && token < 0) throw new Error(`--event must be a token, not ${token}`)
-  return token
+  throw new UsageError(
+    `--to must be tail, head, a token, a time with a time zone, or an age such as 1h, not "${to}"`
+  )
 }
 
 function skip(args: ParsedArguments, wanted: number | undefined): Change {

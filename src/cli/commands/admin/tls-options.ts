@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 import { shellQuote } from '../../../kernel/index.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 
 const FILE_OPTIONS = ['cacert', 'cert', 'key']
 
@@ -17,7 +17,7 @@ export interface ClientTls
 export function tlsOptions(args: ParsedArguments, prefix = ''): ClientTls {
   const [ca, cert, key] = FILE_OPTIONS.map(name => contentOf(args, prefix + name))
   if (key !== undefined && cert === undefined)
-    throw new Error(`--${prefix}key requires --${prefix}cert, the matching certificate`)
+    throw new UsageError(`--${prefix}key requires --${prefix}cert, the matching certificate`)
   // As in curl, the --cert file may also contain the key.
   return {
     rejectUnauthorized: !args.has(`${prefix}insecure-ssl`),

@@ -18,7 +18,7 @@ const FROM_OPTIONS: readonly OptionDefinition[] = [
 const UNTIL_OPTION: OptionDefinition = {
   flags: '--until <time|token>',
   description:
-    'stop after the event with this token, or before the first event that is later than this time, such as 2026-03-01T14:30:00Z'
+    'stop after the event with this token, or before the first event that is later than this time, such as 2026-03-01T14:30:00Z or 1h'
 }
 
 export const importCommand: AdminCommand = {

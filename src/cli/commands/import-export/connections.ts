@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events'
 import { type Client, rpcs } from '../../../client/index.js'
 import { escapeLine } from '../../../kernel/index.js'
 import type { Terminal } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import type { AdminClient } from '../admin/admin-client.js'
 import { connectGrpc, type GrpcEndpoint, grpcProxyFor } from '../admin/grpc-connection.js'
 import { tlsOptions } from '../admin/tls-options.js'
@@ -35,10 +35,11 @@ export class Connections {
     const servers = args.list('from')
     const hasTls =
       TLS_FLAGS.some(name => args.has(name)) || TLS_FILES.some(name => args.text(name) !== undefined)
-    if (servers.length === 0 && hasTls) throw new Error('The options that start with --from- need --from')
+    if (servers.length === 0 && hasTls)
+      throw new UsageError('The options that start with --from- need --from')
     for (const address of servers)
       if (address.includes('/'))
-        throw new Error(`--from takes a gRPC address such as axonserver:8124, not the URL ${address}`)
+        throw new UsageError(`--from takes a gRPC address such as axonserver:8124, not the URL ${address}`)
     if (servers.length > 0)
       this.#from = {
         servers,

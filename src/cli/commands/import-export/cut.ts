@@ -1,6 +1,5 @@
-import { parseTime } from '../../../kernel/index.js'
 import { ClassicTag, DcbTag, LastFields, readEventContent } from '../../../wire/index.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, parseTimeOrAge, UsageError } from '../../options.js'
 import { classicView, type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
 
 /** The value of `--since` or `--until`. */
@@ -15,10 +14,10 @@ export function parseCut(args: ParsedArguments, option: Cut['option']): Cut | un
   if (!args.isGiven(option)) return undefined
   const text = args.required(option)
   if (/^\d{1,15}$/.test(text)) return { option, token: Number(text) }
-  const instantMs = parseTime(text)
+  const instantMs = parseTimeOrAge(text)
   if (instantMs !== undefined) return { option, instantMs }
-  throw new Error(
-    `--${option} must be a token, or a time with its zone such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00, not "${text}"`
+  throw new UsageError(
+    `--${option} must be a token, or a time with its zone such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00, or an age such as 1h, not "${text}"`
   )
 }
 

@@ -1,7 +1,7 @@
 import type { ContextJson, NodeJson, PluginJson } from '../../../api/index.js'
 import { rpcs } from '../../../client/index.js'
 import { escapeLine } from '../../../kernel/index.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import { counted, formatCount, Progress } from '../../progress.js'
 import { CallError, type Connection } from './connection.js'
 import type { CommandContext, Connections } from './connections.js'
@@ -206,18 +206,19 @@ export class Planner {
 function checkOptions(args: ParsedArguments): void {
   // An unset variable in a script must not select all contexts, or another server.
   for (const name of ['context', 'from'])
-    if (args.isGiven(name) && args.list(name).length === 0) throw new Error(`--${name} must not be empty`)
+    if (args.isGiven(name) && args.list(name).length === 0)
+      throw new UsageError(`--${name} must not be empty`)
   const [hasFile, hasFrom] = [args.text('file') !== undefined, args.list('from').length > 0]
-  if (hasFile && hasFrom) throw new Error('Give either --from or --file')
+  if (hasFile && hasFrom) throw new UsageError('Give either --from or --file')
   if (!hasFile && !hasFrom && args.text('into') === undefined)
-    throw new Error(
+    throw new UsageError(
       'Name the source: a server with --from HOST:PORT, or a file with --file. To copy a context of this server, give -c and --into'
     )
   for (const name of ['follow', 'switch-over'])
     if (args.has(name) && (hasFile || args.text('until') !== undefined))
-      throw new Error(`--${name} cannot be combined with --file or --until`)
+      throw new UsageError(`--${name} cannot be combined with --file or --until`)
   if (args.has('renumber') && (!hasFile || args.text('until') !== undefined))
-    throw new Error('--renumber needs --file, and cannot be combined with --until')
+    throw new UsageError('--renumber needs --file, and cannot be combined with --until')
   parseCut(args, 'until')
 }
 

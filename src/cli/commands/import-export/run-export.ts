@@ -4,7 +4,7 @@ import { open, readdir, rename } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { isProcessRunning } from '../../../kernel/index.js'
 import { readAggregateKey } from '../../../wire/index.js'
-import type { ParsedArguments } from '../../options.js'
+import { type ParsedArguments, UsageError } from '../../options.js'
 import { counted, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { locateCut, parseCut } from './cut.js'
@@ -65,7 +65,9 @@ export async function* runExport(
       if (existsSync(file))
         throw new Error(`${file} was created during the export, so the events were left in ${partial}`)
       await rename(partial, file)
-      yield `Exported ${counted(count, 'event')} of ${log.name} to ${file}.\n`
+      yield command.server.isJson
+        ? `${JSON.stringify({ context, file, events: count })}\n`
+        : `Exported ${counted(count, 'event')} of ${log.name} to ${file}.\n`
     }
   } catch (error) {
     if (!signal.aborted) throw error
@@ -80,7 +82,7 @@ export async function* runExport(
 function filterOf(args: ParsedArguments, log: EventLog): (event: LogEvent) => boolean {
   const [aggregate, tag] = [args.text('aggregate'), args.text('tag')]
   if (tag !== undefined && !tag.includes('='))
-    throw new Error(`--tag must have the form key=value, not "${tag}"`)
+    throw new UsageError(`--tag must have the form key=value, not "${tag}"`)
   if (tag !== undefined && !log.isDcb)
     throw new Error(`--tag needs a DCB context, and ${log.name} is classic. Use --aggregate`)
   const id = Buffer.from(aggregate ?? '')

@@ -3,12 +3,12 @@ import { type Client, isTransient, MyelinError, Rejection, rpcs } from '../../..
 import { formatList } from '../../../../kernel/index.js'
 import { type Transformation, TransformationState } from '../../../../wire/generated/event.js'
 import type { Terminal } from '../../../cli-command.js'
-import type { ParsedArguments } from '../../../options.js'
+import { type ParsedArguments, UsageError } from '../../../options.js'
 import { counted, Progress } from '../../../progress.js'
 import { type AdminClient, explainMissingRoute } from '../admin-client.js'
 import { describeRecord, fetchErasures } from '../erasures.js'
 import { responsesOf } from '../grpc-connection.js'
-import { promptForName } from '../prompts.js'
+import { confirmName } from '../prompts.js'
 import { eraseCopies, findCopies } from './copies.js'
 import {
   applyErasure,
@@ -27,7 +27,7 @@ import { Masking, selectMasked, selectWhole } from './stored-events.js'
 
 const { ACTIVE, APPLYING } = TransformationState
 const EXIT_CODES = { noMatch: 3, unfinished: 4, skipped: 5, interrupted: 130 }
-const DEFAULT_WAIT_SECONDS = 60
+const DEFAULT_TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 200
 /** How long a step is repeated after a lost connection or a change of leader. */
 const RETRY_MS = 30_000
@@ -63,13 +63,16 @@ export async function eraseCommand(
   const conditions = args.operands.filter(operand => operand.trim() !== '')
   const subjects = readSubjects(args)
   const fields = args.values('field').map(parseField)
-  if (conditions[0]?.startsWith('$')) throw new Error('give --field before each field')
+  if (conditions[0]?.startsWith('$')) throw new UsageError('give --field before each field')
   if (conditions.length + subjects.length + Number(args.has('cancel')) !== 1)
-    throw new Error('give exactly one of --aggregate, --tag, conditions in quotes, and --cancel')
-  if (args.has('cancel') && args.has('dry-run')) throw new Error('--cancel has no --dry-run')
-  if (conditions[0] !== undefined) await checkConditions(conditions[0])
+    throw new UsageError('give exactly one of --aggregate, --tag, conditions in quotes, and --cancel')
+  if (args.has('cancel') && args.has('dry-run')) throw new UsageError('--cancel has no --dry-run')
+  if (conditions[0] !== undefined)
+    await checkConditions(conditions[0]).catch(({ message }: Error) => {
+      throw new UsageError(message)
+    })
   const context = args.nonEmpty('context', 'default')
-  const waitMs = 1000 * (args.integer('wait') ?? DEFAULT_WAIT_SECONDS)
+  const waitMs = args.durationMs('timeout') ?? DEFAULT_TIMEOUT_MS
   if (fields.length > 0 || subjects[0]?.key !== undefined) await requireUpgrade(server, context)
   const client = await server.connect(context)
   try {
@@ -102,7 +105,7 @@ async function requireUpgrade(server: AdminClient, context: string): Promise<voi
 function readSubjects(args: ParsedArguments): Subject[] {
   const tags = args.values('tag').map(tag => {
     const [, key, id] = /^([^=]+)=(.+)$/s.exec(tag) ?? []
-    if (id === undefined) throw new Error('--tag must have the form KEY=VALUE, such as customer=7')
+    if (id === undefined) throw new UsageError('--tag must have the form KEY=VALUE, such as customer=7')
     return { key, id }
   })
   const id = args.text('aggregate')
@@ -178,8 +181,7 @@ class EraseRun {
     }
 
     warn(preview)
-    if (hasWork && !args.has('yes'))
-      await promptForName(context, `This cannot be undone. Type ${context} to confirm, or use --yes: `)
+    if (hasWork) await confirmName(args, context, 'This cannot be undone.')
     const signal = terminal.interruption()
     try {
       const id = hasWork ? await this.#execute(plan, signal) : plan.earlier!.transformationId!.id

@@ -1,6 +1,7 @@
 /** Parses the values of `--field`, and finds those fields in a JSON payload. */
 import { isUtf8 } from 'node:buffer'
 import { type Node, type ParseError, parseTree } from 'jsonc-parser'
+import { UsageError } from '../../../options.js'
 
 /** One step of a path. Without a `name`, it selects all members or elements. */
 interface Step {
@@ -28,12 +29,12 @@ const FIELD = new RegExp(`^(?:(?<type>.+?):)??\\$(?<path>(?:${STEP.source})*)(?:
 export function parseField(text: string): Field {
   const { type, path, json } = FIELD.exec(text)?.groups ?? {}
   if (path === undefined)
-    throw new Error(
+    throw new UsageError(
       `--field must be a path such as '$.email', not "${text}". Put it in single quotes, so that the shell leaves $ alone. The steps are .name, ..name (at any depth), ['name'], [0] and [*]`
     )
   const replacement = json === undefined ? undefined : parseJson(Buffer.from(json))
   if (json !== undefined && replacement === undefined)
-    throw new Error(`The replacement in --field ${text} is not JSON. A string needs double quotes`)
+    throw new UsageError(`The replacement in --field ${text} is not JSON. A string needs double quotes`)
   const steps = Array.from(path.matchAll(STEP), ([, dots, name, quoted, index]) => ({
     name: name ?? quoted ?? index,
     isDeep: dots === '..'
