@@ -51,6 +51,8 @@ t.test(
     const reader = new EventClient(rescued.address, 'default', CLIENT_TOKEN)
     t.teardown(() => reader.close())
     t.equal((await reader.read(10)).length, 10, 'the old directories can still be read')
+    // tap removes its directory before the teardown that stops the nodes.
+    await nodes.kill('rescued')
   }
 )
 
