@@ -22,7 +22,10 @@ export interface Block {
 
 export function blocksOf({ bytes, blocks = [], sha256 }: BackupFile): Block[] {
   if (bytes === 0) return []
-  return [...blocks, sha256].map((name, i) => ({ name, bytes: Math.min(BLOCK_BYTES, bytes - i * BLOCK_BYTES) }))
+  return [...blocks, sha256].map((name, i) => ({
+    name,
+    bytes: Math.min(BLOCK_BYTES, bytes - i * BLOCK_BYTES)
+  }))
 }
 
 export function blocksOfBackup({ contexts }: Manifest): Block[] {
@@ -50,7 +53,9 @@ export class BlockPool {
   async *read(file: BackupFile): AsyncGenerator<Buffer> {
     const blocks = blocksOf(file)
     if (blocks.length !== Math.ceil(file.bytes / BLOCK_BYTES))
-      throw new BackupFileError('has no valid list of blocks. If this is the copy of a directory, download it first')
+      throw new BackupFileError(
+        'has no valid list of blocks. If this is the copy of a directory, download it first'
+      )
     const downloads = blocks.slice(0, TRANSFERS_MAX - 1).map(block => this.#download(block))
     let hash = createHash('sha256')
     for (const [i, block] of blocks.entries()) {
@@ -58,7 +63,8 @@ export class BlockPool {
       if (ahead !== undefined) downloads.push(this.#download(ahead))
       const verified = await this.#verify(block, await downloads.shift(), hash)
       hash = verified.hash
-      for (let at = 0; at < block.bytes; at += CHUNK_BYTES) yield verified.content.subarray(at, at + CHUNK_BYTES)
+      for (let at = 0; at < block.bytes; at += CHUNK_BYTES)
+        yield verified.content.subarray(at, at + CHUNK_BYTES)
     }
   }
 
@@ -69,7 +75,11 @@ export class BlockPool {
   }
 
   /** Returns a block's content, and the hash of its file through that block. `before` is the hash of the preceding blocks. */
-  async #verify(block: Block, first: Buffer | undefined, before: Hash): Promise<{ content: Buffer; hash: Hash }> {
+  async #verify(
+    block: Block,
+    first: Buffer | undefined,
+    before: Hash
+  ): Promise<{ content: Buffer; hash: Hash }> {
     for (let i = 0; i < DOWNLOADS_MAX; i++) {
       const content = i === 0 ? first : await this.#download(block)
       if (content === undefined) throw new BackupFileError(`lacks its block ${this.urlOf(block.name)}`)
