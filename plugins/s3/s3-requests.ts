@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { addAbortSignal, type Readable } from 'node:stream'
-import { setTimeout } from 'node:timers/promises'
 import {
   DeleteObjectCommand,
   GetObjectCommand,
@@ -10,6 +9,7 @@ import {
   PutObjectCommand,
   type S3Client
 } from '@aws-sdk/client-s3'
+import { sleep, systemClock } from '../../src/kernel/index.js'
 import type { ObjectEntry } from '../../src/storage/index.js'
 import { classify } from './failures.js'
 
@@ -106,7 +106,7 @@ export class S3Requests {
         const { reason, isTransient } = classify(deadline.aborted ? deadline.reason : error)
         if (!isTransient || attempts === attemptsMax) throw new Error(reason)
       }
-      await setTimeout(firstRetryMs * 2 ** (attempts - 1), undefined, { signal })
+      await sleep(systemClock, firstRetryMs * 2 ** (attempts - 1), signal)
     }
   }
 }
