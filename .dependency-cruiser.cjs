@@ -136,6 +136,7 @@ module.exports = {
     ...layered('eventstore/replica', [
       'backup',
       'directory',
+      'point-in-time',
       'detached',
       'transfer',
       'recovery',

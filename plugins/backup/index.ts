@@ -26,7 +26,10 @@ import { BackupSchedule, parseSchedule } from './backup-schedule.js'
 import { BackupService } from './backup-service.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
+import { recoveryRoutes } from './recovery/recovery-routes.js'
+import { RecoveryService } from './recovery/recovery-service.js'
 import { isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
+import { restoreTarget } from './restore-target.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
@@ -116,6 +119,19 @@ export default definePlugin({
           : undefined
       }
     })),
+    provide(
+      RecoveryService,
+      NODE,
+      ({ settings, ...services }) =>
+        new RecoveryService({
+          ...services,
+          location: settings.string('axoniq.axonserver.controldb-backup-location')!,
+          target: restoreTarget(settings),
+          timePercent: settings.number('myelin.backup.time-percent'),
+          measureUtilization
+        })
+    ),
+    contribute(HttpRoutes, RecoveryService, recoveries => ({ routes: recoveryRoutes(recoveries) })),
     contribute(NodeService, BackupAges),
     contribute(CopySource, BackupCatalog, catalog => ({ list: () => catalog.listCopies() })),
     contribute(HttpRoutes, { ...NODE, ...BACKUPS }, createRoutes),
@@ -145,14 +161,15 @@ export default definePlugin({
         `A restore into this node has not finished. If the restore was interrupted, move ${restoringFile}, ${state} and the events in ${events} elsewhere, then run the restore again`
       )
   },
-  inject: BACKUPS,
-  start: async ({ backups, ages, scheduling }) => {
+  inject: { ...BACKUPS, recoveries: RecoveryService },
+  start: async ({ backups, ages, scheduling, recoveries }) => {
+    await recoveries.cleanUp()
     await backups.open()
     await ages.open()
     await scheduling.schedule?.open()
   },
-  stop: async ({ backups, ages, scheduling }) => {
-    await Promise.all([scheduling.schedule?.stop(), backups.stop()])
+  stop: async ({ backups, ages, scheduling, recoveries }) => {
+    await Promise.all([scheduling.schedule?.stop(), backups.stop(), recoveries.stop()])
     await ages.stop()
   }
 })

@@ -101,7 +101,14 @@ const ContextCheckpoint = Type.Object({
   snapshots: Optional(Uint48),
   schedules: Optional(
     Type.Unsafe<unknown>({
-      anyOf: [Uint48, Type.Object({ count: Uint48, mode: Type.Integer({ minimum: 1, maximum: 2 }) })]
+      anyOf: [
+        Uint48,
+        Type.Object({
+          count: Uint48,
+          mode: Type.Integer({ minimum: 0, maximum: 2 }),
+          isDisarmedCopy: Optional(Flag)
+        })
+      ]
     })
   ),
   streams: Optional(Uint48),
@@ -140,6 +147,7 @@ const ContextCheckpoint = Type.Object({
       erasures: Optional(Uint48),
       recentErasureIds: Optional(Type.Array(Text, { maxItems: 100 })),
       neededCompactions: Optional(Uint48),
+      recoveredThrough: Optional(Uint32),
       formerNames: Optional(Texts),
       keptNames: Optional(Uint32)
     })

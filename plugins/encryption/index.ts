@@ -106,6 +106,7 @@ export default definePlugin({
         ignoresLostKeys: config.boolean('ignore-lost-keys')
       })
     },
+    leadsWhileDisarmed: true,
     async lead({ config, context, state, clock }, signal) {
       const keyStore = openKeyStore(config, state, context)
       while (!signal.aborted)

@@ -25,9 +25,11 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       const problems = [...corruptions, ...failed].map(([name, reason]) => unhealthyReplica(name, reason))
       const { lowDiskSpaceReason } = eventStore
       if (lowDiskSpaceReason !== undefined) problems.push(rejectedWrites(lowDiskSpaceReason))
-      for (const store of eventStore.stores())
-        if (store.feature(scheduleFeature).mode === SchedulerMode.DISARMED)
-          problems.push(disarmedSchedules(store.name))
+      for (const store of eventStore.stores()) {
+        const { mode, isDisarmedCopy } = store.feature(scheduleFeature)
+        if (isDisarmedCopy) problems.push(disarmedCopy(store.name))
+        else if (mode === SchedulerMode.DISARMED) problems.push(disarmedSchedules(store.name))
+      }
       return healthOf(problems, details)
     }
   }
@@ -56,6 +58,19 @@ function disarmedSchedules(context: string): Problem {
     meaning: 'None is published, and applications cannot schedule or cancel any',
     remedy: 'Finish the import with --switch-over. If no other context publishes these events, arm them',
     command: ['schedules', 'arm', '-c', context]
+  }
+}
+
+function disarmedCopy(context: string): Problem {
+  return {
+    kind: 'copyDisarmed',
+    severity: 'degraded',
+    context,
+    isClusterWide: true,
+    title: `Context ${context} is a disarmed copy`,
+    meaning: 'It publishes no scheduled events, and its plugins, such as a webhook, send nothing',
+    remedy: 'Delete it when you no longer need it. If it has replaced its source, arm it',
+    command: ['arm-context', '-c', context]
   }
 }
 

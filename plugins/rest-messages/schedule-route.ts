@@ -53,8 +53,8 @@ async function* listAsJson(request: RouteRequest<unknown, typeof Query, unknown>
   const { all, prefix, after, limit } = request.query
   const tokenPrefix = prefix && `key:${prefix}`
   const status = await singleResponse(call(clients, request, GetStatus, [encode(GetStatus, {})]))
-  const { mode, pending } = GetStatus.response.decode(status)
-  const opening = `{"mode":"${MODES[mode]}","pending":${pending},"events":[`
+  const { isDisarmedCopy, mode, pending } = GetStatus.response.decode(status)
+  const opening = `{"mode":"${isDisarmedCopy ? 'disarmed' : MODES[mode]}","pending":${pending},"events":[`
   let [count, next] = [0, '']
   const toChunks = (message: Buffer) => {
     // One more event is read only to find out whether there is another page.

@@ -51,6 +51,8 @@ export class Activation {
   /** Why the plugin cannot run on this node. */
   failure: string | undefined
   isRunning = false
+  /** See `PerContext.leadsWhileDisarmed`. False until the plugin has started. */
+  leadsWhileDisarmed = false
   /** What the plugin has passed to `ContextInfo.publish`. */
   note: string | undefined
   /** Why `lead` has failed, until it has been running for a while. */
@@ -153,6 +155,7 @@ export class Activation {
         describeError: error => reasonOf(this.#redact(error))
       })
     ]) as never
+    this.leadsWhileDisarmed = perContext.leadsWhileDisarmed === true
     if (perContext.lead !== undefined) this.#lead = async leading => perContext.lead!(injected, leading)
     if (perContext.intercept === undefined) return undefined
     const hooks: Hooks = await perContext.intercept(injected, signal)

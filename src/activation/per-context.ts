@@ -47,6 +47,8 @@ export interface PerContext<Injected extends Dependency = Dependency> {
    * the new run can overlap briefly, so external effects must be idempotent.
    */
   lead?(injected: Resolved<Injected>, signal: AbortSignal): Promise<unknown>
+  /** Lets `lead` run in a copy that no operator has armed yet. Set it only if `lead` changes nothing but the plugin's own state. */
+  readonly leadsWhileDisarmed?: boolean
 }
 
 /** Returns its argument unchanged. Wrapping a plugin in this call lets TypeScript infer the arguments of its functions. */

@@ -4,6 +4,7 @@ import {
   NO_PLUGINS,
   pluginFeature,
   STORED_EVENT,
+  scheduleFeature,
   stagedEnvelope
 } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
@@ -166,7 +167,7 @@ export class PluginHost implements PluginActivations, NodeService {
   /** Reports the state of the activations to the other nodes, and does the leader's work. */
   #refresh(): void {
     if (this.#timer === undefined) return
-    const { node, metadata, consensus, reports } = this.deps.cluster.view
+    const { node, metadata, consensus, reports, eventStore } = this.deps.cluster.view
     const contexts = [...this.#contexts.values()].flatMap(context => {
       const record = metadata().findById(context.contextId)
       return record === undefined ? [] : [{ context, record }]
@@ -178,7 +179,10 @@ export class PluginHost implements PluginActivations, NodeService {
     })
     for (const { context, record } of contexts) {
       const isLeader = consensus.leaderOf(record.group) === node
-      for (const activation of context.current) activation.setLeading(isLeader)
+      // A replica that is still opening may turn out to be disarmed.
+      const isArmed = eventStore.find(record)?.feature(scheduleFeature).isDisarmedCopy === false
+      for (const activation of context.current)
+        activation.setLeading(isLeader && (isArmed || activation.leadsWhileDisarmed))
       if (isLeader) void this.#lead(record)
     }
   }

@@ -18,7 +18,7 @@ export type {
   StartRequest
 } from './environment.js'
 export { limitOldGeneration, limitYoungGeneration } from './heap-limits.js'
-export { type ParsedArguments, UsageError } from './options.js'
+export { type ParsedArguments, parseTimeOrAge, UsageError } from './options.js'
 export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
 export {

@@ -1,4 +1,4 @@
-export { assembleEventStore, builtInSchema, type EventStoreOptions } from './assemble.js'
+export { assembleEventStore, builtInSchema, type EventStoreOptions, renameCheckpoint } from './assemble.js'
 export {
   type AppendLimits,
   checkDeliverableSize,
@@ -64,7 +64,7 @@ export {
   retentionFeature
 } from './features/retention/retention-feature.js'
 export { digestOf, KEY_PREFIX } from './features/schedules/schedule-entries.js'
-export { REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
+export { isDisarmedCopy, REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
 export { ScheduleClock } from './features/schedules/scheduler.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'
@@ -84,7 +84,7 @@ export {
   type ErasureTrace,
   erasureTraceOf,
   hasAllChanges,
-  renameCheckpoint
+  transformationsOf
 } from './features/transformations/erasure-trace.js'
 export {
   type ChangeRequest,
@@ -113,4 +113,6 @@ export {
 export { BACKUP_CONTEXT_ID, PreservedState } from './replica/directory/preserved-state.js'
 export { type EventStore, EventStoreToken } from './replica/event-store.js'
 export type { RepairDirectory } from './replica/integrity/repair-directories.js'
+export { CopyWriter, type LaterChanges } from './replica/point-in-time/copy-writer.js'
+export { type CopyOrigin, type Cut, type CutPoint, locateCut } from './replica/point-in-time/locate-cut.js'
 export { PayloadTransfer } from './replica/transfer/payload-transfer.js'

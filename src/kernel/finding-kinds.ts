@@ -321,6 +321,12 @@ export const PROBLEM_KINDS = {
     remedy:
       "See the node's log for the reason. Then correct the plugin's configuration, or have the application cancel the schedule."
   },
+  copyDisarmed: {
+    meaning:
+      'A context was recovered or restored under a new name, and is still [disarmed](copies.md#disarmed-copies). It publishes no scheduled events, and its plugins, such as a webhook, send nothing.',
+    remedy:
+      'Delete the copy when you no longer need it. If it has replaced its source, run `myelin arm-context`.'
+  },
   schedulesDisarmed: {
     meaning:
       'An import or an operator has [disarmed](../how-to/schedule-events.md#move-them-to-another-cluster) the scheduled events of a context. None is published, and applications cannot schedule or cancel any.',

@@ -115,7 +115,13 @@ export {
 } from './segments/segment.js'
 export { UnreadableSegmentError } from './segments/segment-errors.js'
 export { EventDeletedError } from './segments/segment-list.js'
-export { isSameSegment, scanFile, verifySegment, verifySegmentChunks } from './segments/segment-summary.js'
+export {
+  isSameSegment,
+  readRecords,
+  scanFile,
+  verifySegment,
+  verifySegmentChunks
+} from './segments/segment-summary.js'
 export type {
   Corruption,
   CorruptSegment,

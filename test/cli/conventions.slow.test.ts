@@ -39,6 +39,8 @@ const WORKING = [
   'erase -a o1 --dry-run',
   'backup create first',
   'backup list',
+  'recover-context -c default --into recovered --dry-run',
+  'arm-context -c default --yes',
   `backup verify ${directory}/first`,
   `diagnose ${directory}/report.json`,
   'repair -c default',
@@ -47,6 +49,7 @@ const WORKING = [
   'schedules disarm --yes'
 ]
 const DESTRUCTIVE = [
+  'arm-context -c default',
   'continue-alone',
   'convert-context -c default',
   'erase -a o1',

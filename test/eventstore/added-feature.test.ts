@@ -37,6 +37,7 @@ const bookmarkFeature = defineFeature({
       list: async () => (await overlay.range(bucket, {})).map(({ suffix, value }) => `${suffix}@${value}`)
     }
   },
+  cut: () => 0,
   serve: (store, state, { aggregates }: BookmarkDeps) => ({
     async put(aggregateId: string) {
       const body = JSON.stringify([aggregateId, await aggregates.highestSequence(aggregateId)])

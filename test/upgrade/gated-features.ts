@@ -246,6 +246,20 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|UNIMPLEMENTED/
   },
   {
+    name: 'creating a disarmed copy',
+    since: '0.5.0',
+    async attempt(server, round) {
+      const context = `recovered-${round}`
+      const command = ['recover-context', '-c', 'personal', '--into', context]
+      const { exitCode, errors } = await runInProcess([...command, '-S', server.url])
+      if (exitCode !== 0 && !errors.includes('already')) return errors
+      const roles = ['node-1', 'node-2', 'node-3'].map(node => ({ node, role: 'PRIMARY' }))
+      return rest(server, 'POST', '/v1/context', { context, roles })
+    },
+    accepted: CREATED,
+    refused: /cannot be kept disarmed yet.*Nothing was changed/
+  },
+  {
     name: 'appending with an idempotency key',
     since: '0.5.0',
     async attempt(server, round) {

@@ -92,6 +92,29 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       isLocal: true,
       takesProperties: true,
       run: async options => (await import('./restore-command.js')).restoreCommand(options, prepareKernel)
+    },
+    {
+      name: 'recover-context',
+      group,
+      summary: 'copy a context as it was at a point in time',
+      description:
+        'The node copies the stored events with their keys, from its replica or from a backup, and cuts between two transactions. Afterwards, create the context with register-context. See docs/how-to/recover-to-a-point-in-time.md.',
+      options: [
+        { flags: '-c, --context <name>', description: 'name of the source context', isRequired: true },
+        { flags: '--into <name>', description: 'name of the copy', isRequired: true },
+        {
+          flags: '--until <time|token>',
+          description:
+            'leave out what follows this token, or was stored after this time, such as 2026-03-01T14:30:00Z or 1h'
+        },
+        { flags: '--backup <backup>', description: 'read this backup, as named for backup create' },
+        {
+          flags: '--ignore-erasures',
+          description: 'with --backup: do not apply later erasures, shreds and transformations'
+        },
+        { flags: '--dry-run', description: 'only show the cut' }
+      ],
+      run: async (...args) => (await import('../recovery/recover-command.js')).recoverCommand(...args)
     }
   ]
 }

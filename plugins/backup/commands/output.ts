@@ -30,3 +30,8 @@ export function stalenessWarnings(manifest: Manifest): string[] {
     ]
   return [...manifest.warnings]
 }
+
+/** Returns the line that tells how to arm a copy with a new name. */
+export function disarmedNotice(context: string): string {
+  return `The copy is disarmed: its scheduled events and its webhook wait for "myelin arm-context -c ${context}".`
+}

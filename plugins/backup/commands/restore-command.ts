@@ -14,13 +14,13 @@ import {
   type Settings
 } from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
-import { corruptBackupError, type RestoreTarget } from '../backup-file-restorer.js'
+import { corruptBackupError } from '../backup-file-restorer.js'
 import type { Manifest } from '../manifest.js'
-import { nodeDirectories } from '../node-directories.js'
 import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
+import { restoreTarget } from '../restore-target.js'
 import { openOperand, type PrepareKernel } from './locate.js'
-import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
+import { describeBackup, describeContext, disarmedNotice, joinLines, stalenessWarnings } from './output.js'
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
@@ -68,15 +68,6 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
     await kernel.stop()
   }
   return joinLines([...describeRestored(manifest, names), ...nextSteps(manifest)])
-}
-
-function restoreTarget(settings: Settings): RestoreTarget {
-  return {
-    directories: nodeDirectories(settings),
-    suffix: settings.string(`${PREFIX}.event.events-suffix`)!,
-    usedPaths: settings.paths(),
-    freeBytesMin: 2 * settings.number('myelin.storage.free-bytes-min')
-  }
 }
 
 function describeNode(settings: Settings): NodeDescription {
@@ -146,6 +137,7 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
         ({ name }) =>
           `${DELETES_LAST_COPY_PROPERTY} was disabled for ${names.get(name)}, so that retention does not delete the restored events.`
       ),
+    ...[...names].filter(([from, to]) => from !== to).map(([, to]) => disarmedNotice(to)),
     'Whatever was erased or shredded after this backup is readable again. Repeat those erasures; see docs/how-to/forget-a-person.md.',
     'Back up and then reset every projection that has read beyond these tokens. The node reports such projections in its log and health details when they connect.'
   ]

@@ -82,20 +82,27 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
   async function getStatus(_: Buffer, call: ServerCall): Promise<Buffer> {
     const store = eventStore.get(call.context)
     await store.caughtUp()
-    const { mode, count: pending } = schedules(call)
+    const { mode, count: pending, isDisarmedCopy } = schedules(call)
     const plugins = store.feature(pluginFeature).plugins.records.filter(({ intercepts }) => intercepts)
     const interceptors = Object.fromEntries(plugins.map(({ name, isActive }) => [name, isActive]))
     const encryptedFields = [
       ...parseList(plugins.find(({ name }) => name === 'encryption')?.config.fields ?? '')
     ]
-    return encodeMessage(SchedulerStatus, { mode, pending, interceptors, encryptedFields })
+    return encodeMessage(SchedulerStatus, { isDisarmedCopy, mode, pending, interceptors, encryptedFields })
   }
 
   async function setMode(request: Buffer, call: ServerCall): Promise<Buffer> {
-    const { mode } = decodeModeRequest(request)
+    const { mode, armsCopy } = decodeModeRequest(request)
     if (mode < 0 || !(mode in SchedulerMode))
       throw new ServerError('AXONIQ-2311', `There is no scheduler mode ${mode}`)
-    await schedules(call).setMode(mode)
+    const api = schedules(call)
+    // This request would change nothing, and its sender would take the context for armed.
+    if (api.isDisarmedCopy && !armsCopy && mode === SchedulerMode.ARMED && api.mode === mode)
+      throw new ServerError(
+        'AXONIQ-2311',
+        `Context ${call.context} is a disarmed copy. Nothing was changed. To start its scheduled events and its plugins, run "myelin arm-context -c ${call.context}"`
+      )
+    await api.setMode(mode, armsCopy)
     return EMPTY
   }
 

@@ -22,6 +22,7 @@ import type { EventReader } from './read/out-of-range-detector.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { SegmentManifest } from './state/segment-manifest.js'
 import type { StateOverlay } from './state/state-overlay.js'
+import type { StateCut } from './state-cut.js'
 import type { ContextCheckpoint } from './state-schema.js'
 
 /**
@@ -56,6 +57,11 @@ export interface Feature<
   open(context: StateServices, saved: Saved, deps: StateDeps): State | Promise<State>
   /** Creates the public API that `ContextStore.feature` returns. During this call, `deps` has only the features opened earlier. */
   serve(store: ApiServices, state: LiveState<State>, deps: ApiDeps): Api
+  /**
+   * Gives a recovered copy the feature's keys, and returns its saved value. Neither may refer to anything after the cut. Describe the result
+   * in docs/reference/copies.md.
+   */
+  cut(cut: StateCut, saved: Saved): Saved | Promise<Saved>
   /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
   lead?(running: { readonly store: ApiServices; readonly state: State; readonly api: Api }): LeaderTask
   /** Deletes the feature's own files from a context's directory. The feature must be able to rebuild them from the event files. */

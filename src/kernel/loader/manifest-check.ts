@@ -22,6 +22,7 @@ const declarations: Check = value => {
   )
   return problems.length === 0 ? undefined : `has invalid property declarations (${problems.join('; ')})`
 }
+const flag: Check = value => (typeof value === 'boolean' ? undefined : 'must be true or false')
 /** `wiringOf` validates the dependencies. */
 const dependency: Check = () => undefined
 
@@ -65,11 +66,11 @@ const PER_CONTEXT: Checks = {
   weakens: fn,
   preflight: fn,
   intercept: fn,
-  lead: fn
+  lead: fn,
+  leadsWhileDisarmed: flag
 }
 
 const TYPES = ['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path']
-const flag: Check = value => (typeof value === 'boolean' ? undefined : 'must be true or false')
 
 const DECLARATION: Checks = {
   name: value =>

@@ -4,7 +4,7 @@ import { decodeShifts } from './format/shift-table.js'
 import { type RecordVisitor, type ScanResult, scanRecords } from './read/record-scan.js'
 import type { Segment } from './segment.js'
 import { corruptSegmentError } from './segment-errors.js'
-import type { SegmentSummary } from './types.js'
+import type { SegmentSummary, TransactionRecord } from './types.js'
 
 type ReadableFile = Pick<OpenFile, 'path' | 'read'>
 
@@ -133,6 +133,26 @@ export function scanFile(
     await createExactReader(file)(target, position)
   }
   return scanRecords({ path: file.path, firstToken: segment, length: dataLength, read }, visit)
+}
+
+/**
+ * Passes the records that a summary covers to `consume`, about 1 MiB at a time. The file may contain more. Throws StorageCorruptionError,
+ * at the latest after the last batch, unless they are the expected ones.
+ */
+export function readRecords(
+  fs: FileSystem,
+  path: string,
+  { segment: firstToken, dataLength: length, nextToken, recordsCrc }: SegmentSummary,
+  consume: (records: TransactionRecord[]) => Promise<void>
+): Promise<void> {
+  return withFile(fs, path, 'read', async file => {
+    const batch: TransactionRecord[] = []
+    const afterChunk = () => consume(batch.splice(0))
+    const source = { path, firstToken, length, read: createExactReader(file), afterChunk }
+    const found = await scanRecords(source, record => batch.push(record))
+    if (found.nextToken !== nextToken || found.recordsCrc !== recordsCrc)
+      throw corruptSegmentError(path, length, 'it is not the expected segment')
+  })
 }
 
 /** Returns a read function that fills its target completely, or throws StorageCorruptionError if the file is too short. */

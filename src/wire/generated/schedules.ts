@@ -57,6 +57,8 @@ export interface SchedulerStatusRequest {
 export interface SchedulerStatus {
   mode: SchedulerMode;
   pending: number;
+  /** The context is a copy that no operator has armed. Whatever its mode, it publishes nothing, and its plugins do not act on their own. */
+  isDisarmedCopy: boolean;
   /** The plugins that intercept the context's events, and whether each is active. */
   interceptors: { [key: string]: boolean };
   /** The property `fields` of the plugin `encryption`. An import compares both, so that it stores nothing unprotected. */
@@ -70,6 +72,8 @@ export interface SchedulerStatus_InterceptorsEntry {
 
 export interface SetSchedulerModeRequest {
   mode: SchedulerMode;
+  /** Also ends `is_disarmed_copy`. */
+  armsCopy: boolean;
 }
 
 export interface SchedulesResponse {
@@ -302,7 +306,7 @@ export const SchedulerStatusRequest: MessageFns<SchedulerStatusRequest> = {
 };
 
 function createBaseSchedulerStatus(): SchedulerStatus {
-  return { mode: 0, pending: 0, interceptors: {}, encryptedFields: [] };
+  return { mode: 0, pending: 0, isDisarmedCopy: false, interceptors: {}, encryptedFields: [] };
 }
 
 export const SchedulerStatus: MessageFns<SchedulerStatus> = {
@@ -312,6 +316,9 @@ export const SchedulerStatus: MessageFns<SchedulerStatus> = {
     }
     if (message.pending !== 0) {
       writer.uint32(16).int64(message.pending);
+    }
+    if (message.isDisarmedCopy !== false) {
+      writer.uint32(80).bool(message.isDisarmedCopy);
     }
     globalThis.Object.entries(message.interceptors).forEach(([key, value]: [string, boolean]) => {
       SchedulerStatus_InterceptorsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
@@ -349,6 +356,14 @@ export const SchedulerStatus: MessageFns<SchedulerStatus> = {
             }
 
             message.pending = longToNumber(reader.int64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isDisarmedCopy = reader.bool();
             continue;
           }
           case 3: {
@@ -447,13 +462,16 @@ export const SchedulerStatus_InterceptorsEntry: MessageFns<SchedulerStatus_Inter
 };
 
 function createBaseSetSchedulerModeRequest(): SetSchedulerModeRequest {
-  return { mode: 0 };
+  return { mode: 0, armsCopy: false };
 }
 
 export const SetSchedulerModeRequest: MessageFns<SetSchedulerModeRequest> = {
   encode(message: SetSchedulerModeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.mode !== 0) {
       writer.uint32(8).int32(message.mode);
+    }
+    if (message.armsCopy !== false) {
+      writer.uint32(16).bool(message.armsCopy);
     }
     return writer;
   },
@@ -477,6 +495,14 @@ export const SetSchedulerModeRequest: MessageFns<SetSchedulerModeRequest> = {
             }
 
             message.mode = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.armsCopy = reader.bool();
             continue;
           }
         }

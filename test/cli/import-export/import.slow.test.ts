@@ -420,8 +420,8 @@ t.test('--until recovers to a point in time, and shows the cut', async t => {
   ])
   t.match(
     local,
-    { exitCode: 0, output: /verified 1 event.*verified 1 snapshot/s },
-    'the source defaults to the same server'
+    { exitCode: 1, errors: /myelin recover-context -c by-token/ },
+    'a Myelin source has a better way'
   )
 })
 

@@ -30,12 +30,12 @@ await t.test('a copy of an encrypted context is not stored in plaintext by accid
   }
   const { client } = await encrypt('personal')
   await client.events.append([{ type: 'Joined', data: { id: 'ada', email: 'ada@example.com' } }])
-  t.match(await run('import -c personal --into plain --until 0'), {
+  t.match(await run('import -c personal --into plain'), {
     exitCode: 1,
     errors: /encryption .* is not active in context plain.*Nothing was written/
   })
   await encrypt('safe')
-  t.match(await run('import -c personal --into safe --until 0'), { exitCode: 0 })
+  t.match(await run('import -c personal --into safe'), { exitCode: 0 })
   t.same(filesWith(directory, 'ada@example.com'), [])
 
   await run('pause-plugin -p encryption -c personal --force')

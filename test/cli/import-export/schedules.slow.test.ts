@@ -129,15 +129,6 @@ for (const [context, lost, mode] of [
     else await forth('--switch-over')
   })
 
-await t.test('a copy up to a point in time has no scheduled events, and accepts new ones', async t => {
-  const { original, copy, forth, list } = await setUp('cut')
-  await original.append([overdue(0), overdue(1)])
-  await original.schedule(overdue(2), { after: '1d' })
-  t.match(await forth('--until', '0'), /not copied. Neither are scheduled events/)
-  await copy.schedule(overdue(3), { after: '1d' })
-  t.has(await list(target), { mode: 'armed', pending: 1 })
-})
-
 await t.test('encrypted fields are not stored in clear', async t => {
   const { original, forth, list } = await setUp('personal')
   const config = { key: 'secret:master', fields: FIELDS }

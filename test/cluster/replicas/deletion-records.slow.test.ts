@@ -5,6 +5,7 @@ import { CHANGE_SCHEMA, PEER_FEATURE_VERSION_MIN } from '../../../src/cluster/me
 import { ClusterRpc } from '../../../src/cluster/rpc/protocol.js'
 import { scheduleFeature } from '../../../src/eventstore/index.js'
 import { rpcHandler } from '../../../src/peers/index.js'
+import { SchedulerMode } from '../../../src/wire/generated/schedules.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { faultsIn } from '../../support/findings.js'
 import { coldCopy, copyDisk } from '../memory/cold-copy.js'
@@ -119,6 +120,7 @@ t.test('a node that has missed an unrecorded deletion quarantines the context wi
 
   await b.cluster.quarantine.restore(entry.id, 'rescued')
   await administration.createContext({ context: 'rescued', roles: [{ node: 'b', role: 'PRIMARY' }] })
+  await eventually(async () => schedules('b', 'rescued').setMode(SchedulerMode.ARMED, true))
   await until('the schedule has survived too', () => b.eventStore.knownHead('rescued') === 2)
   await untilHealthy(nodes)
 })

@@ -6,6 +6,7 @@ import { BackupService } from '../../../plugins/backup/backup-service.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { writeFile } from '../../../plugins/backup/files.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
+import { RecoveryService } from '../../../plugins/backup/recovery/recovery-service.js'
 import { isUrl, repositoryOf } from '../../../plugins/backup/repository/locations.js'
 import { restoreAsNewCluster } from '../../../plugins/backup/restore.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
@@ -14,6 +15,7 @@ import type { FileSystem, ObjectStore } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk, type MemoryNode } from '../../cluster/memory/memory-node.js'
 import type { MemoryNodes } from '../../cluster/memory/memory-nodes.js'
+import { virtualTime } from '../../cluster/memory/virtual-time.js'
 import { mounted } from '../../support/mounted-file-system.js'
 
 export const VERIFY_INTERVAL_MS = 7 * 24 * 3_600_000
@@ -109,6 +111,27 @@ export class BackupVolume {
       randomId: () => `restored-${node}`
     })
     return disk
+  }
+
+  /** Creates the recovery service as a node does at startup. */
+  async recoveriesOf(
+    { administration, eventStore, disk }: MemoryNode,
+    freeBytesMin = 0
+  ): Promise<RecoveryService> {
+    const recoveries = new RecoveryService({
+      administration,
+      eventStore,
+      objectStores: this.objectStores,
+      location: LOCATION,
+      target: { directories: DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin },
+      timePercent: 100,
+      measureUtilization: () => () => 0,
+      fs: this.mountedOn(disk),
+      clock: virtualTime,
+      log: silentLogger
+    })
+    await recoveries.cleanUp()
+    return recoveries
   }
 
   mountedOn(disk: MemoryDisk): FileSystem {

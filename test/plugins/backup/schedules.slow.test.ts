@@ -48,6 +48,7 @@ t.test('a scheduled event survives a restore and a context deletion, and is publ
   for (const context of ['default', 'copy']) {
     await run('register-context', '-c', context)
     await allSettled(server.url)
+    if (context === 'copy') await run('arm-context', '-c', context, '--yes')
     t.same(await clientOf(context).read(1), [{ token: 0, aggregate: 'reminder', sequence: 0 }], context)
   }
 })

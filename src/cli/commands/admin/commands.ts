@@ -2,6 +2,7 @@ import type { AdminCommand } from '../../cli-command.js'
 import { exportCommand, importCommand } from '../import-export/commands.js'
 import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
+import { armContext } from './arm-context.js'
 import { cluster, status } from './cluster.js'
 import { contextCommands } from './contexts.js'
 import { diagnose } from './diagnose/index.js'
@@ -43,7 +44,18 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   ],
   Context: contextCommands,
   'Replication group': groupCommands,
-  Events: [events, append, importCommand, exportCommand, streams, schedules, erase, erasures, purgeEvents],
+  Events: [
+    events,
+    append,
+    importCommand,
+    exportCommand,
+    streams,
+    schedules,
+    armContext,
+    erase,
+    erasures,
+    purgeEvents
+  ],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: userCommands,
   Plugins: [...pluginCommands, shred, rotateSecret],

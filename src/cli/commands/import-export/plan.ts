@@ -69,6 +69,11 @@ export class Planner {
           `The source and the target are both ${source.name}. Choose the target server with -S, or another context with --into`
         )
       const status = source instanceof ServerLog ? await schedulerStatus(source.connection) : undefined
+      // Only Myelin reports a status. Release 0.4 does not, but it cannot recover a context either.
+      if (status !== undefined && args.isGiven('until'))
+        throw new Error(
+          `--until could split a transaction, and would not copy encryption keys. The source is Myelin, so run "myelin recover-context -c ${name} --into NAME --until ${args.text('until')}" there`
+        )
       if (status === undefined && args.has('switch-over'))
         throw new Error(
           `--switch-over needs a source that lists its scheduled events, and ${source.name} does not`

@@ -1,5 +1,5 @@
 import type { KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, bucketForContext, initialKeySpace } from './keys.js'
+import { BUCKET_BYTES, bucketForContext, decodeSortable, initialKeySpace } from './keys.js'
 
 // The form in which a context's keys leave the state store: in a state transfer, a backup or a detached replica.
 
@@ -8,6 +8,21 @@ const ITEM_HEADER_BYTES = 8
 /** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
 export function toRelativeKey(key: Buffer): Buffer {
   return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
+}
+
+/** Returns the aggregate id in a relative key whose bucket is one aggregate. */
+export function aggregateIdOf(relative: Buffer): string {
+  return relative.toString('utf8', 3, 3 + relative.readUInt16BE(1))
+}
+
+/** Returns the token or sequence number with which a key ends. */
+export function trailingNumberOf(key: Buffer): number {
+  return decodeSortable(key, key.length - 8)
+}
+
+/** Builds a relative key from its kind and the bytes that follow the key space. */
+export function relativeKey(kind: number, rest: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(kind), rest])
 }
 
 /** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */

@@ -281,6 +281,7 @@ export const aggregateFeature = defineFeature({
   featureVersion: APPEND_AT_FEATURE_VERSION,
   open: (context, classicEnd: number | undefined, deps: AggregateStateDeps) =>
     new AggregateState(context, classicEnd, deps),
+  cut: ({ nextToken }, classicEnd) => ((classicEnd ?? nextToken) < nextToken ? classicEnd : undefined),
   serve: (store, state, deps: AggregateDeps) => new AggregateApi(store, state, deps),
   restoreTransaction: restoreAppendEntry,
   async recover(_lost, saved) {

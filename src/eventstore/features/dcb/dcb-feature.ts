@@ -7,7 +7,7 @@ import { DcbState, type DcbStateDeps } from './dcb-state.js'
 import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
-import { type SavedTagChanges, TagKeyKind } from './tag-changes.js'
+import { cutTagChanges, type SavedTagChanges, TagKeyKind } from './tag-changes.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
@@ -75,6 +75,7 @@ export const dcbFeature = defineFeature({
     if (context.options.dcb === true) await state.indexes.open()
     return state
   },
+  cut: cutTagChanges,
   serve: (store, state, deps: { readonly options: DcbOptions }) => new DcbApi(store, state, deps.options),
   removeFiles: removeTables
 })

@@ -1,6 +1,8 @@
 import { ServerError } from '../../../wire/index.js'
+import { relativeKey, trailingNumberOf } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
+import type { StateCut } from '../../core/state-cut.js'
 import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
 import { decodeEventTags, type EventTags, encodeEventTags, readTags } from './event-tags.js'
@@ -124,4 +126,19 @@ export function withoutRemovedTags(
   const removed = readTags(request)
   const tags = new Map([...event.tags].filter(([term]) => !removed.has(term)))
   return tags.size < event.tags.size ? { name: event.name, tags } : undefined
+}
+
+/** Carries the current tags of the events before the cut. A change has no time, so one that was made after the cut stays in effect. */
+export async function cutTagChanges(cut: StateCut): Promise<SavedTagChanges | undefined> {
+  await cut.carry(TagKeyKind.added, key => trailingNumberOf(key) < cut.nextToken)
+  let saved: SavedTagChanges | undefined
+  for await (const [key, tags] of cut.items(TagKeyKind.current)) {
+    const token = trailingNumberOf(key)
+    if (token >= cut.nextToken) break
+    const number = saved?.count ?? 0
+    await cut.put(key, tags)
+    await cut.put(relativeKey(TagKeyKind.change, encodeSortable(number)), encodeSortable(token))
+    saved = { count: number + 1, unchangedFrom: token + 1 }
+  }
+  return saved
 }

@@ -4,6 +4,7 @@ import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import {
+  cutKeyedSnapshots,
   encodeSequence,
   hashSnapshotKey,
   type KeyedSnapshot,
@@ -142,5 +143,6 @@ export const keyedSnapshotFeature = defineFeature({
   keyKinds: KeyedSnapshotKeyKind,
   eventKeyKinds: [KeyedSnapshotKeyKind.newest, KeyedSnapshotKeyKind.older],
   open: context => new KeyedSnapshotState(context.overlay, context.keySpace),
+  cut: cutKeyedSnapshots,
   serve: (store, state, deps: KeyedSnapshotDeps) => new KeyedSnapshotApi(store, state, deps)
 })

@@ -3,8 +3,10 @@ import { createHash } from 'node:crypto'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState } from '../../core/feature.js'
+import { relativeKey } from '../../core/state/key-values.js'
 import { bucketForContext } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
+import type { StateCut } from '../../core/state-cut.js'
 
 /** The log entry kinds for DCB snapshots. Body: the hash of the key, a sequence, and the snapshot if one is being added. */
 export const KeyedSnapshotEntry = {
@@ -156,6 +158,33 @@ export class KeyedSnapshotState implements FeatureState {
 
   #bucket(kind: number, id: Buffer = EMPTY): Buffer {
     return Buffer.concat([bucketForContext(kind, this.keySpace), id])
+  }
+}
+
+/** Carries the snapshots whose sequence, which clients set to a position, is before the cut. */
+export async function cutKeyedSnapshots(cut: StateCut): Promise<undefined> {
+  const olderItems = cut.items(KeyedSnapshotKeyKind.older)
+  let older = await olderItems.next()
+  for await (const [key, value] of cut.items(KeyedSnapshotKeyKind.newest)) {
+    const id = key.subarray(1)
+    let newest: NewestSnapshot | undefined
+    const add = async ({ sequence, snapshot }: KeyedSnapshot) => {
+      if (sequence >= cut.nextToken) return
+      if (newest !== undefined) {
+        const rest = Buffer.concat([id, encodeSequence(newest.sequence)])
+        await cut.put(relativeKey(KeyedSnapshotKeyKind.older, rest), newest.snapshot)
+        await cut.put(relativeKey(KeyedSnapshotKeyKind.olderSequence, rest), EMPTY)
+      }
+      newest = { sequence, snapshot, hasOlder: newest !== undefined }
+    }
+    // Both kinds of keys are sorted by id.
+    while (!older.done && id.equals(older.value[0].subarray(1, -SEQUENCE_BYTES))) {
+      const [olderKey, snapshot] = older.value
+      await add({ sequence: decodeSequence(olderKey.subarray(-SEQUENCE_BYTES)), snapshot })
+      older = await olderItems.next()
+    }
+    await add(decodeNewest(value)!)
+    if (newest !== undefined) await cut.put(key, encodeNewest(newest))
   }
 }
 

@@ -103,6 +103,8 @@ export const pluginFeature = defineFeature({
   featureVersion: CONDITION_FEATURE_VERSION,
   open: (context, saved: SavedPlugins | undefined, deps: PluginStateDeps) =>
     new PluginFeatureState(context, saved, deps),
+  // The values are opaque, and the copied events may be unreadable without them.
+  cut: (cut, saved) => cut.carry(PluginKeyKind.value).then(() => saved),
   serve: (store, state) => new PluginApi(store, state),
   async recover({ remaining }, saved) {
     let hasPlugins = saved !== undefined

@@ -17,7 +17,13 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type Claim, KEY_BYTES } from './claim.js'
 import { issueMark, verifyMark } from './marks.js'
 import { encodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
-import { ReceiptKeyKind, ReceiptState, RepeatedAppend, type SavedReceipts } from './receipt-state.js'
+import {
+  cutReceipts,
+  ReceiptKeyKind,
+  ReceiptState,
+  RepeatedAppend,
+  type SavedReceipts
+} from './receipt-state.js'
 
 export const DEFAULT_RECEIPT_LIMITS: ReceiptLimits = { windowMs: 24 * 3_600_000, countMax: 1_000_000 }
 const RECEIPT_FEATURE_VERSION = 7
@@ -260,6 +266,7 @@ export const receiptFeature = defineFeature({
   featureVersion: RECEIPT_FEATURE_VERSION,
   open: (context, saved: SavedReceipts | undefined) =>
     saved === undefined ? new ReceiptState(context) : new ReceiptState(context).load(saved),
+  cut: cutReceipts,
   serve: (store, state: LiveState<ReceiptState>) => new ReceiptApi(store, state),
   lead: expireReceipts
 })

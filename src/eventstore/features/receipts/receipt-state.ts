@@ -4,10 +4,11 @@ import { type MaybePromise, ServerError } from '../../../wire/index.js'
 import { decodeEntryHeader, type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
 import { decodeSortable } from '../../core/state/keys.js'
+import type { StateCut } from '../../core/state-cut.js'
 import { type Claim, type Receipt, TABLES } from './claim.js'
 import { ReceiptClock } from './receipt-clock.js'
 import { type ClaimedEntry, decodeClaimedEntry, ReceiptEntry } from './receipt-entries.js'
-import { ReceiptTable, type SavedTable } from './receipt-table.js'
+import { cutTable, ReceiptTable, type SavedTable } from './receipt-table.js'
 
 /** Suffix: a page number. Value: the receipts of that page. */
 export const ReceiptKeyKind = { explicit: 0x6a, automatic: 0x6b } as const
@@ -150,6 +151,14 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
       `Nothing was stored, because context ${this.context.options.name} already holds its maximum of ${countMax} receipts. Retry when some have expired, or ask an administrator to raise the context property receipts.max`
     )
   }
+}
+
+/** Carries the receipts of the transactions before the cut, so that the retry of a later request is stored again. */
+export async function cutReceipts(cut: StateCut, saved?: SavedReceipts): Promise<SavedReceipts | undefined> {
+  if (saved === undefined) return undefined
+  const explicit = await cutTable(cut, ReceiptKeyKind.explicit, saved.explicit)
+  const automatic = await cutTable(cut, ReceiptKeyKind.automatic, saved.automatic)
+  return { ...saved, explicit, automatic }
 }
 
 function refuseRepeat({ attempt, fingerprint }: Claim, receipt: Receipt): ServerError | undefined {

@@ -1,6 +1,7 @@
 import { yieldToEventLoop } from '../../../kernel/index.js'
 import type { AppendResult, StateServices } from '../../core/feature.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import type { StateCut } from '../../core/state-cut.js'
 import { CLAIM_BYTES, type Claim, type Receipt, readClaim, writeClaim } from './claim.js'
 import { PageIndex } from './page-index.js'
 
@@ -140,4 +141,18 @@ export class ReceiptTable {
     }
     return undefined
   }
+}
+
+/** Shortens each page of a table to the receipts before the cut. */
+export async function cutTable(cut: StateCut, keyKind: number, saved: SavedTable): Promise<SavedTable> {
+  const shorten = (page: Buffer) => {
+    let end = 0
+    while (end < page.length && page.readUIntBE(end + CLAIM_BYTES, 6) < cut.nextToken) end += RECEIPT_BYTES
+    return page.subarray(0, end)
+  }
+  for await (const [key, page] of cut.items(keyKind)) {
+    const shortened = shorten(page)
+    if (shortened.length > 0) await cut.put(key, shortened)
+  }
+  return { ...saved, receipts: shorten(Buffer.from(saved.receipts, 'base64')).toString('base64') }
 }

@@ -16,6 +16,7 @@ import {
   type TimeWatermark
 } from './retention-entries.js'
 import {
+  cutRetention,
   RetentionKeyKind,
   RetentionState,
   type RetentionStateDeps,
@@ -109,6 +110,7 @@ export const retentionFeature = defineFeature({
   featureVersion: DELETION_FEATURE_VERSION,
   open: (context, saved: SavedRetention | undefined, deps: RetentionStateDeps) =>
     new RetentionState(context, saved, deps),
+  cut: cutRetention,
   serve: (store, state) => new RetentionApi(store, state),
   firstToken: saved => saved?.deletedBefore ?? 0,
   recoverDeleted: retentionAfterStateLoss

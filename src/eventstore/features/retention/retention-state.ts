@@ -1,7 +1,9 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateServices } from '../../core/feature.js'
+import { trailingNumberOf } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
+import type { StateCut } from '../../core/state-cut.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
   type DeletionStep,
@@ -42,6 +44,23 @@ const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
 /** Returns the checkpoint value for a context of which only the event files survive. `token` is the first token in those files. */
 export function retentionAfterStateLoss(token: number): SavedRetention {
   return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
+}
+
+/** Carries the tombstones, whose events all precede the cut, and the watermarks up to the cut. The copy has offloaded nothing. */
+export async function cutRetention(
+  cut: StateCut,
+  saved?: SavedRetention
+): Promise<SavedRetention | undefined> {
+  if (saved === undefined) return undefined
+  await cut.carry(RetentionKeyKind.tombstone)
+  let markedBefore = saved.deletedBefore
+  for await (const [key, value] of cut.items(RetentionKeyKind.watermark)) {
+    if (trailingNumberOf(key) > cut.nextToken) break
+    await cut.put(key, value)
+    markedBefore = Math.max(markedBefore, trailingNumberOf(key))
+  }
+  const { lastSeal: _, ...rest } = saved
+  return { ...rest, markedBefore, expiredBefore: saved.deletedBefore }
 }
 
 /** Retention depends on the two features that can change an event's name or tags, because tombstones record both. */

@@ -20,7 +20,7 @@ export const ScheduleEntry = {
   postpone: 17,
   /** Like `schedule`, in a context that is not armed. With an empty `token`, removes `replaces` if that is due at `dueMs`. */
   import: 18,
-  /** Body: a `SchedulerMode`, in one byte. */
+  /** Body: a `SchedulerMode`, in one byte. A second byte of 1 also arms a disarmed copy. */
   setMode: 19
 } as const
 

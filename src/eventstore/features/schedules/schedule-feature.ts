@@ -11,6 +11,7 @@ import { type ApiServices, defineFeature, throwIfServerError } from '../../core/
 import { pluginsChangedError } from '../../core/interceptor-fence.js'
 import { interceptStaged, pendingPlugins, STAMP_FEATURE_VERSION } from '../../core/staged-events.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { PortableCheckpoint } from '../../core/state-schema.js'
 import {
   digestOf,
   encodeScheduleBody,
@@ -23,7 +24,9 @@ import {
 import { recoverSchedules } from './schedule-recovery.js'
 import { ScheduleState, type ScheduleStateDeps } from './schedule-state.js'
 import {
+  cutSchedules,
   dueSuffix,
+  expandSaved,
   type SavedSchedules,
   type ScheduledEvent,
   ScheduleKeyKind,
@@ -71,6 +74,11 @@ export class ScheduleApi {
     return this.state.current.stored.mode
   }
 
+  /** Whether the context is a copy that must not act on its own yet: it publishes no scheduled event, and its plugins do not lead. */
+  get isDisarmedCopy(): boolean {
+    return this.state.current.stored.isDisarmedCopy
+  }
+
   get clock(): ScheduleClock {
     return this.deps.options.scheduleClock ?? this.store.options.clock
   }
@@ -104,17 +112,20 @@ export class ScheduleApi {
     )
   }
 
-  /** Arms or disarms the context. Once it is disarmed, not even a publication that was in progress stores its event. */
-  async setMode(mode: SchedulerMode): Promise<void> {
+  /**
+   * Arms or disarms the scheduled events. Once they are disarmed, not even a publication that was in progress stores its event. Only
+   * `armsCopy` ends `isDisarmedCopy`, so that an import never does.
+   */
+  async setMode(mode: SchedulerMode, armsCopy = false): Promise<void> {
     await this.store.requireFeatureVersion(SCHEDULE_FEATURE_VERSION, 'Disarming scheduled events')
-    await this.#propose(ScheduleEntry.setMode, [Buffer.of(mode)])
+    await this.#propose(ScheduleEntry.setMode, [Buffer.of(mode, armsCopy ? 1 : 0)])
   }
 
   /** Makes the leader notice that `clock` has jumped. Resolves with whether it has yet to publish an event that is due at `nowMs`. */
   async wake(nowMs: number): Promise<boolean> {
     const { stored } = this.state.current
     stored.onScheduled?.(0)
-    return stored.isArmed && (await stored.due(nowMs + 1, 1)).length > 0
+    return stored.isPublishing && (await stored.due(nowMs + 1, 1)).length > 0
   }
 
   /**
@@ -292,8 +303,20 @@ export const scheduleFeature = defineFeature({
   featureVersion: SCHEDULE_FEATURE_VERSION,
   initial: 0 as SavedSchedules,
   open: (context, saved: SavedSchedules, deps: ScheduleStateDeps) => new ScheduleState(context, saved, deps),
+  cut: cutSchedules,
   serve: (store, state, deps: ScheduleDeps) => new ScheduleApi(store, state, deps),
   lead: ({ store, state, api }) =>
     new SchedulePublisher(store, state.stored, api.clock, tokens => api.fire(tokens)),
   recover: recoverSchedules
 })
+
+/** Returns a checkpoint whose context starts as a disarmed copy. Release 0.4 cannot read it. */
+export function asDisarmedCopy(checkpoint: PortableCheckpoint): PortableCheckpoint {
+  const saved = expandSaved(checkpoint.schedules as SavedSchedules)
+  return { ...checkpoint, schedules: { ...saved, isDisarmedCopy: true } }
+}
+
+/** Returns `ScheduleApi.isDisarmedCopy` as of a checkpoint. */
+export function isDisarmedCopy(checkpoint: PortableCheckpoint): boolean {
+  return expandSaved(checkpoint.schedules as SavedSchedules).isDisarmedCopy === true
+}

@@ -2,7 +2,9 @@ import { SchedulerMode } from '../../../wire/generated/schedules.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { StateServices } from '../../core/feature.js'
 import { decodeStaged, encodeStaged, type StagedEvent } from '../../core/staged-events.js'
+import { relativeKey } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable, prefixEnd } from '../../core/state/keys.js'
+import type { StateCut } from '../../core/state-cut.js'
 import {
   decodeScheduleBody,
   digestOf,
@@ -24,10 +26,23 @@ export interface ScheduledEvent extends StagedEvent {
   readonly dueMs: number
   /** Why publishing failed permanently, or an empty string. A failed schedule is retained for the operator and never retried. */
   readonly failure: string
+  /** When the event was scheduled, in milliseconds since the epoch. Absent if that was before `SCHEDULE_FEATURE_VERSION`. */
+  readonly scheduledAtMs?: number | undefined
 }
 
 /** The number of pending schedules. An armed context saves only that, as release 0.4 does. */
-export type SavedSchedules = number | { readonly count: number; readonly mode: SchedulerMode }
+export type SavedSchedules = number | SchedulerSummary
+
+interface SchedulerSummary {
+  readonly count: number
+  readonly mode: SchedulerMode
+  readonly isDisarmedCopy?: boolean
+}
+
+/** Returns the long form of a saved value. */
+export function expandSaved(saved: SavedSchedules = 0): SchedulerSummary {
+  return typeof saved === 'number' ? { count: saved, mode: SchedulerMode.ARMED } : saved
+}
 
 /** The result of an entry that the context's `SchedulerMode` does not allow. */
 export const WRONG_MODE = Symbol('wrong mode')
@@ -41,6 +56,8 @@ export class ScheduleStore {
   /** Number of events waiting to be published. */
   count: number
   mode: SchedulerMode
+  /** Whether the leader must publish nothing. `apply` ignores this, because a restored copy may still have to replay its source's log. */
+  isDisarmedCopy: boolean
   /** Called when an event will be due at `dueMs`, regardless of which node received the request. */
   onScheduled: ((dueMs: number) => void) | undefined
   readonly #loaded = new Map<string, ScheduledEvent | undefined>()
@@ -49,22 +66,30 @@ export class ScheduleStore {
     private readonly context: Pick<StateServices, 'overlay' | 'keySpace'>,
     saved: SavedSchedules
   ) {
-    this.count = typeof saved === 'number' ? saved : saved.count
-    this.mode = typeof saved === 'number' ? SchedulerMode.ARMED : saved.mode
+    const { count, mode, isDisarmedCopy = false } = expandSaved(saved)
+    this.count = count
+    this.mode = mode
+    this.isDisarmedCopy = isDisarmedCopy
   }
 
   get isArmed(): boolean {
     return this.mode === SchedulerMode.ARMED
   }
 
+  get isPublishing(): boolean {
+    return this.isArmed && !this.isDisarmedCopy
+  }
+
   save(): SavedSchedules {
-    return this.isArmed ? this.count : { count: this.count, mode: this.mode }
+    const { count, mode, isDisarmedCopy } = this
+    return this.isPublishing ? count : { count, mode, ...(isDisarmedCopy && { isDisarmedCopy }) }
   }
 
   /** Applies a prepared entry that publishes nothing. Returns false if the schedule that it needs is gone. */
   change({ kind, storedAtMs }: EntryHeader, body: Buffer, stamp?: string): boolean | typeof WRONG_MODE {
     if (kind === ScheduleEntry.setMode) {
       this.mode = body[0]!
+      if (body[1] === 1) this.isDisarmedCopy = false
       this.onScheduled?.(0)
       return true
     }
@@ -74,7 +99,9 @@ export class ScheduleStore {
     if (this.isArmed === (kind === ScheduleEntry.import)) return WRONG_MODE
     if (kind === ScheduleEntry.cancel) return this.remove(body.toString()) !== undefined
     const schedule = decodeScheduleBody(body)
-    if (schedule.token !== '') return this.#replace(schedule, kind === ScheduleEntry.move, stamp)
+    // Stamps and times need the same feature version.
+    const origin = { stamp, scheduledAtMs: stamp === undefined ? undefined : storedAtMs }
+    if (schedule.token !== '') return this.#replace(schedule, kind === ScheduleEntry.move, origin)
     if (this.find(schedule.replaces)?.dueMs === schedule.dueMs) this.remove(schedule.replaces)
     return true
   }
@@ -135,9 +162,13 @@ export class ScheduleStore {
    * Stores a schedule and removes the one that it replaces. Call `prepare` for the replaced schedule first. Returns false if `keepsEvent`
    * is set but the replaced schedule is no longer pending.
    */
-  #replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean, stamp?: string): boolean {
+  #replace(
+    { token, replaces, dueMs, event }: ScheduleBody,
+    keepsEvent: boolean,
+    origin: Pick<ScheduledEvent, 'stamp' | 'scheduledAtMs'>
+  ): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)
-    const toStore = keepsEvent ? replaced : { event, stamp }
+    const toStore = keepsEvent ? replaced : { event, ...origin }
     if (toStore !== undefined) this.put({ ...toStore, token, dueMs, failure: '' })
     return toStore !== undefined
   }
@@ -216,7 +247,23 @@ export class ScheduleStore {
   }
 }
 
+/** Carries the pending and failed events, except for those that are known to have been scheduled after the cut. */
+export async function cutSchedules(cut: StateCut): Promise<SavedSchedules> {
+  let count = 0
+  for await (const [key, value] of cut.items(ScheduleKeyKind.schedule)) {
+    const scheduled = decode(key.toString('utf8', 1), value)
+    if ((scheduled.scheduledAtMs ?? 0) > cut.untilMs) continue
+    await cut.put(key, value)
+    if (scheduled.failure !== '') continue
+    await cut.put(relativeKey(ScheduleKeyKind.due, dueSuffix(scheduled)), EMPTY)
+    count++
+  }
+  return count
+}
+
 const EMPTY = Buffer.alloc(0)
+/** The bit in the length of the failure message that announces `scheduledAtMs`. */
+const HAS_TIME = 0x8000
 /** Maximum length of the stored failure message, which may contain a long aggregate identifier. */
 const FAILURE_CHARACTERS_MAX = 1000
 
@@ -228,21 +275,25 @@ export function dueSuffix(scheduled: ScheduledEvent): Buffer {
   return Buffer.concat([encodeSortable(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
 }
 
-/** Layout: `f64 dueMs, u16 length`, the failure message, the staged event. */
+/** Layout: `f64 dueMs, u16 length`, an optional `u64 scheduledAtMs`, the failure message, the staged event. */
 function encode(scheduled: ScheduledEvent): Buffer {
   const failure = Buffer.from(scheduled.failure.slice(0, FAILURE_CHARACTERS_MAX), 'utf8')
   const head = Buffer.allocUnsafe(10)
   head.writeDoubleBE(scheduled.dueMs, 0)
-  head.writeUInt16BE(failure.length, 8)
-  return Buffer.concat([head, failure, encodeStaged(scheduled)])
+  const time = scheduled.scheduledAtMs === undefined ? EMPTY : encodeSortable(scheduled.scheduledAtMs)
+  head.writeUInt16BE(failure.length | (time === EMPTY ? 0 : HAS_TIME), 8)
+  return Buffer.concat([head, time, failure, encodeStaged(scheduled)])
 }
 
 function decode(token: string, value: Buffer): ScheduledEvent {
-  const end = 10 + value.readUInt16BE(8)
+  const hasTime = value.readUInt16BE(8) >= HAS_TIME
+  const start = hasTime ? 18 : 10
+  const end = start + (value.readUInt16BE(8) & ~HAS_TIME)
   return {
     token,
     dueMs: value.readDoubleBE(0),
-    failure: value.toString('utf8', 10, end),
+    ...(hasTime && { scheduledAtMs: decodeSortable(value, 10) }),
+    failure: value.toString('utf8', start, end),
     ...decodeStaged(value.subarray(end))
   }
 }

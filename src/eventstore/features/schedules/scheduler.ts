@@ -74,7 +74,7 @@ export class SchedulePublisher implements LeaderTask {
       const limit = this.store.fence.key === '' ? BATCH : INTERCEPTED_BATCH
       const entries = await this.stored.due(Number.MAX_SAFE_INTEGER, limit)
       const due = entries.filter(entry => entry.dueMs <= this.clock.now())
-      if (this.#nextRun.isStopped || !this.stored.isArmed) return undefined
+      if (this.#nextRun.isStopped || !this.stored.isPublishing) return undefined
       const failures = await this.fire(due.map(({ token }) => token))
       for (const [i, { token }] of due.entries()) this.#logFailure(token, failures[i])
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs

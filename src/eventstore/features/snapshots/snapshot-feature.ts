@@ -9,6 +9,7 @@ import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
+import { cutSnapshots } from './snapshot-cut.js'
 import {
   invalidSnapshotError,
   SEQUENCE_CHECK_VERSION,
@@ -161,5 +162,6 @@ export const snapshotFeature = defineFeature({
   featureVersion: SEQUENCE_CHECK_VERSION,
   initial: 0,
   open: (context, count: number, deps: SnapshotStateDeps) => new SnapshotState(context, count, deps),
+  cut: cutSnapshots,
   serve: (store, state, deps: SnapshotDeps) => new SnapshotApi(store, state, deps)
 })

@@ -18,6 +18,7 @@ import { DeliveryManager } from './delivery-manager.js'
 import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner } from './event-partitioner.js'
 import { HEAD } from './explicit-options.js'
 import { ProgressMonitor } from './progress-monitor.js'
+import { cutStreams } from './stream-cut.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
 import { STALL_FEATURE_VERSION, type StreamDefinition, type StreamRecord } from './stream-record.js'
@@ -410,6 +411,7 @@ export const streamFeature = defineFeature({
   eventKeyKinds: [StreamKeyKind.record],
   featureVersion: STALL_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
+  cut: cutStreams,
   serve: (store, state, deps: StreamDeps) => new StreamApi(store, state, deps),
   lead({ api }) {
     const sampling = api.monitor.lead()

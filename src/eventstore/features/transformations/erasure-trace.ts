@@ -24,8 +24,10 @@ export function erasureTraceOf(
   checkpoint: FeatureCheckpoints = {},
   segments: readonly Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'>[] = []
 ): ErasureTrace {
-  const { formerNames = [], erasures = 0, recentErasureIds = [], compactions } = savedIn(checkpoint)
-  let rewritten = { version: 0, to: 0 }
+  const { formerNames = [], erasures = 0, recentErasureIds = [], compactions } = transformationsOf(checkpoint)
+  const { recoveredThrough = -1 } = transformationsOf(checkpoint)
+  // Having finished one version is the same as being at the start of the next.
+  let rewritten = { version: recoveredThrough + 1, to: 0 }
   for (const { version = 0, nextToken } of segments)
     if (version >= rewritten.version) rewritten = { version, to: nextToken }
   const firstToken = segments[0]?.segment ?? 0
@@ -54,17 +56,16 @@ export function hasAllChanges(trace: ErasureTrace, { kind, compaction, rewrite }
 }
 
 /** Notes in a checkpoint that it is restored under another name, so that the erasures of either context list the other one's copies. */
-export function renameCheckpoint<Checkpoint extends FeatureCheckpoints>(
+export function withFormerName<Checkpoint extends FeatureCheckpoints>(
   checkpoint: Checkpoint,
-  from: string,
-  to: string
+  from: string
 ): Checkpoint {
-  if (from === to) return checkpoint
-  const saved = savedIn(checkpoint)
+  const saved = transformationsOf(checkpoint)
   const formerNames = [...new Set([from, ...(saved.formerNames ?? [])])]
   return { ...checkpoint, transformations: { ...saved, formerNames } }
 }
 
-function savedIn({ transformations }: FeatureCheckpoints): SavedTransformations {
+/** Returns the transformation feature's value in a checkpoint. */
+export function transformationsOf({ transformations }: FeatureCheckpoints): SavedTransformations {
   return (transformations as SavedTransformations | undefined) ?? NO_TRANSFORMATIONS
 }

@@ -24,6 +24,7 @@ import {
   type Transformation,
   transformationError
 } from './transformation.js'
+import { cutTransformations } from './transformation-cut.js'
 import { proposeStep, TransformationEntry } from './transformation-entries.js'
 import {
   type SavedTransformations,
@@ -279,6 +280,7 @@ export const transformationFeature = defineFeature({
     await state.load()
     return state
   },
+  cut: cutTransformations,
   serve: (store, state) => new TransformationApi(store, state),
   lead({ state }) {
     state.isLeading = true

@@ -36,6 +36,8 @@ export interface SavedTransformations {
   readonly neededCompactions?: number
   /** The names of the contexts from which this one was restored. */
   readonly formerNames?: readonly string[]
+  /** In a recovered copy, the `number` of the newest transformation that its files include without having that version. */
+  readonly recoveredThrough?: number | undefined
   /** The number of applied transformations that are known to have renamed no event. */
   readonly keptNames?: number
 }

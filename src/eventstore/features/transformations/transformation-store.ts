@@ -7,7 +7,7 @@ import type { Transformation } from './transformation.js'
 /** The state store key kind for transformations. The byte after the key space selects a `Section`. */
 export const TransformationKeyKind = { transformation: 0x78 } as const
 
-const Section = {
+export const Section = {
   /** Suffix: transformation number. Value: the finished transformation, as JSON. */
   ended: 1,
   /** Suffix: transformation number and token. Value: the replacement, as a staged event. */

@@ -17,6 +17,8 @@ export interface ScanSource {
   readonly length: number
   /** Fills `target` completely, or throws. */
   read(target: Buffer, position: number): Promise<void>
+  /** Awaited whenever the records that have been read so far have all been visited. */
+  readonly afterChunk?: (() => Promise<void>) | undefined
 }
 
 export interface ScanResult {
@@ -91,6 +93,7 @@ class RecordScan implements ScanResult {
       }
       this.#position += offset
       bytes = bytes.subarray(offset)
+      if (this.source.afterChunk) await this.source.afterChunk()
     }
   }
 
