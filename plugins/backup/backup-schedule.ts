@@ -9,6 +9,8 @@ import { backupName, formatTime } from './format-time.js'
 export interface BackupScheduleOptions {
   /** `myelin.backup.schedule`. */
   readonly cron: string
+  /** `myelin.backup.time-zone`. */
+  readonly timeZone: string
   readonly keep: number
   readonly pruneExpired: boolean
   /** The URL in `myelin.backup.destination`. Without it, the backups go to the backup location. */
@@ -40,18 +42,35 @@ const CHECK_INTERVAL_MS = 60_000
 
 /**
  * Parses a cron expression with five fields, or six if the first is seconds. Returns a function that gives the first scheduled time after
- * a time, in milliseconds since the epoch. Times are in UTC. Throws if the expression is invalid, or never matches.
+ * a time, in milliseconds since the epoch. A time of day that daylight saving time skips is due when the clocks change, and one that it
+ * repeats is due once. Throws if the time zone is unknown, or if the expression is invalid or never matches.
  */
-export function parseSchedule(expression: string, nowMs: number): (afterMs: number) => number {
+export function parseSchedule(
+  expression: string,
+  nowMs: number,
+  timeZone = 'UTC'
+): (afterMs: number) => number {
+  // A fixed offset spares the process from loading the time zone data.
+  const zone = timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: resolveTimeZone(timeZone) }
   try {
     // The library takes a text with a colon for a single date.
     if (expression.includes(':')) throw new Error('it is a time, not a cron expression')
-    const cron = new Cron(expression, { utcOffset: 0, mode: '5-or-6-parts' })
+    const cron = new Cron(expression, { ...zone, mode: '5-or-6-parts' })
     if (cron.nextRun(new Date(nowMs)) === null) throw new Error('it matches no date')
     return afterMs => cron.nextRun(new Date(afterMs))!.getTime()
   } catch (error) {
     throw new Error(
-      `myelin.backup.schedule is "${expression}", which is invalid: ${reasonOf(error)}. For a backup at 03:00 UTC every day, use 0 3 * * *`
+      `myelin.backup.schedule is "${expression}", which is invalid: ${reasonOf(error)}. For a backup at 03:00 every day, use 0 3 * * *`
+    )
+  }
+}
+
+function resolveTimeZone(timeZone: string): string {
+  try {
+    return new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
+  } catch {
+    throw new Error(
+      `myelin.backup.time-zone is "${timeZone}", which is unknown. Use an IANA name, such as Europe/Berlin`
     )
   }
 }
@@ -74,18 +93,18 @@ export class BackupSchedule {
   failures = 0
 
   constructor(private readonly options: BackupScheduleOptions) {
-    const { cron, clock } = options
-    this.#timeAfter = parseSchedule(cron, clock.now())
+    const { cron, timeZone, clock } = options
+    this.#timeAfter = parseSchedule(cron, clock.now(), timeZone)
     this.#nextAtMs = this.#timeAfter(clock.now())
     this.#state = { dueAtMs: this.#nextAtMs }
     this.#check = new DelayedTask(clock, () => this.#startIfDue())
   }
 
   get status(): NonNullable<BackupList['schedule']> {
-    const { cron, keep } = this.options
+    const { cron, timeZone, keep } = this.options
     const { failure } = this.#state
     const nextAtMs = Math.min(this.#nextAtMs, this.#retryAtMs)
-    return { cron, keep, nextAtMs, ...(failure !== undefined && { failure }) }
+    return { cron, timeZone, keep, nextAtMs, ...(failure !== undefined && { failure }) }
   }
 
   /** Loads the stored state, and starts the timer. A missing or unreadable file is treated as a new schedule. */

@@ -100,6 +100,7 @@ export default definePlugin({
       const schedule = new BackupSchedule({
         ...services,
         cron,
+        timeZone: settings.string('myelin.backup.time-zone')!,
         keep: settings.number('myelin.backup.keep'),
         pruneExpired: settings.boolean('myelin.backup.prune-expired'),
         destination,
@@ -153,7 +154,7 @@ export default definePlugin({
   // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
   preflight: settings => {
     const cron = settings.string('myelin.backup.schedule')
-    if (cron) parseSchedule(cron, Date.now())
+    if (cron) parseSchedule(cron, Date.now(), settings.string('myelin.backup.time-zone'))
     destinationOf(settings)
     const { restoringFile, state, events } = nodeDirectories(settings)
     if (existsSync(restoringFile))

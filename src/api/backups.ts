@@ -46,7 +46,13 @@ export const BackupList = Type.Object({
   schedule: Type.Optional(
     Type.Object(
       {
-        cron: Type.String({ description: '`myelin.backup.schedule`, in UTC', examples: ['0 3 * * *'] }),
+        cron: Type.String({ description: '`myelin.backup.schedule`', examples: ['0 3 * * *'] }),
+        timeZone: Type.Optional(
+          Type.String({
+            description: '`myelin.backup.time-zone`. Absent in release 0.4, which uses UTC',
+            examples: ['UTC']
+          })
+        ),
         keep: Type.Integer({ description: '`myelin.backup.keep`', examples: [7] }),
         nextAtMs: Type.Optional(EpochMs),
         failure: Type.Optional(

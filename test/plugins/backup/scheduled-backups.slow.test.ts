@@ -22,6 +22,7 @@ const MIDNIGHT_MS = Date.UTC(2026, 0, 1)
 class ScheduledNode {
   readonly fs = new FaultyFileSystem({ seed: 1 })
   readonly runs: { request: BackupRequest; succeed(): void; fail(error: Error): void }[] = []
+  timeZone = 'UTC'
   schedule!: BackupSchedule
   #clock!: ManualClock
 
@@ -30,6 +31,7 @@ class ScheduledNode {
     this.#clock = new ManualClock(MIDNIGHT_MS + hours * HOUR_MS)
     this.schedule = new BackupSchedule({
       cron: '0 3 * * *',
+      timeZone: this.timeZone,
       keep: 2,
       pruneExpired: false,
       needsAllContexts: () => true,
@@ -64,6 +66,23 @@ class ScheduledNode {
     return this.schedule.status.failure
   }
 }
+
+t.test('a daily backup runs once a day in its time zone, also when the clocks change', async t => {
+  const timeAfter = parseSchedule('30 2 * * *', MIDNIGHT_MS, 'Europe/Berlin')
+  // The node asks again and again, also during the hour that is repeated.
+  const timesFrom = (day: string) => {
+    const times = Array.from({ length: 48 * 6 + 1 }, (_, i) => timeAfter(Date.parse(day) + (i * HOUR_MS) / 6))
+    return [...new Set(times)].map(ms => new Date(ms).toISOString().slice(5, 16))
+  }
+  t.same(timesFrom('2026-03-28'), ['03-28T01:30', '03-29T01:00', '03-30T00:30'])
+  t.same(timesFrom('2026-10-24'), ['10-24T00:30', '10-25T00:30', '10-26T01:30'])
+  t.throws(() => parseSchedule('@daily', MIDNIGHT_MS, 'Europe/Atlantis'), /time-zone is .* unknown/)
+
+  const node = new ScheduledNode()
+  node.timeZone = 'Europe/Berlin'
+  await node.start(0)
+  t.has(node.schedule.status, { timeZone: 'Europe/Berlin', nextAtMs: MIDNIGHT_MS + 2 * HOUR_MS })
+})
 
 t.test('a schedule has five or six fields, is in UTC, and must match a date', async t => {
   process.env.TZ = 'Asia/Tokyo'

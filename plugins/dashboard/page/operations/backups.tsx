@@ -126,10 +126,10 @@ function scheduleOf(schedule: BackupList['schedule']) {
         None. To set one, use <code>myelin.backup.schedule</code>.
       </>
     )
-  const { cron, keep, nextAtMs, failure } = schedule
+  const { cron, timeZone = 'UTC', keep, nextAtMs, failure } = schedule
   return (
     <>
-      <code>{cron}</code> (UTC), keeping {formatCount(keep, 'backup')}
+      <code>{cron}</code> ({timeZone}), keeping {formatCount(keep, 'backup')}
       {nextAtMs !== undefined && (
         <small>
           Next: <Time ms={nextAtMs} />

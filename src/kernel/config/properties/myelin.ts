@@ -417,7 +417,12 @@ export const MYELIN_PROPERTIES = [
     text(
       '.backup.schedule',
       null,
-      'Cron expression, in UTC, for [scheduled backups](../how-to/back-up.md#schedule-backups) of this node, for example `0 3 * * *`. With six fields, the first is seconds. The backups are written to `scheduled` in `axoniq.axonserver.controldb-backup-location`, and verified.'
+      'Cron expression for [scheduled backups](../how-to/back-up.md#schedule-backups) of this node, for example `0 3 * * *`. With six fields, the first is seconds. The backups are written to `scheduled` in `axoniq.axonserver.controldb-backup-location`, and verified.'
+    ),
+    text(
+      '.backup.time-zone',
+      'UTC',
+      'IANA time zone of `myelin.backup.schedule`, for example `Europe/Berlin`. A daily backup whose time is skipped by daylight saving time starts when the clocks change, and one whose time is repeated runs once.'
     ),
     int(
       '.backup.keep',
