@@ -48,8 +48,12 @@ primaries:
     enabled: false
     size: 40Gi
     storageClass: ""
-    # A cron expression in UTC, or "" for no scheduled backups.
+    # s3://BUCKET/PREFIX sends the scheduled backups to a bucket, with or without that volume.
+    destination: ""
+    # A cron expression, or "" for no scheduled backups. It needs the volume or a destination.
     schedule: "0 2 * * *"
+    # The IANA time zone of the schedule, such as Europe/Berlin.
+    timeZone: UTC
     # The number of scheduled backups to retain.
     keep: 7
   # With a lower memory limit, a node lowers its own limits. See deploy/README.md.
@@ -75,7 +79,9 @@ backupNodes:
     enabled: true
     size: 40Gi
     storageClass: ""
+    destination: ""
     schedule: "0 2 * * *"
+    timeZone: UTC
     keep: 7
   resources:
     requests: { cpu: 500m, memory: 1536Mi }
@@ -84,8 +90,39 @@ backupNodes:
   tolerations: []
   nodeAffinity: {}
 
+# How the pods reach the bucket of backups.destination and restore.from.
+s3:
+  region: ""
+  # The URL of a service other than Amazon S3.
+  endpoint: ""
+  # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Not needed if the service account has access.
+  existingSecret: ""
+
+# Creates the cluster from a backup, if the volumes of all pods are empty. An existing cluster is never changed.
+restore:
+  # The s3:// URL of a backup, or its path in extraVolumeMounts.
+  from: ""
+  # Takes `from` for a directory of backups, and restores the newest current one.
+  latest: false
+  # Also restores contexts whose earliest events were deleted by retention.
+  allowDeletedEvents: false
+
 # "required" never puts two pods of the release on one machine. "preferred" does if it must, which suits only a test cluster.
 antiAffinity: required
+
+# Without a labelSelector, a constraint spreads the primaries and the backup nodes separately.
+topologySpreadConstraints: []
+#   - { topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: DoNotSchedule }
+
+# Admits only the pods of this release, and the sources in these lists, each of which is the `from` of an ingress rule.
+networkPolicy:
+  enabled: false
+  # Applications and operators, on ports 8124 and 8024. By default, the pods of this namespace.
+  clients: [{ podSelector: {} }]
+  # Prometheus, on port 8081.
+  monitoring: []
+  # The nodes of other releases, on port 8224.
+  peers: []
 
 accessControl:
   enabled: false
@@ -134,20 +171,30 @@ probes:
   # With OrderedReady, every wait ends after at most 30 seconds, because the nodes that it waits for may not start until it is ready.
   readinessTimeoutSeconds: 900
 
-# Further properties of all nodes, by their full names. See docs/reference/configuration.md. Put secrets in extraEnv instead.
+# Further properties of all nodes, by their full names. See docs/reference/configuration.md. Secrets are refused: put them in extraEnv.
 properties: {}
 #   myelin.admission.memory-max: 800MB
 
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+# Labels for all resources and pods.
+commonLabels: {}
 podLabels: {}
 podAnnotations: {}
 priorityClassName: ""
-serviceAccountName: ""
 
-# The user and groups of the pods. Set all three to null where the platform assigns them, as OpenShift does.
+serviceAccountName: ""
+serviceAccount:
+  # Creates the service account. Without serviceAccountName, it is named like the other resources.
+  create: false
+  # For example, eks.amazonaws.com/role-arn.
+  annotations: {}
+
+# The user and groups of the pods.
 podSecurityContext:
+  # Set this to false where the platform assigns them, as OpenShift does.
+  enabled: true
   runAsUser: 1001
   runAsGroup: 1001
   fsGroup: 1001

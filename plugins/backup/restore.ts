@@ -38,10 +38,11 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
   await rejectExistingData(options, files)
   await files.verify()
   try {
-    await stateImport.open()
     await fs.createDirectory(dirname(restoringFile))
     await writeFile(fs, restoringFile, [])
     await fs.syncDirectory(dirname(restoringFile))
+    // Opening creates files, which would pass for the data of a node if the marker were not there yet.
+    await stateImport.open()
     const groups = new Map<number, GroupCheckpoint>()
     groups.set(ADMIN_GROUP, {
       position: toSingleNodePosition(manifest.admin.position, node.name),

@@ -3,20 +3,13 @@ import {
   autocluster,
   type BootstrapGuard,
   type ClusterAdministration,
-  DEFAULT_INTERNAL_PORT,
   type FormationStatus,
   type NodeDescription,
   type ParsedTemplate,
+  parsePeerAddress,
   readTemplate
 } from '../../src/cluster/index.js'
-import {
-  type Clock,
-  isSameHost,
-  type Logger,
-  parseAddress,
-  reasonOf,
-  type Settings
-} from '../../src/kernel/index.js'
+import { type Clock, isSameHost, type Logger, reasonOf, type Settings } from '../../src/kernel/index.js'
 import type { PeerAddress } from '../../src/peers/index.js'
 import { type FileSystem, readFile } from '../../src/storage/index.js'
 
@@ -92,6 +85,7 @@ export async function startFormation(
     policy: {
       peers: settings.list('myelin.autocluster.peers').map(parsePeerAddress),
       requiresAllPeers: settings.boolean('myelin.autocluster.require-all-peers'),
+      requiresRestore: settings.boolean('myelin.autocluster.require-restore'),
       mayTakeOver: settings.boolean('myelin.event.take-over-unknown')
     },
     clock,
@@ -139,10 +133,6 @@ function warnIfDefaultIsClassic(administration: Administration, { settings, log 
     log.warn(
       `${PREFIX}.standalone-dcb has no effect, because ${DEFAULT_CONTEXT} already exists as a classic context, which rejects DCB calls. Convert the context (see docs/how-to/migrate-to-axon-framework-5.md), or move the data directories aside, keep them, and start with empty ones`
     )
-}
-
-function parsePeerAddress(text: string): PeerAddress {
-  return { host: text, port: DEFAULT_INTERNAL_PORT, ...parseAddress(text) }
 }
 
 /**

@@ -7,6 +7,7 @@ import { ConfigurationReport } from './config/effective.js'
 import { type ProcessEnvironment, readFinalConfiguration, readInitialConfiguration } from './configure.js'
 import { ContextPlugin, type ServiceInstance } from './context-plugin.js'
 import { Container } from './di/container.js'
+import type { Token } from './di/token.js'
 import { createProcessFatal, Fatal } from './fatal.js'
 import { HealthCheck } from './health.js'
 import { KernelError } from './kernel-error.js'
@@ -115,6 +116,13 @@ export class Kernel {
     }
     this.#phase = 'ready'
     for (const line of this.explain()) this.log.debug(line)
+  }
+
+  /** Starts only the plugins that provide these services, for an offline tool. List what they depend on too, and call `stop` in any case. */
+  startProviders(...tokens: Token<unknown>[]): Promise<void> {
+    const providers = tokens.map(token => this.selection.providers.get(token))
+    const plugins = this.#plugins.filter(({ plugin }) => providers.includes(plugin))
+    return this.#runner.start(plugins, new AbortController().signal)
   }
 
   /** Stops the plugins in reverse order and closes the log. Continues if a plugin fails to stop, and resolves with the collected errors. */

@@ -20,7 +20,7 @@ export type DeletionEvidence =
   | { readonly kind: 'expired'; readonly nextToken: number; readonly deletedBefore: number }
   /** The file has been read and contains no events. */
   | { readonly kind: 'empty' }
-  /** An operator has deleted the context or purged the quarantine entry. */
+  /** An operator has deleted the context, purged the quarantine entry, or asked to repeat the unfinished restore that wrote the file. */
   | { readonly kind: 'ordered' }
 
 type Operation =

@@ -139,3 +139,12 @@ t.test('a DNS failure does not prove that the peers are absent', async t => {
   })
   await t.rejects(guard.findCluster({ peers: [{ host: 'b', port: 8224 }], mayTakeOver: false }))
 })
+
+t.test('a node that requires a restore bootstraps no cluster, but finds an existing one', async t => {
+  const nodes = createNodes(t)
+  const [a, b] = [await nodes.start('a'), await nodes.start('b')]
+  const policy = { peers: [{ host: 'b', port: 8224 }], mayTakeOver: false, requiresRestore: true }
+  await t.rejects(a.cluster.bootstrapGuard.findCluster(policy), /will not bootstrap an empty one/)
+  await b.administration.initialise(['default'])
+  t.same(await a.cluster.bootstrapGuard.findCluster(policy), policy.peers[0])
+})

@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { parse } from 'yaml'
+import { parseSchedule } from '../../plugins/backup/backup-schedule.js'
+import { PROPERTY_TABLE } from '../../src/kernel/config/property-table.js'
 import { missingProgram } from '../support/client-checks.js'
 import { repository } from '../support/repository.js'
 import { CHART, helm, type Manifest, ofKind, render, selects } from './manifests.js'
@@ -19,6 +21,11 @@ const EVERYTHING = {
   tls: { enabled: true, clientAuth: 'require', certManager: { issuerRef: { name: 'ca' } } },
   backupNodes: { replicaCount: 2, role: 'ACTIVE_BACKUP' },
   service: { type: 'LoadBalancer' },
+  serviceAccount: { create: true, annotations: { role: 'backups' } },
+  networkPolicy: { enabled: true, monitoring: [{ namespaceSelector: {} }] },
+  topologySpreadConstraints: [{ topologyKey: 'zone', maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }],
+  commonLabels: { team: 'shop', 'app.kubernetes.io/name': 'other', 'app.kubernetes.io/component': 'other' },
+  restore: { from: 's3://backups/scheduled', latest: true, allowDeletedEvents: true },
   monitoring: {
     serviceMonitor: { enabled: true, tokenSecret: 'prometheus' },
     prometheusRule: { enabled: true }
@@ -60,10 +67,89 @@ t.test('unsafe values are refused', options, async t => {
     [{ properties: { 'myelin.cluster.continue-alone': 'id' } }, /every pod would recover/],
     [{ extraEnv: [{ name: 'MYELIN_CLUSTER_CONTINUE_ALONE', value: 'id' }] }, /every pod would recover/],
     [{ extraEnv: [{ name: 'AXONIQ_AXONSERVER_EVENT_STORAGE', value: '/tmp' }] }, /controls the property/],
-    [{ backupNodes: { backups: { schedule: 'daily' } } }, /backups.schedule/],
+    [{ backupNodes: { replicaCount: 1, backups: { schedule: 'daily' } } }, /five or six fields/],
+    [{ properties: { 'myelin.backup.schedule': '0 24 * * *' } }, /24 is out of range/],
+    [{ primaries: { backups: { enabled: true, timeZone: 'Berlin' } } }, /time zone "Berlin" is unknown/],
+    [{ primaries: { backups: { destination: 's3://key:secret@bucket' } } }, /backups.destination/],
+    [
+      { restore: { from: '/backup' }, cluster: { podManagementPolicy: 'OrderedReady' } },
+      /podManagementPolicy/
+    ],
+    [{ restore: { from: '/backup' }, cluster: { join: 'other' } }, /cluster.join/],
+    [{ restore: { latest: true } }, /restore.from/],
+    [{ networkPolicy: { enabled: true }, cluster: { join: 'other' } }, /networkPolicy.peers/],
+    [{ ...EVERYTHING, networkPolicy: { enabled: true } }, /networkPolicy.monitoring/],
     [{ fullnameOverride: 'a'.repeat(46) }, /at most 45/]
   ]
   for (const [values, message] of cases) t.throws(() => render(values), message, JSON.stringify(values))
+})
+
+t.test('the secret properties are refused, unless they come from the environment', options, async t => {
+  for (const { name } of PROPERTY_TABLE.filter(({ sensitive }) => sensitive))
+    t.throws(() => render({ properties: { [name]: 'x' } }), /is secret/, name)
+  const similar = PROPERTY_TABLE.filter(
+    ({ name, sensitive }) => !sensitive && /token|password|secret/.test(name)
+  )
+  const allowed = { ...Object.fromEntries(similar.map(({ name }) => [name, 'x'])), 'my.token': `\${TOKEN}` }
+  t.has(properties(render({ properties: allowed })), allowed)
+})
+
+t.test('the chart and the node agree on schedules', options, async t => {
+  const checks = [
+    (schedule: string) => parseSchedule(schedule, Date.now()),
+    (schedule: string) => render({ primaries: { backups: { destination: 's3://backups', schedule } } })
+  ]
+  const valid = ['@daily', '*/60 08 1-5/2,23 * JAN-dec FRI-SUN', '0 0 29 2 *', '0 0 31 2,3 *']
+  const invalid = [
+    '@reboot',
+    '60 * * * *',
+    '0 5-1 * * *',
+    '0 0 0 * *',
+    '*/0 * * * *',
+    '0 */25 * * *',
+    '5/10 * * * *',
+    '0 0 * mon *',
+    '0 0 31 2-4/2 *'
+  ]
+  for (const check of checks) {
+    for (const schedule of valid) t.doesNotThrow(() => check(schedule), schedule)
+    for (const schedule of invalid) t.throws(() => check(schedule), /is invalid/, schedule)
+  }
+})
+
+t.test('the chart adapts to its platform', options, async t => {
+  const manifests = render({ ...EVERYTHING, podSecurityContext: { enabled: false } })
+  const sets = ofKind(manifests, 'StatefulSet')
+  t.notMatch(JSON.stringify(manifests), /"(runAsUser|runAsGroup|fsGroup|other)"/)
+  t.ok([...manifests, ...sets.map(({ spec }) => spec.template)].every(one => selects({ team: 'shop' }, one)))
+  t.has(ofKind(manifests, 'ServiceAccount')[0]!.metadata, {
+    name: 'myelin',
+    annotations: { role: 'backups' }
+  })
+  const { podSelector, ingress } = ofKind(manifests, 'NetworkPolicy')[0]!.spec
+  for (const { spec } of sets) {
+    t.ok(selects(podSelector.matchLabels, spec.template))
+    t.has(spec.template.spec, {
+      serviceAccountName: 'myelin',
+      topologySpreadConstraints: [{ topologyKey: 'zone', labelSelector: spec.selector }]
+    })
+  }
+  t.same(ingress, [
+    { from: [{ podSelector }] },
+    { from: [{ podSelector: {} }], ports: [{ port: 8024 }, { port: 8124 }] },
+    { from: [{ namespaceSelector: {} }], ports: [{ port: 8081 }] }
+  ])
+})
+
+t.test('during a restore, no pod bootstraps an empty cluster', options, async t => {
+  const manifests = render(EVERYTHING)
+  t.equal(properties(manifests)['myelin.autocluster.require-restore'], true)
+  t.same(
+    ofKind(manifests, 'StatefulSet').map(({ spec }) =>
+      spec.template.spec.initContainers?.[0].args?.join(' ')
+    ),
+    ['backup restore s3://backups/scheduled --bootstrap --latest --yes', undefined]
+  )
 })
 
 t.test('a single node may run without a volume, and has no disruption budget', options, async t => {

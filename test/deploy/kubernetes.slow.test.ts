@@ -22,7 +22,8 @@ t.test('a cluster with TLS and access control', options, async t => {
   const values = {
     accessControl: { enabled: true, existingSecret: 'tokens' },
     tls: { enabled: true, certManager: { issuerRef: { name: 'ca' } } },
-    monitoring: { serviceMonitor: { enabled: true, tokenSecret: 'prometheus' } }
+    monitoring: { serviceMonitor: { enabled: true, tokenSecret: 'prometheus' } },
+    primaries: { backups: { enabled: true, timeZone: 'Europe/Berlin' } }
   }
   kubernetes.apply([...render(values), secret('tokens', { 'internal-token': 'a-long-random-secret' })])
   const ca = issueCertificates(kubernetes)
@@ -65,6 +66,39 @@ t.test('a cluster with TLS and access control', options, async t => {
   t.same(await securedMembers(kubernetes.pod('myelin-0')), { _admin: PRIMARIES, default: PRIMARIES })
   const acknowledged = await application.stop()
   t.same(await application.read(), acknowledged, 'loses no event while each volume in turn is replaced')
+
+  await kubernetes.pod('myelin-0').exec('myelin', 'backup', 'create', 'last')
+  const destroy = async (name: string) => {
+    await kubernetes.deletePod(name, 0)
+    kubernetes.deleteClaim(`data-${name}`)
+  }
+  const startAlone = async () => {
+    const pod = kubernetes.createPod('myelin-0')
+    await pod.until('waits for its peers', () => /Waiting for these peers/.test(pod.output))
+    return pod
+  }
+  await Promise.all(PODS.map(destroy))
+  kubernetes.apply(render({ ...values, restore: { from: '/axonserver/backups/last' } }))
+  await kubernetes.rollOut('myelin')
+  t.same(
+    await application.read(),
+    acknowledged,
+    'is restored with its events and tokens after all volumes are lost'
+  )
+
+  await kubernetes.pod('myelin-1').exec('myelin', 'register-context', '-c', 'later', '-n', PODS.join())
+  const withLater = { _admin: PRIMARIES, default: PRIMARIES, later: PRIMARIES }
+  const hasLater = () =>
+    becomes('the later context exists', () => securedMembers(kubernetes.pod('myelin-0')), withLater)
+  await hasLater()
+  await Promise.all([destroy('myelin-0'), ...PODS.slice(1).map(name => kubernetes.deletePod(name, 0))])
+  const emptied = await startAlone()
+  await kubernetes.rollOut('myelin')
+  t.match(emptied.output, /the cluster still exists/)
+  await t.resolves(
+    hasLater(),
+    'is not restored again if pod 0 loses its volume, even while the others are down'
+  )
   t.notOk(kubernetes.history.some(pod => pod.hasFailedLiveness))
 })
 

@@ -44,6 +44,7 @@ export interface Volume {
 
 export interface PodSpec {
   readonly containers: readonly [ContainerSpec]
+  readonly initContainers?: readonly [ContainerSpec]
   readonly volumes?: readonly Volume[]
   readonly subdomain?: string
   readonly enableServiceLinks?: boolean
@@ -73,6 +74,8 @@ interface Kinds {
       volumeClaimTemplates?: { metadata: { name: string } }[]
     }
   }
+  ServiceAccount: object
+  NetworkPolicy: { spec: { podSelector: { matchLabels: Labels }; ingress: object[] } }
   PodDisruptionBudget: { spec: { maxUnavailable: number; selector: { matchLabels: Labels } } }
   Certificate: { spec: { secretName: string; dnsNames: string[] } }
   PrometheusRule: { spec: { groups: { rules: { annotations: { runbook: string } }[] }[] } }

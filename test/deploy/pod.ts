@@ -26,13 +26,15 @@ export interface PodEnvironment {
   onReadinessChange(): void
 }
 
-/** Runs and probes the container of a pod, as the kubelet does. It does not restart a container, so that a crash fails the test. */
+/** Runs and probes the containers of a pod, as the kubelet does. It does not restart a container, so that a crash fails the test. */
 export class Pod {
   isReady = false
   /** Whether the liveness probe has ever got an error status. */
   hasFailedLiveness = false
   #isTerminating = false
   #container: Container | undefined
+  #init: Container | undefined
+  readonly #volumes: ReadonlyMap<string, string>
   readonly #spec: ContainerSpec
   readonly #options: ContainerOptions
 
@@ -40,24 +42,10 @@ export class Pod {
     readonly manifest: Manifest<'Pod'>,
     readonly environment: PodEnvironment
   ) {
-    const { containers, securityContext = {}, volumes } = manifest.spec
-    const { runAsUser = IMAGE.user, runAsGroup = 0, fsGroup = runAsGroup } = securityContext
-    const root = join(environment.directory, 'root')
-    createRoot(root)
-    this.#spec = containers[0]
-    this.#options = {
-      root,
-      isRootReadOnly: this.#spec.securityContext?.readOnlyRootFilesystem ?? false,
-      prefix: environment.prefix,
-      user: runAsUser,
-      groups: [runAsGroup, fsGroup],
-      env: this.#resolveEnv(),
-      mounts: (this.#spec.volumeMounts ?? []).map(({ name, mountPath, readOnly = false }) => ({
-        source: this.#prepareVolume(volumes!.find(volume => volume.name === name)!),
-        target: mountPath,
-        isReadOnly: readOnly
-      }))
-    }
+    createRoot(join(environment.directory, 'root'))
+    this.#spec = manifest.spec.containers[0]
+    this.#volumes = new Map(manifest.spec.volumes?.map(volume => [volume.name, this.#prepareVolume(volume)]))
+    this.#options = this.#optionsOf(this.#spec)
   }
 
   get name(): string {
@@ -65,14 +53,15 @@ export class Pod {
   }
 
   get output(): string {
-    return this.#container?.output ?? ''
+    return (this.#init?.output ?? '') + (this.#container?.output ?? '')
   }
 
-  start(): void {
-    const { command = IMAGE.entrypoint, args = [] } = this.#spec
-    const expanded = [...command, ...args].map(text => expand(text, this.#options.env))
-    this.#container = new Container(this.#options, expanded)
-    if (this.#spec.readinessProbe !== undefined) void this.#runProbes()
+  async start(): Promise<void> {
+    const [init] = this.manifest.spec.initContainers ?? []
+    this.#init = init && this.#run(init)
+    if (this.#init && ((await this.#init.exited) !== 0 || this.#isTerminating)) return
+    this.#container = this.#run(this.#spec)
+    if (this.#spec.readinessProbe !== undefined) await this.#runProbes()
   }
 
   setHosts(lines: readonly string[]): void {
@@ -88,7 +77,8 @@ export class Pod {
   /** Waits for a condition, and rejects early if the container exits. */
   until(what: string, condition: () => boolean): Promise<void> {
     const check = () => {
-      if (this.#container?.exitCode !== undefined) throw new Error(`${this.name} exited:\n${this.output}`)
+      if (this.#init?.exitCode || this.#container?.exitCode !== undefined)
+        throw new Error(`${this.name} exited:\n${this.output}`)
       return condition()
     }
     return until(`${this.name} ${what}`, check, 120_000)
@@ -124,7 +114,37 @@ export class Pod {
   terminate(graceSeconds = this.manifest.spec.terminationGracePeriodSeconds ?? 30): Promise<number> {
     this.#isTerminating = true
     this.#setReady(false)
-    return this.#container!.stop(graceSeconds * 1000)
+    return (this.#container ?? this.#init)!.stop(graceSeconds * 1000)
+  }
+
+  #run(spec: ContainerSpec): Container {
+    const { command = IMAGE.entrypoint, args = [] } = spec
+    const options = this.#optionsOf(spec)
+    return new Container(
+      options,
+      [...command, ...args].map(text => expand(text, options.env))
+    )
+  }
+
+  #optionsOf(spec: ContainerSpec): ContainerOptions {
+    const {
+      runAsUser = IMAGE.user,
+      runAsGroup = 0,
+      fsGroup = runAsGroup
+    } = this.manifest.spec.securityContext ?? {}
+    return {
+      root: join(this.environment.directory, 'root'),
+      isRootReadOnly: spec.securityContext?.readOnlyRootFilesystem ?? false,
+      prefix: this.environment.prefix,
+      user: runAsUser,
+      groups: [runAsGroup, fsGroup],
+      env: this.#resolveEnv(spec),
+      mounts: (spec.volumeMounts ?? []).map(({ name, mountPath, readOnly = false }) => ({
+        source: this.#volumes.get(name)!,
+        target: mountPath,
+        isReadOnly: readOnly
+      }))
+    }
   }
 
   async #runProbes(): Promise<void> {
@@ -156,12 +176,12 @@ export class Pod {
     this.environment.onReadinessChange()
   }
 
-  #resolveEnv(): Labels {
+  #resolveEnv(container: ContainerSpec): Labels {
     const { metadata, spec } = this.manifest
     const fields: Labels = { 'metadata.name': metadata.name, 'metadata.namespace': metadata.namespace }
     const links = spec.enableServiceLinks === false ? {} : this.environment.serviceLinks
     const env: Record<string, string> = { ...IMAGE.env, HOSTNAME: metadata.name, ...links }
-    for (const { name, value, valueFrom: { fieldRef, secretKeyRef } = {} } of this.#spec.env ?? []) {
+    for (const { name, value, valueFrom: { fieldRef, secretKeyRef } = {} } of container.env ?? []) {
       const resolved = secretKeyRef
         ? this.environment.data('Secret', secretKeyRef.name)[secretKeyRef.key]
         : fieldRef

@@ -100,7 +100,7 @@ export class TestKubernetes {
     this.#running.set(name, { pod, machine })
     this.history.push(pod)
     this.#publishNames()
-    pod.start()
+    void pod.start()
     return pod
   }
 

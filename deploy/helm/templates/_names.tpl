@@ -14,10 +14,19 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "myelin.labels" -}}
+{{- /* The component is left out because selectors depend on it. */ -}}
+{{ merge (include "myelin.ownLabels" . | fromYaml) (omit .Values.commonLabels "app.kubernetes.io/component") | toYaml }}
+{{- end }}
+
+{{- define "myelin.ownLabels" -}}
 {{ include "myelin.selectorLabels" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- define "myelin.serviceAccountName" -}}
+{{ .Values.serviceAccountName | default (ternary (include "myelin.fullname" .) "" .Values.serviceAccount.create) }}
 {{- end }}
 
 {{- define "myelin.serviceHost" -}}

@@ -6,7 +6,7 @@
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
 metadata:
   labels:
-    {{- merge (dict "app.kubernetes.io/component" $set.component) (include "myelin.selectorLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 4 }}
+    {{- merge (dict "app.kubernetes.io/component" $set.component) (include "myelin.selectorLabels" . | fromYaml) .Values.podLabels .Values.commonLabels | toYaml | nindent 4 }}
   annotations:
     # Restarts the pods if a property changes. It leaves out the first node and the peers, so scaling restarts nothing.
     checksum/configuration: {{ $checksum | quote }}
@@ -18,7 +18,7 @@ spec:
   enableServiceLinks: false
   automountServiceAccountToken: false
   terminationGracePeriodSeconds: 60
-  {{- with .Values.serviceAccountName }}
+  {{- with include "myelin.serviceAccountName" . }}
   serviceAccountName: {{ quote . }}
   {{- end }}
   {{- with .Values.priorityClassName }}
@@ -35,8 +35,10 @@ spec:
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile:
       type: RuntimeDefault
-    {{- range $name, $id := .Values.podSecurityContext }}
+    {{- if .Values.podSecurityContext.enabled }}
+    {{- range $name, $id := omit .Values.podSecurityContext "enabled" }}
     {{ $name }}: {{ int $id }}
+    {{- end }}
     {{- end }}
   {{- with $set.nodeSelector }}
   nodeSelector:
@@ -70,46 +72,26 @@ spec:
               matchLabels:
                 {{- include "myelin.selectorLabels" . | nindent 16 }}
                 app.kubernetes.io/component: {{ $set.component }}
+  {{- with .Values.topologySpreadConstraints }}
+  {{- $labels := merge (dict "app.kubernetes.io/component" $set.component) $selector.matchLabels }}
+  topologySpreadConstraints:
+    {{- range . }}
+    - {{ set (deepCopy .) "labelSelector" (.labelSelector | default (dict "matchLabels" $labels)) | toJson }}
+    {{- end }}
+  {{- end }}
+  {{- if and .Values.restore.from (not $set.role) }}
+  initContainers:
+    # Does nothing, except on an empty pod 0 whose peers are all empty too.
+    - name: restore
+      {{- with .Values.restore }}
+      args: {{ list "backup" "restore" .from "--bootstrap" (ternary "--latest" "" .latest) (ternary "--yes" "" .allowDeletedEvents) | compact | toJson }}
+      {{- end }}
+      {{- include "myelin.container" $ | nindent 6 }}
+  {{- end }}
   containers:
     - name: myelin
-      image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [start]
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities:
-          drop: [ALL]
-      env:
-        - name: AXONIQ_AXONSERVER_NAME
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.name
-        - name: AXONIQ_AXONSERVER_HOSTNAME
-          value: $(AXONIQ_AXONSERVER_NAME)
-        {{- if .Values.accessControl.enabled }}
-        - name: AXONIQ_AXONSERVER_ACCESSCONTROL_INTERNAL_TOKEN
-          valueFrom:
-            secretKeyRef:
-              name: {{ quote .Values.accessControl.existingSecret }}
-              key: internal-token
-        - name: MYELIN_ACCESSCONTROL_PREVIOUS_INTERNAL_TOKEN
-          valueFrom:
-            secretKeyRef:
-              name: {{ quote .Values.accessControl.existingSecret }}
-              key: previous-internal-token
-              optional: true
-        {{- end }}
-        {{- if .Values.tls.enabled }}
-        # With these, `kubectl exec POD -- myelin status` needs no options.
-        - name: MYELIN_SERVER
-          value: https://$(AXONIQ_AXONSERVER_NAME).{{ include "myelin.internalDomain" . }}:8024
-        - name: MYELIN_CACERT
-          value: /axonserver/tls/ca.crt
-        {{- end }}
-        {{- with .Values.extraEnv }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- include "myelin.container" $ | nindent 6 }}
       ports:
         - { name: http, containerPort: 8024 }
         - { name: grpc, containerPort: 8124 }
@@ -131,21 +113,6 @@ spec:
         periodSeconds: 5
         timeoutSeconds: 5
         failureThreshold: 3
-      resources:
-        {{- toYaml $set.resources | nindent 8 }}
-      volumeMounts:
-        - { name: data, mountPath: /axonserver/data }
-        {{- if $set.backups.enabled }}
-        - { name: backups, mountPath: /axonserver/backups }
-        {{- end }}
-        - { name: config, mountPath: /axonserver/config, readOnly: true }
-        {{- if .Values.tls.enabled }}
-        - { name: tls, mountPath: /axonserver/tls, readOnly: true }
-        {{- end }}
-        - { name: tmp, mountPath: /tmp }
-        {{- with .Values.extraVolumeMounts }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
   volumes:
     {{- if not $set.persistence.enabled }}
     - name: data

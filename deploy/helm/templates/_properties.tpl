@@ -19,6 +19,9 @@ axoniq.axonserver.autocluster.dcb: {{ join "," . | quote }}
 {{- end }}
 # A pod that is not running has no DNS name, but its volume may hold the cluster.
 myelin.autocluster.require-all-peers: true
+{{- if and .Values.restore.from (not $set.role) }}
+myelin.autocluster.require-restore: true
+{{- end }}
 {{- $isOrdered := eq $cluster.podManagementPolicy "OrderedReady" }}
 myelin.readiness.timeout: {{ min .Values.probes.readinessTimeoutSeconds (ternary 30 .Values.probes.readinessTimeoutSeconds $isOrdered) }}s
 # Stops a rolling update at the first pod that cannot reach the others. Pods that start in order would deadlock.
@@ -27,8 +30,14 @@ myelin.readiness.require-cluster: {{ not $isOrdered }}
 management.server.port: 8081
 {{- if $set.backups.enabled }}
 axoniq.axonserver.controldb-backup-location: /axonserver/backups
+{{- end }}
+{{- with $set.backups.destination }}
+myelin.backup.destination: {{ quote . }}
+{{- end }}
+{{- if or $set.backups.enabled $set.backups.destination }}
 {{- with $set.backups.schedule }}
 myelin.backup.schedule: {{ quote . }}
+myelin.backup.time-zone: {{ quote $set.backups.timeZone }}
 myelin.backup.keep: {{ int $set.backups.keep }}
 {{- end }}
 {{- end }}
@@ -54,7 +63,7 @@ server.ssl.client-auth: none
 {{- end }}
 {{- end }}
 
-{{/* Adds the `properties` value to "myelin.properties", and refuses a property or variable that would override one of the chart's or break the pod. */}}
+{{/* Adds the `properties` value to "myelin.properties", and refuses a property or variable that would override one of the chart's, break the pod or expose a secret. */}}
 {{- define "myelin.configuration" -}}
 {{- $own := include "myelin.properties" . -}}
 {{- $reserved := list "myelin.autocluster.peers" "myelin.autocluster.role" "server.port" "myelin.journal.directory" -}}
@@ -71,6 +80,18 @@ server.ssl.client-auth: none
 {{- fail (printf "With %s, every pod would recover a cluster of its own. Remove it, and run \"myelin continue-alone\" in one pod" $name) -}}
 {{- else if has $id $ids -}}
 {{- fail (printf "The chart controls the property %s. Remove it from properties or extraEnv, and see values.yaml for the value to set instead" $name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $name, $value := merge (fromYaml $own) .root.Values.properties -}}
+{{- $id := regexReplaceAll "[-_.]" (lower $name) "" -}}
+{{- if or (not $value) (regexMatch "^\\$\\{[^:}]+\\}$" (toString $value)) -}}
+{{- /* A placeholder takes its value from the environment. */ -}}
+{{- else if regexMatch "(token|password|secret|datasourceurl)$" $id -}}
+{{- fail (printf "The property %s is secret, but properties are stored in a ConfigMap. Set it in extraEnv, with a secretKeyRef" $name) -}}
+{{- else if eq $id "myelinbackupschedule" -}}
+{{- include "myelin.checkSchedule" (toString $value) -}}
+{{- else if eq $id "myelinbackuptimezone" -}}
+{{- include "myelin.checkTimeZone" (toString $value) -}}
 {{- end -}}
 {{- end -}}
 {{ $own }}

@@ -84,6 +84,11 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
           description: 'also restore contexts whose earliest events were deleted by retention'
         },
         {
+          flags: '--bootstrap',
+          description:
+            'restore only on an empty autocluster.first node, once all its peers have confirmed that they are in no cluster, and start an interrupted restore again; safe to run before every start'
+        },
+        {
           flags: '--into-cluster',
           description:
             "restore the contexts' files to an existing node; afterwards, create the contexts with register-context"
@@ -91,7 +96,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       ],
       isLocal: true,
       takesProperties: true,
-      run: async options => (await import('./restore-command.js')).restoreCommand(options, prepareKernel)
+      run: async (options, _server, warn) =>
+        (await import('./restore-command.js')).restoreCommand(options, prepareKernel, warn)
     },
     {
       name: 'recover-context',

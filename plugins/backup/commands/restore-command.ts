@@ -19,6 +19,7 @@ import type { Manifest } from '../manifest.js'
 import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { restoreTarget } from '../restore-target.js'
+import { prepareBootstrap } from './bootstrap-check.js'
 import { openOperand, type PrepareKernel } from './locate.js'
 import { describeBackup, describeContext, disarmedNotice, joinLines, stalenessWarnings } from './output.js'
 
@@ -26,7 +27,11 @@ const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
 /** Implements `myelin backup restore`, and returns the text to print. */
-export async function restoreCommand(parsed: ParsedArguments, prepareKernel: PrepareKernel): Promise<string> {
+export async function restoreCommand(
+  parsed: ParsedArguments,
+  prepareKernel: PrepareKernel,
+  warn: (text: string) => void
+): Promise<string> {
   const [location, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
   if (location?.startsWith('-')) throw new UsageError(`unknown option '${location}'`)
   if (location === undefined || stray !== undefined)
@@ -35,6 +40,13 @@ export async function restoreCommand(parsed: ParsedArguments, prepareKernel: Pre
     )
   const fs = new NodeFileSystem()
   const prepare = () => prepareKernel(parsed.operands.filter(operand => PROPERTY.test(operand)))
+  if (parsed.has('bootstrap')) {
+    if (parsed.has('into-cluster')) throw new Error('--bootstrap creates a cluster, so omit --into-cluster')
+    // This comes before the backup is opened, so that a node still starts once that has been pruned.
+    const kernel = await prepare()
+    const reason = await prepareBootstrap(kernel, warn).finally(() => kernel.stop())
+    if (reason !== undefined) return joinLines([`Nothing was restored, because ${reason}.`])
+  }
   const backup = await openOperand(location, parsed.has('latest'), prepare)
   const { directory, manifest, problems } = backup
   if (problems.length > 0 && parsed.list('context').length === 0)

@@ -3,12 +3,14 @@ import {
   formatAddress,
   isSameHost,
   type Logger,
+  parseAddress,
   reasonOf,
   sleep,
   token
 } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
+import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
 import type { BootstrapGuard, BootstrapPolicy } from './bootstrap-guard.js'
 import type { JoinOptions } from './joiner.js'
 
@@ -82,7 +84,12 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
   })
 }
 
-function isSameAddress(one: PeerAddress, other: PeerAddress): boolean {
+/** Parses the `host[:port]` of an autocluster property. */
+export function parsePeerAddress(text: string): PeerAddress {
+  return { host: text, port: DEFAULT_INTERNAL_PORT, ...parseAddress(text) }
+}
+
+export function isSameAddress(one: PeerAddress, other: PeerAddress): boolean {
   return isSameHost(one.host, other.host) && one.port === other.port
 }
 

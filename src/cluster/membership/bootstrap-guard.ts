@@ -17,6 +17,8 @@ export interface BootstrapPolicy {
   readonly peers: readonly PeerAddress[]
   /** Whether a peer whose host name does not exist prevents the bootstrap too (`myelin.autocluster.require-all-peers`). */
   readonly requiresAllPeers?: boolean
+  /** Whether the cluster must come from a backup, and never starts empty (`myelin.autocluster.require-restore`). */
+  readonly requiresRestore?: boolean
   /** Whether to bootstrap despite event files from an earlier cluster (`myelin.event.take-over-unknown`). */
   readonly mayTakeOver: boolean
 }
@@ -77,10 +79,14 @@ export class BootstrapGuard {
    */
   async findCluster(policy: BootstrapPolicy): Promise<PeerAddress | undefined> {
     const { peers, requiresAllPeers, mayTakeOver } = policy
-    const states = await Promise.all(peers.map(peer => this.#probe(peer)))
+    const states = await Promise.all(peers.map(peer => probePeer(this.options, peer)))
     const [label] = mayTakeOver ? [] : await this.options.eventStore.directories.readLabels()
     const member = this.#caller?.address ?? peers.find((_, i) => states[i] === 'member')
     if (member !== undefined) return member
+    if (policy.requiresRestore)
+      throw new Error(
+        'This node has found no cluster, and will not bootstrap an empty one (myelin.autocluster.require-restore). Start the other nodes. If they have no data either, restore a backup on this node, into empty directories'
+      )
     const unconfirmed = peers
       .filter((_, i) => states[i] === 'unknown' || (states[i] === 'absent' && requiresAllPeers))
       .map(({ host, port }) => formatAddress(host, port))
@@ -97,7 +103,7 @@ export class BootstrapGuard {
 
   /** Resolves with the first of the peers that is in a cluster, if any. */
   async findMember(peers: readonly PeerAddress[]): Promise<PeerAddress | undefined> {
-    const states = await Promise.all(peers.map(peer => this.#probe(peer)))
+    const states = await Promise.all(peers.map(peer => probePeer(this.options, peer)))
     return peers.find((_, i) => states[i] === 'member')
   }
 
@@ -210,23 +216,25 @@ export class BootstrapGuard {
     const isFenced = metadata.recoveries.some(({ lostCluster }) => lostCluster === cluster)
     return cluster !== undefined && cluster !== clusterId && !isFenced
   }
+}
 
-  /**
-   * Asks a peer whether it is in a cluster. A peer whose host name does not exist is absent, like a pod that has not been created yet. Any
-   * other DNS failure is inconclusive.
-   */
-  async #probe(peer: PeerAddress): Promise<'member' | 'empty' | 'absent' | 'unknown'> {
-    const { resolve, rpc, node } = this.options
-    try {
-      await resolve(peer.host)
-    } catch (error) {
-      return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'absent' : 'unknown'
-    }
-    const { self } = await rpc
-      .call(peer, ClusterRpc.clusterIdentity, { cluster: '' })
-      .catch(() => ({ self: undefined }))
-    return self === undefined ? 'unknown' : self.cluster === null || self.node === node ? 'empty' : 'member'
+/**
+ * Asks a peer whether it is in a cluster. A peer whose host name does not exist is absent, like a pod that has not been created yet. Any
+ * other DNS failure is inconclusive.
+ */
+export async function probePeer(
+  { resolve, rpc, node }: Pick<ClusterDeps, 'resolve' | 'rpc' | 'node'>,
+  peer: PeerAddress
+): Promise<'member' | 'empty' | 'absent' | 'unknown'> {
+  try {
+    await resolve(peer.host)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'absent' : 'unknown'
   }
+  const { self } = await rpc
+    .call(peer, ClusterRpc.clusterIdentity, { cluster: '' })
+    .catch(() => ({ self: undefined }))
+  return self === undefined ? 'unknown' : self.cluster === null || self.node === node ? 'empty' : 'member'
 }
 
 /** Hashes the metadata that an operator can change. Fields that the node or its clients update automatically are excluded. */

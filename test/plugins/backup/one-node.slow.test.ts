@@ -40,7 +40,7 @@ const PROPERTIES = {
 }
 
 t.test('backups of one node', async t => {
-  const root = testDirectory(t, { node: {}, restored: {}, partial: {} })
+  const root = testDirectory(t, { node: {}, restored: {}, partial: {}, first: {} })
   const at = (...path: string[]) => join(root, 'node', ...path)
   const start = (directory = at(), properties = {}) =>
     ServerProcess.start({
@@ -326,6 +326,41 @@ t.test('backups of one node', async t => {
     t.match(await restore(copy), { exitCode: 1, errors: /was written by Myelin 999.0.0/ })
     t.same(readdirSync(join(root, 'restored')), [])
   })
+
+  await t.test(
+    '--bootstrap starts an interrupted restore again, and leaves a finished one alone',
+    async t => {
+      const directory = join(root, 'first')
+      const bootstrap = (backup: string) =>
+        runMyelin(
+          [
+            'backup',
+            'restore',
+            backup,
+            '--bootstrap',
+            '--axoniq.axonserver.hostname=localhost',
+
+            '--axoniq.axonserver.autocluster.first=localhost',
+            '--myelin.autocluster.peers=localhost'
+          ],
+          directory
+        )
+      t.match(await bootstrap(at('b/good')), { output: /The node is restored/ })
+      const [mark, segment] = [
+        join(directory, 'data/_restoring'),
+        join(directory, FIRST.replace('contexts', 'data'))
+      ]
+      writeFileSync(mark, '')
+      truncateSync(segment, 10)
+      t.match(await bootstrap(at('b/good')), { output: /The node is restored/ })
+      t.match(await bootstrap('pruned'), { output: /already has data/ })
+      const restored = await start(directory)
+      await restored.stop('SIGKILL')
+      writeFileSync(mark, '')
+      t.match(await bootstrap('pruned'), { output: /has run before/ }, 'a stray marker destroys nothing')
+      t.ok(readFileSync(segment).equals(readFileSync(at('b/good', FIRST))))
+    }
+  )
 
   await t.test(
     'a context is restored under a new name on another engine, with its snapshots, index and permissions',

@@ -103,6 +103,11 @@ export const MYELIN_PROPERTIES = [
       false,
       'Wait also for those `myelin.autocluster.peers` whose names do not resolve, before bootstrapping a cluster. Docker and Kubernetes remove the name of a stopped container, although its volume may hold the cluster.'
     ),
+    flag(
+      '.autocluster.require-restore',
+      false,
+      'Never bootstrap an empty cluster, because the first node is to be restored from a backup. That node still rejoins an existing cluster.'
+    ),
     duration(
       '.readiness.timeout',
       '30s',
