@@ -68,6 +68,9 @@ function notReadyReason(administration: Administration): string | undefined {
     .filter(({ context, roles }) => roles.some(member => canServe(context, member)))
   const leaderless = own.find(({ leader }) => leader === null)
   if (leaderless !== undefined) return `Context ${leaderless.context} has no leader yet`
-  const lagging = replicas.find(({ applied, committed }) => committed - applied > LAG_ENTRIES_MAX)
+  const running = new Set(replicas.flatMap(({ context, failure }) => (failure === undefined ? context : [])))
+  const lagging =
+    replicas.find(({ applied, committed }) => committed - applied > LAG_ENTRIES_MAX) ??
+    own.find(({ context }) => running.has(context) && !administration.hasCaughtUp(context))
   return lagging === undefined ? undefined : `Context ${lagging.context} has not caught up on this node yet`
 }

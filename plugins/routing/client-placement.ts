@@ -59,6 +59,11 @@ export class ClientPlacement implements ServingNodesProvider {
     return this.router.leaderlessContexts(unheard)
   }
 
+  isBehind(node: string, context: string): boolean {
+    const record = this.cluster.admin.metadata.find(context)
+    return record !== undefined && this.cluster.reports.isBehind(node, record.group)
+  }
+
   rules(context: string): Rules {
     return rulesOf(this.cluster.admin.metadata.find(context)?.metaData)
   }

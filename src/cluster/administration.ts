@@ -345,6 +345,13 @@ export class ClusterAdministration {
     return this.#cluster.replicas.list()
   }
 
+  /** Returns whether the leader of a context confirms that this node's replica has caught up. */
+  hasCaughtUp(context: string): boolean {
+    const { admin, reports } = this.#cluster
+    const record = context === ADMIN_CONTEXT ? admin.metadata.admin : admin.metadata.find(context)
+    return record !== undefined && reports.hasCaughtUp(record.group)
+  }
+
   /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
   health(isVisible?: (context: string) => boolean): HealthReport {
     return this.#health.evaluate(this.#facts(), this.#now(), isVisible)

@@ -122,6 +122,7 @@ export class Cluster {
     this.reports = new NodeReports({
       ...common,
       waitsFor: group => reconciler.waitsFor(group),
+      nodesBehind: status => this.replicas.nodesBehind(status),
       followers: status => this.replicas.followers(status),
       retention: () => this.retention.reports(),
       integrity: () => this.repair.report(),

@@ -114,6 +114,7 @@ export const withPeer: ServingNodesProvider = {
       ]
     ]),
   onChange: () => {},
+  isBehind: () => false,
   leaderless: () => [],
   rules: () => NO_RULES
 }

@@ -55,6 +55,10 @@ class StagedCluster implements Partial<Administration> {
     return this.isInitialised
   }
 
+  hasCaughtUp(_context: string): boolean {
+    return true
+  }
+
   /** Adds `_admin` and these contexts, each in a replication group of its own that this node leads. */
   form(...contexts: string[]): void {
     for (const name of ['_admin', ...contexts]) {

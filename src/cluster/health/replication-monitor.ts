@@ -31,6 +31,8 @@ export interface FollowerStatus {
 }
 
 const SAMPLE_MS = 1000
+/** Sampling and reporting add up to two seconds to this, and a read waits for five. */
+const BEHIND_MS = 2000
 
 /** The size of a log at one point in time. */
 interface LogSizeSample {
@@ -103,6 +105,20 @@ export class ReplicationMonitor {
       const { entries, bytes, ms } = history.lag(isKnown ? match : length.last, length)
       const behind = { behindEntries: entries, behindBytes: bytes, behindMs: ms }
       return [{ node: member.node, role: member.role, isAnswering: isActive, ...behind }]
+    })
+  }
+
+  /**
+   * Returns the nodes whose replicas need a state transfer, or have lacked a committed entry for `BEHIND_MS`. That includes nodes that are
+   * down, so that they are known to be behind from the moment they return. Empty if this node is not the leader.
+   */
+  nodesBehind(status: GroupStatus): string[] {
+    const history = this.#histories.get(status.group) ?? new LagHistory()
+    return status.peers.flatMap(({ node, match, next, state }) => {
+      // Until a member has accepted an entry from this leader, its log is assumed to end where the leader probes it.
+      const last = match > 0 ? match : next - 1
+      const isLate = last < status.commit && history.lag(last, this.#length(status)).ms >= BEHIND_MS
+      return node !== undefined && (isLate || state === 'snapshot' || next < status.first) ? node : []
     })
   }
 

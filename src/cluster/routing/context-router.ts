@@ -41,9 +41,11 @@ export class ContextRouter implements RouteResolver, ContextGate {
     const leader = this.options.reports.leaderOf(record.group)
     if (route === 'leader') return leader
     const isHere = this.#storesHere(record)
-    const { consensus, eventStore } = this.options
+    const { consensus, eventStore, reports } = this.options
     const isUsable = isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)
-    const isLeftBehind = this.options.cutOff?.(this.node, context)?.isCertain === true
+    const isLeftBehind =
+      this.options.cutOff?.(this.node, context)?.isCertain === true ||
+      reports.isBehind(this.node, record.group)
     if (isUsable && !isLeftBehind && !this.#lacksPlugins(this.node, record)) return this.node
     return this.#otherReplica(record, isHere, route) ?? (isHere ? this.node : leader)
   }
@@ -132,13 +134,16 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }
 
-  /** Picks another primary, round-robin. One that is stuck or cut off is chosen only if all are, and this node has no replica. */
+  /** Picks another primary, round-robin. One that is stuck, behind or cut off is chosen only if all are, and this node has no replica. */
   #otherReplica(record: ContextRecord, isHere: boolean, route: CallRoute): string | undefined {
     const { reports, connected } = this.options
     const primaries = reports
       .primariesOf(record.group)
       .filter(({ node }) => connected().includes(node) && !this.#lacksPlugins(node, record))
-    const following = primaries.filter(({ node, isStuck }) => !isStuck && !this.isCutOff(record.name, node))
+    const following = primaries.filter(
+      ({ node, isStuck }) =>
+        !isStuck && !reports.isBehind(node, record.group) && !this.isCutOff(record.name, node)
+    )
     const choice = following.length > 0 || isHere ? following : primaries
     if (route === 'sameStore') return choice.map(({ node }) => node).sort()[0]
     return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node

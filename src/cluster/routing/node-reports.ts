@@ -31,6 +31,7 @@ export interface NodeReportsOptions extends ClusterDeps {
   readonly waitsFor: (group: number) => string | undefined
   /** Returns the lag of the other members of a group that this node leads. */
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
+  readonly nodesBehind: (status: GroupStatus) => readonly string[]
   /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
   readonly integrity: () => IntegrityReport | undefined
@@ -88,6 +89,28 @@ export class NodeReports {
   /** Returns whether another node's latest report says that it leads a group. */
   claimsToLead(node: string, group: number): boolean {
     return this.#reports.get(node)?.get(group)?.leads !== undefined
+  }
+
+  /**
+   * Returns whether a group's leader says that a node's replica has to catch up. The replica itself cannot tell, because Raft does not
+   * advance its commit index beyond its own log.
+   */
+  isBehind(node: string, group: number): boolean {
+    const { consensus, nodesBehind } = this.options
+    const leader = this.leaderOf(group)
+    if (leader === undefined || leader === node) return false
+    const status = leader === this.options.node ? consensus.status(group) : undefined
+    const report = this.#reports.get(leader)?.get(group)
+    return (status ? nodesBehind(status) : (report?.behind ?? report?.late))?.includes(node) === true
+  }
+
+  /** Returns whether this node leads a group, or the leader has reported that this node responds and is not behind. */
+  hasCaughtUp(group: number): boolean {
+    const { node } = this.options
+    const leader = this.leaderOf(group)
+    if (leader === node) return true
+    const report = this.#reports.get(leader ?? '')?.get(group)
+    return report?.leads !== undefined && !report.silent?.includes(node) && !this.isBehind(node, group)
   }
 
   /** Returns the node to which a group's leadership is pinned, according to the local replica or else the leader. */
@@ -371,7 +394,7 @@ function countCorruptEvents(report: IntegrityReport | undefined): number {
 
 function createGroupReport(
   group: number,
-  { consensus, waitsFor, followers }: NodeReportsOptions
+  { consensus, waitsFor, followers, nodesBehind }: NodeReportsOptions
 ): GroupReport {
   const status = consensus.status(group)!
   const { role, term, self, membership, gateRequired, fork, stateDiffersAt } = status
@@ -392,6 +415,7 @@ function createGroupReport(
     primaries: membership.members.filter(member => member.role === 'PRIMARY').length,
     silent: namesOf(others.filter(({ isAnswering }) => !isAnswering)),
     late: namesOf(others.filter(({ isAnswering, behindMs }) => isAnswering && behindMs >= LAG_THRESHOLD_MS)),
+    behind: role === 'leader' ? nodesBehind(status) : undefined,
     backupsNeeded: role === 'leader' && gateRequired > 0 ? gateRequired : undefined,
     gate:
       role === 'leader'

@@ -246,6 +246,8 @@ export interface GroupReport {
   /** The unresponsive members (`silent`) and the lagging members (`late`). Reported only by the leader. */
   readonly silent?: readonly string[] | undefined
   readonly late?: readonly string[] | undefined
+  /** The members on which a read would have to wait. Every leader reports it, even if it is empty, except in release 0.4. */
+  readonly behind?: readonly string[] | undefined
   /** The number of active backups that must acknowledge every append. Reported only by the leader. */
   readonly backupsNeeded?: number | undefined
   /** The nodes of the actual active backups. Reported only by the leader. */

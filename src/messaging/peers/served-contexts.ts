@@ -24,6 +24,8 @@ export interface ServingNodesProvider {
   onChange(listener: () => void): void
   /** Returns the contexts whose leader this node cannot reach at the moment. It is polled. The `unheard` nodes cannot connect to this one. */
   leaderless(unheard: readonly string[]): readonly string[]
+  /** Returns whether a node's replica of a context has to catch up, so that the node forwards its reads. */
+  isBehind(node: string, context: string): boolean
   rules(context: string): Rules
 }
 
@@ -56,6 +58,10 @@ export class ServedContexts {
 
   get isInCluster(): boolean {
     return this.#cluster !== undefined
+  }
+
+  isBehind(node: string, context: string): boolean {
+    return this.#cluster?.isBehind(node, context) ?? false
   }
 
   /** Returns the current rules of a context. */

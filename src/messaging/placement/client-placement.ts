@@ -86,8 +86,9 @@ export class ClientPlacement {
     const usable = cutOff.isCutOff(context)
       ? ready.filter(({ name }) => this.#hasLeader(name, context))
       : [...local, ...ready]
+    const caughtUp = usable.filter(({ name }) => !served.isBehind(name, context))
     // A node without a leader still routes messages. The other nodes come last: this node may have just started and not yet polled them.
-    const candidates = [usable, local].find(({ length }) => length > 0) ?? others
+    const candidates = [caughtUp, usable, local].find(({ length }) => length > 0) ?? others
     return candidates.map(candidate => {
       const counts = candidate.name === node ? countClients(clients) : (loads?.countsOf(candidate.name) ?? [])
       const inContext = counts.filter(count => count.context === context)

@@ -27,6 +27,8 @@ export class TestCluster {
   /** The nodes that cannot reach the leaders of `leaderlessContexts`. */
   readonly leaderless = new Set<string>()
   leaderlessContexts = ['default']
+  /** The nodes whose replicas have to catch up. */
+  readonly behind = new Set<string>()
   /** The properties of every context. */
   properties: Readonly<Record<string, string>> = {}
   /** What each node last passed to `ServingNodesProvider.leaderless`. */
@@ -136,6 +138,7 @@ export class TestCluster {
       },
       onChange: listener => this.#listeners.add(listener),
       rules: () => rulesOf(this.properties),
+      isBehind: node => this.behind.has(node),
       leaderless: unheard => {
         this.unheard.set(self, unheard)
         return this.leaderless.has(self) ? this.leaderlessContexts : []

@@ -92,6 +92,22 @@ t.test('no client is directed to a stopping node, even if a stale load report ar
   t.same(assign(), ['a', 'c'], 'the late response predates the shutdown announcement')
 })
 
+t.test('a node that is catching up gets clients only if there is no other', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const assign = (node: string) => cluster.get(node).placement.assignNode('default', client())?.name
+  let moves = 0
+  for (const clientId of ['1', '2', '3', '4'])
+    connect(cluster.get('a'), { clientId }).out.onWrite = () => void moves++
+  cluster.behind.add('b')
+  await passMs(cluster, 30_000)
+  t.same([assign('a'), assign('b'), moves], ['a', 'a', 0])
+  cluster.behind.add('a')
+  t.equal(assign('a'), 'b')
+  cluster.behind.clear()
+  await passMs(cluster, 30_000)
+  t.ok(moves > 0)
+})
+
 t.test('a client that a node directs to itself is counted once', async t => {
   const cluster = new TestCluster(['a', 'b'])
   await passMs(cluster, 1000)
