@@ -109,6 +109,7 @@ t.test('the chart and the node agree on schedules', options, async t => {
     '0 */25 * * *',
     '5/10 * * * *',
     '0 0 * mon *',
+    '0 0 * * */mon',
     '0 0 31 2-4/2 *'
   ]
   for (const check of checks) {

@@ -14,7 +14,9 @@
     {{- $stepMax := index (list 60 60 24 31 12 7) $i -}}
     {{- $names := index (list "" "" "" "" "jan feb mar apr may jun jul aug sep oct nov dec" "sun mon tue wed thu fri sat") $i -}}
     {{- $text := ternary (replace "-sun" "-7" $field) $field (eq $i 5) -}}
-    {{- range $n, $name := splitList " " $names | compact }}{{ $text = replace $name (add $n $min | toString) $text }}{{ end -}}
+    {{- range $n, $name := splitList " " $names | compact -}}
+      {{- $text = regexReplaceAll (printf "(^|[-,])%s\\b" $name) $text (printf "${1}%d" (add $n $min)) -}}
+    {{- end -}}
     {{- $values := list -}}
     {{- range splitList "," $text -}}
       {{- $numbers := regexFindAll "[0-9]+" (replace "*" (printf "%d-%d" $min $max) .) -1 -}}
