@@ -1,15 +1,18 @@
+import { watch } from 'node:fs/promises'
 import t from 'tap'
 import { issueCertificate } from '../../plugins/tls/certificates/make-certificates.js'
+import type { BackupList } from '../../src/api/index.js'
 import { Namespaces } from '../cluster/processes/namespaces.js'
 import { missingProgram } from '../support/client-checks.js'
 import type { ListedContext } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
+import { BUCKET, startSeaweedFs } from '../support/seaweedfs.js'
 import { Application } from './application.js'
 import { type Labels, type Manifest, render } from './manifests.js'
 import type { Pod } from './pod.js'
 import { TestKubernetes } from './test-kubernetes.js'
 
-const options = { skip: missingProgram('helm', 'setpriv') ?? Namespaces.unavailableReason() ?? false }
+const options = { skip: missingProgram('helm', 'setpriv', 'weed') ?? Namespaces.unavailableReason() ?? false }
 const SERVER = 'myelin.events.svc.cluster.local:8124'
 const PODS = ['myelin-0', 'myelin-1', 'myelin-2']
 const PRIMARIES = PODS.map(name => `${name}:PRIMARY`)
@@ -19,13 +22,21 @@ t.setTimeout(900_000)
 t.test('a cluster with TLS and access control', options, async t => {
   t.setTimeout(600_000)
   const kubernetes = new TestKubernetes(t)
+  const bucket = await startSeaweedFs(kubernetes.hostAddress)
+  t.teardown(() => bucket.stop())
+  const destination = `s3://${BUCKET}/myelin`
   const values = {
     accessControl: { enabled: true, existingSecret: 'tokens' },
     tls: { enabled: true, certManager: { issuerRef: { name: 'ca' } } },
     monitoring: { serviceMonitor: { enabled: true, tokenSecret: 'prometheus' } },
-    primaries: { backups: { enabled: true, timeZone: 'Europe/Berlin' } }
+    primaries: { backups: { destination, schedule: '*/10 * * * * *', timeZone: 'Europe/Berlin' } },
+    s3: { region: 'eu-central-1', endpoint: bucket.env.AWS_ENDPOINT_URL, existingSecret: 'bucket' }
   }
-  kubernetes.apply([...render(values), secret('tokens', { 'internal-token': 'a-long-random-secret' })])
+  kubernetes.apply([
+    ...render(values),
+    secret('bucket', bucket.env),
+    secret('tokens', { 'internal-token': 'a-long-random-secret' })
+  ])
   const ca = issueCertificates(kubernetes)
 
   await kubernetes.rollOut('myelin')
@@ -67,7 +78,13 @@ t.test('a cluster with TLS and access control', options, async t => {
   const acknowledged = await application.stop()
   t.same(await application.read(), acknowledged, 'loses no event while each volume in turn is replaced')
 
-  await kubernetes.pod('myelin-0').exec('myelin', 'backup', 'create', 'last')
+  const stoppedAtMs = Date.now()
+  const hasBackup = async () => {
+    const json = await kubernetes.pod('myelin-0').exec('myelin', 'backup', 'list', destination, '-o', 'json')
+    const { backups } = JSON.parse(json) as BackupList
+    return backups.some(({ state, takenAtMs = 0 }) => state === 'current' && takenAtMs > stoppedAtMs)
+  }
+  await becomes('a scheduled backup has all events', hasBackup, true)
   const destroy = async (name: string) => {
     await kubernetes.deletePod(name, 0)
     kubernetes.deleteClaim(`data-${name}`)
@@ -78,7 +95,12 @@ t.test('a cluster with TLS and access control', options, async t => {
     return pod
   }
   await Promise.all(PODS.map(destroy))
-  kubernetes.apply(render({ ...values, restore: { from: '/axonserver/backups/last' } }))
+  kubernetes.apply(render({ ...values, restore: { from: `${destination}/scheduled`, latest: true } }))
+  const volume = (await startAlone()).environment.claim('data-myelin-0')
+  for (const name of PODS.slice(1)) kubernetes.createPod(name)
+  // Kill the restore as soon as it writes events.
+  for await (const { filename } of watch(volume)) if (filename === 'default') break
+  await kubernetes.deletePod('myelin-0', 0)
   await kubernetes.rollOut('myelin')
   t.same(
     await application.read(),

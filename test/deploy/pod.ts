@@ -180,7 +180,8 @@ export class Pod {
     const { metadata, spec } = this.manifest
     const fields: Labels = { 'metadata.name': metadata.name, 'metadata.namespace': metadata.namespace }
     const links = spec.enableServiceLinks === false ? {} : this.environment.serviceLinks
-    const env: Record<string, string> = { ...IMAGE.env, HOSTNAME: metadata.name, ...links }
+    // Container runtimes set HOME, to the root directory if the image does not know the user.
+    const env: Record<string, string> = { ...IMAGE.env, HOME: '/', HOSTNAME: metadata.name, ...links }
     for (const { name, value, valueFrom: { fieldRef, secretKeyRef } = {} } of container.env ?? []) {
       const resolved = secretKeyRef
         ? this.environment.data('Secret', secretKeyRef.name)[secretKeyRef.key]

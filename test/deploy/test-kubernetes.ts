@@ -20,6 +20,8 @@ export class TestKubernetes {
   readonly #freeMachines = [...this.#network.names.keys()]
   readonly #resources = new Map<string, Manifest>()
   readonly #running = new Map<string, { pod: Pod; machine: number }>()
+  /** The address at which pods reach a server outside the cluster. */
+  readonly hostAddress = this.#network.hostAddress
   /** Every pod that was ever created. */
   readonly history: Pod[] = []
 

@@ -41,6 +41,11 @@ export class Namespaces {
     }
   }
 
+  /** The address at which the nodes reach the test's own namespace. */
+  get hostAddress(): string {
+    return `${this.#subnet}.254`
+  }
+
   address(node: number): string {
     return `${this.#subnet}.${node + 1}`
   }
@@ -102,7 +107,7 @@ export class Namespaces {
   }
 
   #create(): void {
-    ip('addr', 'add', `${this.#subnet}.254/24`, 'dev', this.#bridge)
+    ip('addr', 'add', `${this.hostAddress}/24`, 'dev', this.#bridge)
     ip('link', 'set', this.#bridge, 'up')
     for (const [i, name] of this.names.entries()) {
       const outside = this.#link(i)
