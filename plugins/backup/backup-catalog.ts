@@ -168,6 +168,7 @@ function summarise(manifest: Manifest): Summary {
     ...(gaps.length > 0 && { problem: describeGaps(gaps).join(' ') }),
     ...(manifest.removedContexts && { state: 'reduced', removedContexts: manifest.removedContexts }),
     node,
+    cluster: manifest.owner.split('/')[0]!,
     takenAtMs,
     version,
     bytes: contexts.flatMap(contextFiles).reduce((sum, { bytes }) => sum + bytes, 0),

@@ -6,9 +6,14 @@ import {
   toSingleNodePosition
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../src/eventstore/index.js'
-import type { KeyValueStore } from '../../src/storage/index.js'
-import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
-import { writeFile } from './files.js'
+import {
+  type FileSystem,
+  type KeyValueStore,
+  parseSegmentFileName,
+  unlinkEventFile
+} from '../../src/storage/index.js'
+import { BackupFileRestorer, type RestoreOptions, type RestoreTarget } from './backup-file-restorer.js'
+import { removeTree, writeFile } from './files.js'
 
 export interface ClusterRestoreOptions extends RestoreOptions {
   /** The state store of the node. It must not be open yet. */
@@ -23,7 +28,7 @@ export interface ClusterRestoreOptions extends RestoreOptions {
 
 /**
  * Restores a backup into the empty directories of a node, which becomes the only member of a new cluster. Throws before writing anything if
- * the node already has data or a backup file is corrupt.
+ * the node already has data or a file in a directory is corrupt. After any other failure, such as of a download, it removes what it wrote.
  */
 export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promise<void> {
   const { manifest, names, fs, store, node, randomId } = options
@@ -37,12 +42,14 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
   })
   await rejectExistingData(options, files)
   await files.verify()
+  let ownsStore = false
   try {
     await fs.createDirectory(dirname(restoringFile))
     await writeFile(fs, restoringFile, [])
     await fs.syncDirectory(dirname(restoringFile))
     // Opening creates files, which would pass for the data of a node if the marker were not there yet.
     await stateImport.open()
+    ownsStore = true
     const groups = new Map<number, GroupCheckpoint>()
     groups.set(ADMIN_GROUP, {
       position: toSingleNodePosition(manifest.admin.position, node.name),
@@ -63,9 +70,36 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
       })
     }
     await stateImport.finish(groups)
-  } finally {
+  } catch (error) {
     await store.close()
+    // If this fails too, the marker stays, and keeps the node from starting.
+    if (ownsStore) await discardPartialRestore(fs, options.target).catch(() => {})
+    throw error
   }
+  await store.close()
+  await fs.remove(restoringFile)
+  await fs.syncDirectory(dirname(restoringFile))
+}
+
+/** Undoes an unfinished restore. These files all came from the backup: a restore begins only without them, and no node starts meanwhile. */
+export async function discardPartialRestore(
+  fs: FileSystem,
+  { directories, suffix }: RestoreTarget
+): Promise<void> {
+  const { events, restoringFile } = directories
+  for (const context of await fs.list(events)) {
+    const directory = join(events, context)
+    const segments = (await fs.list(directory)).filter(
+      name => parseSegmentFileName(name, suffix) !== undefined
+    )
+    for (const name of segments) await unlinkEventFile(fs, join(directory, name), { kind: 'ordered' })
+    if (segments.length > 0) await fs.syncDirectory(directory)
+  }
+  // The directory itself may be a link or a mount point.
+  const state = (await fs.realPath?.(directories.state)) ?? directories.state
+  const names = await fs.list(state)
+  for (const name of names) await removeTree(fs, join(state, name))
+  if (names.length > 0) await fs.syncDirectory(state)
   await fs.remove(restoringFile)
   await fs.syncDirectory(dirname(restoringFile))
 }

@@ -19,6 +19,9 @@ export const BackupEntry = Type.Object({
   ),
   retained: Type.Optional(Type.String({ description: 'Why pruning has retained the backup beyond `keep`' })),
   node: Type.Optional(NodeName),
+  cluster: Type.Optional(
+    Type.String({ description: 'The id of its cluster. A restored cluster has a new one.' })
+  ),
   takenAtMs: Type.Optional(EpochMs),
   version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['0.4.0'] })),
   bytes: Type.Optional(

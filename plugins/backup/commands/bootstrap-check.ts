@@ -1,24 +1,13 @@
 import { hostname } from 'node:os'
-import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isSameAddress, parsePeerAddress, probePeer } from '../../../src/cluster/index.js'
-import {
-  Clock,
-  type Kernel,
-  lookupAddresses,
-  nodeIdentity,
-  type Settings
-} from '../../../src/kernel/index.js'
+import { Clock, type Kernel, lookupAddresses, nodeIdentity } from '../../../src/kernel/index.js'
 import { NodeCalls, RpcClient } from '../../../src/peers/index.js'
-import {
-  type FileSystem,
-  NodeFileSystem,
-  parseSegmentFileName,
-  unlinkEventFile
-} from '../../../src/storage/index.js'
+import { NodeFileSystem } from '../../../src/storage/index.js'
 import { Tls } from '../../../src/wire/index.js'
-import { removeTree } from '../files.js'
 import { nodeDirectories } from '../node-directories.js'
+import { discardPartialRestore } from '../restore.js'
+import { restoreTarget } from '../restore-target.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RETRY_MS = 1000
@@ -45,7 +34,7 @@ export async function prepareBootstrap(
   const fs = new NodeFileSystem()
   const { journal, state, restoringFile } = nodeDirectories(settings)
   if ((await fs.list(journal)).length > 0) return 'this node has run before'
-  if (await fs.exists(restoringFile)) await discardPartialRestore(fs, settings)
+  if (await fs.exists(restoringFile)) await discardPartialRestore(fs, restoreTarget(settings))
   if ((await fs.list(state)).length > 0) return 'this node already has data'
 
   const peers = nodes.filter(peer => !isSameAddress(peer, own))
@@ -62,21 +51,4 @@ export async function prepareBootstrap(
     if (silent !== reported) warn(`Waiting for these peers to confirm that they are in no cluster: ${silent}`)
     reported = silent
   }
-}
-
-/** All these files came from the backup: a restore begins only without them, and no node starts while the marker exists. */
-async function discardPartialRestore(fs: FileSystem, settings: Settings): Promise<void> {
-  const { events, state, restoringFile } = nodeDirectories(settings)
-  const suffix = settings.string(`${PREFIX}.event.events-suffix`)!
-  for (const context of await fs.list(events)) {
-    const directory = join(events, context)
-    const segments = (await fs.list(directory)).filter(
-      name => parseSegmentFileName(name, suffix) !== undefined
-    )
-    for (const name of segments) await unlinkEventFile(fs, join(directory, name), { kind: 'ordered' })
-    if (segments.length > 0) await fs.syncDirectory(directory)
-  }
-  await removeTree(fs, state)
-  await fs.remove(restoringFile)
-  await fs.syncDirectory(dirname(restoringFile))
 }

@@ -57,10 +57,15 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       operands,
       isLocal: true,
       options: [latest],
-      async run(options) {
+      async run(options, { isJson }, warn) {
         const { openOperand } = await import('./locate.js')
-        const backup = await openOperand(options.operands[0]!, options.has('latest'), () => prepareKernel([]))
-        return (await import('./verify-command.js')).verifyCommand(backup)
+        const backup = await openOperand(
+          options.operands[0]!,
+          options.has('latest'),
+          () => prepareKernel([]),
+          warn
+        )
+        return (await import('./verify-command.js')).verifyCommand(backup, isJson)
       }
     },
     {
@@ -96,8 +101,8 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       ],
       isLocal: true,
       takesProperties: true,
-      run: async (options, _server, warn) =>
-        (await import('./restore-command.js')).restoreCommand(options, prepareKernel, warn)
+      run: async (options, { isJson }, warn) =>
+        (await import('./restore-command.js')).restoreCommand(options, prepareKernel, warn, isJson)
     },
     {
       name: 'recover-context',
@@ -113,14 +118,17 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
           description:
             'leave out what follows this token, or was stored after this time, such as 2026-03-01T14:30:00Z or 1h'
         },
-        { flags: '--backup <backup>', description: 'read this backup, as named for backup create' },
+        {
+          flags: '--backup <backup>',
+          description: 'read this backup, by the directory or URL that backup list shows'
+        },
         {
           flags: '--ignore-erasures',
           description: 'with --backup: do not apply later erasures, shreds and transformations'
         },
         { flags: '--dry-run', description: 'only show the cut' }
       ],
-      run: async (...args) => (await import('../recovery/recover-command.js')).recoverCommand(...args)
+      run: async (...args) => (await import('./recover-command.js')).recoverCommand(...args)
     }
   ]
 }

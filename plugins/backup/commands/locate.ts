@@ -1,6 +1,6 @@
 import { all, type Kernel } from '../../../src/kernel/index.js'
 import { NodeFileSystem, ObjectStore } from '../../../src/storage/index.js'
-import { BackupCatalog } from '../backup-catalog.js'
+import { openLatest } from '../latest.js'
 import { type BackupStorage, isUrl, parseBucketUrl, repositoryOf } from '../repository/locations.js'
 import { type OpenedBackup, openBackup } from '../verify.js'
 
@@ -27,23 +27,12 @@ export async function locate(
 export async function openOperand(
   operand: string,
   isLatest: boolean,
-  prepareKernel: () => Promise<Kernel>
+  prepareKernel: () => Promise<Kernel>,
+  warn: (text: string) => void
 ): Promise<OpenedBackup> {
   const storage = await locate(operand, prepareKernel)
-  const repository = repositoryOf(storage, storage.location)
-  return openBackup(repository, isLatest ? await findLatest(new BackupCatalog(storage)) : storage.location)
-}
-
-/** Refuses to guess, because restoring an older backup than necessary loses events without a sign. */
-async function findLatest(catalog: BackupCatalog): Promise<string> {
-  const { location, backups, isTruncated } = await catalog.list()
-  const advice = `Choose one from: myelin backup list ${location}`
-  const unreadable = backups.find(({ state }) => state === 'unreadable')
-  if (isTruncated || unreadable !== undefined)
-    throw new Error(
-      `Cannot tell which backup is the newest: ${unreadable?.problem ?? 'there are too many entries'}. ${advice}`
-    )
-  const latest = backups.find(({ state }) => state === 'current')
-  if (latest === undefined) throw new Error(`${location} has no current backup. ${advice}`)
-  return latest.folder
+  const { location } = storage
+  return isLatest
+    ? openLatest(storage, location, warn)
+    : openBackup(repositoryOf(storage, location), location)
 }

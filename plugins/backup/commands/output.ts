@@ -1,5 +1,6 @@
 import type { BackupGap } from '../gaps.js'
 import { type Manifest, originalGaps } from '../manifest.js'
+import type { Backup } from '../repository/backup-repository.js'
 
 export function joinLines(texts: readonly string[]): string {
   return texts.map(text => `${text}\n`).join('')
@@ -8,6 +9,18 @@ export function joinLines(texts: readonly string[]): string {
 /** Returns the heading that says where, when and by which version a backup was taken. */
 export function describeBackup({ node, takenAtMs, version, removedContexts }: Manifest): string {
   return `${removedContexts ? 'REDUCED backup' : 'Backup'} of ${node}, taken at ${new Date(takenAtMs).toISOString()} by Myelin ${version}`
+}
+
+/** Returns what `-o json` prints about a backup. `names` selects its contexts, and renames them. */
+export function backupJson({ directory, manifest }: Backup, names?: ReadonlyMap<string, string>) {
+  const { node, takenAtMs, version, gaps } = manifest
+  const contexts = manifest.contexts
+    .filter(({ name }) => names?.has(name) ?? true)
+    .map(({ name, checkpoint }) => ({
+      name: names?.get(name) ?? name,
+      lastToken: checkpoint.segments.nextToken - 1
+    }))
+  return { folder: directory, node, takenAtMs, version, current: gaps.length === 0, gaps, contexts }
 }
 
 /** Returns the output line for one context, under its new name if it was renamed. `lastToken` is -1 if the context has no events. */

@@ -21,7 +21,14 @@ import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { restoreTarget } from '../restore-target.js'
 import { prepareBootstrap } from './bootstrap-check.js'
 import { openOperand, type PrepareKernel } from './locate.js'
-import { describeBackup, describeContext, disarmedNotice, joinLines, stalenessWarnings } from './output.js'
+import {
+  backupJson,
+  describeBackup,
+  describeContext,
+  disarmedNotice,
+  joinLines,
+  stalenessWarnings
+} from './output.js'
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
@@ -30,7 +37,8 @@ const PROPERTY = /^(--|-D)[^=]+\./
 export async function restoreCommand(
   parsed: ParsedArguments,
   prepareKernel: PrepareKernel,
-  warn: (text: string) => void
+  warn: (text: string) => void,
+  isJson: boolean
 ): Promise<string> {
   const [location, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
   if (location?.startsWith('-')) throw new UsageError(`unknown option '${location}'`)
@@ -41,18 +49,23 @@ export async function restoreCommand(
   const fs = new NodeFileSystem()
   const prepare = () => prepareKernel(parsed.operands.filter(operand => PROPERTY.test(operand)))
   if (parsed.has('bootstrap')) {
-    if (parsed.has('into-cluster')) throw new Error('--bootstrap creates a cluster, so omit --into-cluster')
+    if (parsed.has('into-cluster'))
+      throw new UsageError('--bootstrap creates a cluster, so omit --into-cluster')
     // This comes before the backup is opened, so that a node still starts once that has been pruned.
     const kernel = await prepare()
     const reason = await prepareBootstrap(kernel, warn).finally(() => kernel.stop())
     if (reason !== undefined) return joinLines([`Nothing was restored, because ${reason}.`])
   }
-  const backup = await openOperand(location, parsed.has('latest'), prepare)
+  const backup = await openOperand(location, parsed.has('latest'), prepare, warn)
   const { directory, manifest, problems } = backup
   if (problems.length > 0 && parsed.list('context').length === 0)
     throw corruptBackupError(directory, problems[0]!)
   const names = chooseContexts(manifest, parsed)
   if (!parsed.has('allow-incomplete')) rejectTruncatedContexts(manifest, names)
+  const report = (steps: readonly string[]) => {
+    const message = joinLines([...describeRestored(manifest, names), ...steps])
+    return isJson ? joinLines([JSON.stringify({ ...backupJson(backup, names), message })]) : message
+  }
   const kernel = await prepare()
   try {
     const options = { ...backup, fs, names, target: restoreTarget(kernel.settings) }
@@ -60,8 +73,7 @@ export async function restoreCommand(
       const stores = await restoreIntoCluster(options)
       const node = describeNode(kernel.settings)
       const server = urlOf(node, kernel.settings)
-      return joinLines([
-        ...describeRestored(manifest, names),
+      return report([
         'The files are restored. With the node running, create the contexts:',
         ...stores.map(
           ({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''} -S ${server}`
@@ -79,7 +91,7 @@ export async function restoreCommand(
   } finally {
     await kernel.stop()
   }
-  return joinLines([...describeRestored(manifest, names), ...nextSteps(manifest)])
+  return report(nextSteps(manifest))
 }
 
 function describeNode(settings: Settings): NodeDescription {

@@ -1,12 +1,15 @@
 import { NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { type OpenedBackup, verifyContext } from '../verify.js'
-import { describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
+import { backupJson, describeBackup, describeContext, joinLines, stalenessWarnings } from './output.js'
 
 /**
  * Implements `myelin backup verify`. Returns a description of an intact backup, with exit code 0 if it is current and 3 otherwise. If the
  * backup is corrupt, throws an error that lists every problem and what can still be restored.
  */
-export async function verifyCommand(backup: OpenedBackup): Promise<{ text: string; exitCode: number }> {
+export async function verifyCommand(
+  backup: OpenedBackup,
+  isJson = false
+): Promise<{ text: string; exitCode: number }> {
   const { repository, directory, manifest, problems } = backup
   const { gaps } = manifest
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
@@ -22,7 +25,7 @@ export async function verifyCommand(backup: OpenedBackup): Promise<{ text: strin
   report.push(...stalenessWarnings(manifest))
   if (problems.length === 0 && intact.length === manifest.contexts.length)
     return {
-      text: joinLines([...report, 'All files are intact.']),
+      text: joinLines(isJson ? [JSON.stringify(backupJson(backup))] : [...report, 'All files are intact.']),
       exitCode: gaps.length > 0 ? NOT_CURRENT_EXIT_CODE : 0
     }
   const usable =

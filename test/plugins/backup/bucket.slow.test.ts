@@ -2,6 +2,7 @@ import { basename } from 'node:path'
 import t from 'tap'
 import { BackupCatalog } from '../../../plugins/backup/backup-catalog.js'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
+import { openLatest } from '../../../plugins/backup/latest.js'
 import { blocksOfBackup } from '../../../plugins/backup/repository/block-pool.js'
 import { repositoryOf } from '../../../plugins/backup/repository/locations.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
@@ -188,6 +189,25 @@ t.test('backups in a bucket', async t => {
       await t.rejects(volume.create(node, url), /^(?!.*hunter2)The URL is invalid/, url)
     await t.rejects(volume.create(node, 'ftp://b/p'), /No plugin can store backups/)
     t.same([calls, await volume.directories], [[], []])
+  })
+
+  await t.test('have a latest one only if the choice is clear', async t => {
+    const latest = async ({ volume }: TestBucket) =>
+      (await openLatest(volume, PREFIX, text => t.fail(text))).directory
+    t.equal(await latest(template), second)
+    const [corrupt, mixed, partial] = [template.copy(), template.copy(), template.copy()]
+    for (const name of ['manifest', 'manifest.copy']) corrupt.corrupt(`${second}/${name}`)
+    await t.rejects(latest(corrupt), /Cannot tell which/)
+    await mixed.volume.create(
+      await createNodes(t).start('new', await mixed.volume.restore(first, 'new')),
+      PREFIX
+    )
+    await t.rejects(latest(mixed), /come from different clusters/)
+    await tiered.admin.createContext({ context: 'local', roles: [{ node: 'a', role: 'PRIMARY' }] })
+    await create(partial)
+    await partial.volume.create(other, PREFIX, { storedOnly: true })
+    await t.rejects(latest(partial), /lacks the context local/)
+    await tiered.admin.deleteContext('local')
   })
 
   await t.test('keep a deleted context, but not a key that was shredded in another', async t => {

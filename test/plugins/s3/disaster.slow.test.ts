@@ -84,7 +84,8 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     disturb()
     const report = JSON.parse(await old.succeed('c', ...create)) as BackupReport
     t.ok(report.reusedBytes >= 8 * 1024 * 1024 && report.writtenBytes < 4 * 1024 * 1024)
-    t.match((await runMyelin(['backup', 'verify', report.folder])).output, /All files are intact/)
+    const { output } = await runMyelin(['backup', 'verify', report.folder, '-o', 'json'])
+    t.match(JSON.parse(output), { folder: report.folder, current: true, contexts: [{ lastToken: 16 }] })
   })
 
   await t.test('returns after the loss of all nodes, with its events and without shredded data', async t => {

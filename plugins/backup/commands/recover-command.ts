@@ -2,8 +2,8 @@ import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { type NamedCommand, parseTimeOrAge, UsageError } from '../../../src/cli/index.js'
 import type { CutPoint } from '../../../src/eventstore/index.js'
-import { disarmedNotice, joinLines } from '../commands/output.js'
-import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } from './schemas.js'
+import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } from '../recovery/schemas.js'
+import { disarmedNotice, joinLines } from './output.js'
 
 const PATH = '/v1/backups/recovery'
 const POLL_MS = 250
