@@ -9,7 +9,7 @@ import { conditions } from './limits/conditions.js'
 import { contexts, contextsStartup } from './limits/contexts.js'
 import { decisions } from './limits/decisions.js'
 import { encryption } from './limits/encryption.js'
-import { importRate } from './limits/import.js'
+import { dcbTransferRatio, importRate } from './limits/import.js'
 import { javaClients } from './limits/java-clients.js'
 import { protection } from './limits/protection.js'
 import { receipts } from './limits/receipts.js'
@@ -45,6 +45,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   forwarding,
   joining,
   import: importRate,
+  'import-dcb': dcbTransferRatio,
   'leader-shutdown': leaderShutdown,
   'java-clients': javaClients,
   contexts,

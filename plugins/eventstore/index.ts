@@ -28,6 +28,7 @@ import {
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
+import { exportService } from './export-service.js'
 import { eventStoreHealth } from './health.js'
 import { importService } from './import-service.js'
 import { contributeContextMetrics, contributeService, readAppendLimits } from './methods.js'
@@ -70,6 +71,7 @@ export default definePlugin({
     provide(EventStoreToken, EVENT_STORE, createEventStore),
     contributeService(eventService),
     contributeService(importService),
+    contributeService(exportService),
     contributeService(receiptService),
     contributeContextMetrics(receiptMetrics),
     contributeService(schedulerService),

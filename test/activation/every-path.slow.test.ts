@@ -92,6 +92,7 @@ async function readEverywhere(context: keyof typeof clients, count: number): Pro
   const client = clients[context]
   await until('the scheduled events are published', async () => (await client.events.head()) === count)
   await read(client, rpcs.EventStore.ListEvents, [{ numberOfPermits: 100 }], count, count)
+  await read(client, rpcs.EventExport.Read, [{ toToken: count }], count)
   await read(
     client,
     rpcs.EventStore.QueryEvents,
@@ -190,7 +191,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams)$/
+  /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams|ListEncryptedFields)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

@@ -6,6 +6,7 @@ import * as common from './common.js'
 import * as control from './control.js'
 import * as dcb from './dcb.js'
 import * as erasure from './erasure.js'
+import * as eventExport from './event-export.js'
 import * as eventImport from './event-import.js'
 import * as event from './event.js'
 import * as googleProtobufEmpty from './google/protobuf/empty.js'
@@ -126,6 +127,10 @@ export const rpcs = {
     ListCopies: rpc('/myelin.Erasure/ListCopies', false, erasure.ListCopiesRequest, erasure.StoredItem),
     UpdateScheduledEvent: rpc('/myelin.Erasure/UpdateScheduledEvent', false, erasure.StoredItem, erasure.ErasureResponse),
     DeleteDcbSnapshots: rpc('/myelin.Erasure/DeleteDcbSnapshots', false, erasure.StoredItem, erasure.ErasureResponse)
+  },
+  EventExport: {
+    Read: rpc('/myelin.EventExport/Read', false, eventExport.ExportRequest, eventExport.ExportedEvent),
+    ListEncryptedFields: rpc('/myelin.EventExport/ListEncryptedFields', false, eventExport.ListEncryptedFieldsRequest, eventExport.EncryptedFields)
   },
   EventImport: {
     AppendAt: rpc('/myelin.EventImport/AppendAt', false, eventImport.AppendAtRequest, eventImport.AppendAtResponse)

@@ -94,6 +94,8 @@ export const READ = {
   dcbSnapshot: at(DCB_SNAPSHOT),
   /** A `ScheduledEvent` (schedules.proto). */
   scheduledEvent: firstOf(at(EVENT, 1), at(DCB_EVENT, 2, 1)),
+  /** An `ExportedEvent` (event-export.proto). */
+  exportedEvent: firstOf(at(EVENT, 2), at(DCB_EVENT, 3)),
   /** A `StoredItem` (erasure.proto). */
   storedItem: firstOf(at(EVENT, 1), firstOf(at(SNAPSHOT, 2), at(DCB_SNAPSHOT, 3)))
 } satisfies Record<string, Envelope>

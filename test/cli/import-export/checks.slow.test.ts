@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Connection } from '../../../src/cli/commands/import-export/connection.js'
+import { EventCopier } from '../../../src/cli/commands/import-export/event-copier.js'
 import { preflight, SequenceCheck } from '../../../src/cli/commands/import-export/preflight.js'
 import { ServerLog } from '../../../src/cli/commands/import-export/server-log.js'
 import { Progress } from '../../../src/cli/progress.js'
@@ -7,6 +8,7 @@ import { type Client, ConnectionError, MyelinError, rpcs } from '../../../src/cl
 import { Event } from '../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../src/wire/index.js'
 import { collect } from '../../client/support/helpers.js'
+import { allSettled } from '../../support/cluster-processes.js'
 import { testServer } from '../../support/test-server.js'
 import { classicEvent } from './fixture.js'
 
@@ -58,11 +60,16 @@ t.test('retries are bounded, and a silent call is repeated', async t => {
 })
 
 t.test('a DCB source that lacks some calls', async t => {
-  const { client } = await testServer(t, { dcb: true })
+  const server = await testServer(t, { dcb: true })
+  const { client } = server
+  let tagCalls = 0
   await client.events.append([{ type: 'Opened', tags: { course: 'logic' } }])
   const without = (...missing: { readonly path: string }[]) => {
     const call: Client['call'] = (rpc: string | { path: string }, requests: never, more: never) => {
-      const isMissing = missing.some(({ path }) => path === rpc || path === (rpc as { path: string }).path)
+      if (rpc === rpcs.DcbEventStore.GetTags) tagCalls++
+      const isMissing = [...missing, rpcs.EventExport.Read].some(
+        ({ path }) => path === rpc || path === (rpc as { path: string }).path
+      )
       return isMissing
         ? client.call('/no.Such/Method', [Buffer.alloc(0)], more)
         : client.call(rpc as string, requests, more)
@@ -78,6 +85,17 @@ t.test('a DCB source that lacks some calls', async t => {
   await t.resolves(preflight(dcbOnly, range, undefined, progress))
   t.match(await collect(dcbOnly.read(range)), [[{ api: 'dcb', tags: [{ key: Buffer.from('course') }] }]])
   t.match(dcbOnly.warnings, [/does not serve its events through the aggregate API/])
+
+  await client.events.append([{ type: 'Closed', tags: { course: 'logic' } }])
+  await server.run('register-context', '-c', 'copy', '-g', 'default', '--dcb')
+  await allSettled(server.url)
+  const target = new ServerLog(new Connection('copy', server.open({ context: 'copy' }), options), true)
+  const copier = new EventCopier(await without(), target, { from: 0, to: 0 }, t.fail, undefined)
+  tagCalls = 0
+  await copier.copy(2)
+  await copier.verify()
+  t.same(copier.verified, { from: 0, to: 2 })
+  t.equal(tagCalls, 2, 'copying and verifying take one call per event')
 })
 
 t.test('a generic error does not count as a refusal until it recurs', async t => {

@@ -1,14 +1,15 @@
 import { once } from 'node:events'
-import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import t from 'tap'
-import { BATCH_EVENTS_MAX } from '../../../src/cli/commands/import-export/event-log.js'
+import { BATCH_BYTES_MAX, BATCH_EVENTS_MAX } from '../../../src/cli/commands/import-export/event-log.js'
+import { rpcs } from '../../../src/client/entry.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { encodeKeyValuePair, encodeMessage, wrapMessage } from '../../../src/wire/index.js'
 import { until } from '../../support/cluster-processes.js'
-import { runInProcess } from '../../support/command-line.js'
+import { runInProcess, runMyelin } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
 import {
   Context,
@@ -27,10 +28,11 @@ const read = (file: string) => readFileSync(at(file), 'utf8')
 const tokensOf = (text: string) =>
   text
     .split('\n')
-    .slice(0, -1)
+    .slice(0, -2)
     .map(line => JSON.parse(line).token)
 const line = (token: number, id: string, sequence: number) =>
   JSON.stringify({ token, id: `${token}`, timestamp: 1, aggregate: { type: 'T', id, sequence } })
+const end = (events: number) => JSON.stringify({ end: { events } })
 const importLines = (context: string, lines: readonly string[], ...more: string[]) => {
   writeFileSync(at(`${context}.jsonl`), lines.join('\n'))
   return run('import', '-f', at(`${context}.jsonl`), '-c', context, ...more)
@@ -97,7 +99,7 @@ t.test('parts of a context', async t => {
   const exported = async (...args: string[]) => (await run('export', '-c', 'parts', ...args)).output
   t.same(tokensOf(await exported('--since', '2026-03-01T12:01Z', '--until', '2026-03-01T12:03Z')), [1, 2, 3])
   t.same(tokensOf((await run('export', '-c', 'mixed', '--tag', 'Order=b')).output), [3, 5, 11])
-  t.equal(await exported('--since', '6'), '')
+  t.equal(await exported('--since', '6'), `${end(0)}\n`)
 
   const [start, rest] = [await exported('--until', '2'), await exported('--since', '3')]
   t.match(await importLines('joined', [rest]), {
@@ -107,7 +109,8 @@ t.test('parts of a context', async t => {
   t.has(await importLines('joined', [start]), { exitCode: 0 })
   t.match(await importLines('joined', [rest]), { exitCode: 1, errors: /belong together.*--append/ })
   t.has(await importLines('joined', [rest], '--append'), { exitCode: 0 })
-  t.equal((await run('export', '-c', 'joined')).output, start + rest)
+  t.equal((await run('export', '-c', 'joined')).output, await exported())
+  t.match(await importLines('joined', [start + rest]), { exitCode: 0, output: /verified 6 events/ })
 
   t.match(await importLines('selected', [await exported('-a', 'a')]), {
     exitCode: 1,
@@ -124,31 +127,81 @@ t.test('parts of a context', async t => {
 
 t.test('a bad file stores nothing from the bad line on', async t => {
   const good = [line(0, 'a', 0), '', line(1, 'a', 1)]
-  t.match(await importLines('bad', [...good, '{"token":2', line(3, 'a', 3)]), {
+  t.match(await importLines('bad', [...good, '{"token":2', line(3, 'a', 3), end(4)]), {
     exitCode: 1,
     errors: /Line 4 of .*bad.jsonl is malformed: it is not valid JSON.*Nothing was written/
   })
-  t.match(await importLines('bad', [...good, line(2, 'a', 3), line(3, 'b', 0), line(4, 'b', 0)]), {
+  t.match(await importLines('bad', [...good, line(2, 'a', 3), line(3, 'b', 0), line(4, 'b', 0), end(5)]), {
     exitCode: 1,
     errors:
       /2 of the events .*token 2: aggregate a has the sequence number 3, but 2 comes next.*token 4: .*Nothing was written/s
   })
   t.notMatch((await run('contexts')).output, 'bad')
-  t.has(await importLines('bad', good), { exitCode: 0 })
-  t.match(await importLines('bad', [...good, '{"token":2}', line(3, 'a', 2)]), {
+  t.has(await importLines('bad', [...good, end(2)]), { exitCode: 0 })
+  t.match(await importLines('bad', [...good, '{"token":2}', line(3, 'a', 2), end(4)]), {
     exitCode: 1,
     errors: /Line 4 .*id is missing.*Nothing from that line on/
   })
   t.equal(await (await Context.open(t, server, 'bad')).head(), 2)
 })
 
+t.test('a file that lacks events is refused, unless that is allowed', async t => {
+  const lines = read('tagged.out').trimEnd().split('\n')
+  const damaged = {
+    'cut between lines': lines.slice(0, 2),
+    'cut within a line': [lines[0]!, lines[1]!.slice(0, -1)],
+    'cut within the end record': [...lines.slice(0, 3), end(3).slice(0, -1)],
+    'without its last event': [...lines.slice(0, 2), end(3)],
+    'followed by a cut export': [lines[0]!, end(1), lines[1]!]
+  }
+  const refusal = { exitCode: 1, errors: /may be incomplete.*--allow-incomplete. Nothing was written/ }
+  for (const [name, rest] of Object.entries(damaged)) t.match(await importLines('cut', rest), refusal, name)
+  t.match(await importLines('cut', lines.slice(0, 2), '--allow-incomplete'), {
+    exitCode: 0,
+    output: /Warning: .* has no end record.*verified 2 events/s
+  })
+})
+
+t.test('an import resumes from a pipe, and both commands print JSON', async t => {
+  const { output } = await run('export', '-c', 'tagged', '-f', '-')
+  const args = ['import', '-f', '-', '-c', 'cut', '-o', 'json', '-S', server.url]
+  // The empty lines make the input span several chunks.
+  const piped = await runMyelin(args, directory, '\n'.repeat(300_000) + output)
+  t.match(JSON.parse(piped.output), {
+    dryRun: false,
+    contexts: [
+      { context: 'cut', dcb: true, nextToken: 3, newEvents: 1, verifiedEvents: 3, sha256: /^\w{64}$/ }
+    ]
+  })
+  const file = at('cut.out')
+  const exported = await run('export', '-c', 'cut', '-f', file, '-o', 'json')
+  t.strictSame(JSON.parse(exported.output), { context: 'cut', file, events: 3 })
+  t.equal(read('cut.out'), output)
+})
+
+t.test('events whose added tags outgrow a batch are all exported, once', async t => {
+  const context = await Context.open(t, server, 'cut', true)
+  const tag = Array.from({ length: 10 }, (_, i) => ({ key: Buffer.of(i), value: Buffer.alloc(60_000, 'x') }))
+  for (const sequence of [0, 1]) await context.call(rpcs.DcbEventStore.AddTags, { sequence, tag })
+  const events = await context.call(rpcs.EventExport.Read, { toToken: 99, withTags: true })
+  t.same(
+    events.map(({ token, tag }) => `${token}: ${tag.length} tags`),
+    ['0: 11 tags', '1: 11 tags', '2: 1 tags']
+  )
+})
+
 const partialOf = (file: string) => readdirSync(directory).find(name => name.startsWith(`${file}.`))
 
 /** Starts an export, and resolves once `isStalled` holds. The export gets no response from the server for as long as it does. */
-async function stalledExport(args: readonly string[], isStalled: () => boolean): Promise<RunningCommand> {
+async function stalledExport(
+  args: readonly string[],
+  isStalled: (receivedBytes: number) => boolean
+): Promise<RunningCommand> {
+  let receivedBytes = 0
   async function* stall(chunks: AsyncIterable<Buffer>) {
     for await (const chunk of chunks) {
-      await until('the export may continue', () => !isStalled())
+      await until('the export may continue', () => !isStalled(receivedBytes))
+      receivedBytes += chunk.length
       yield chunk
     }
   }
@@ -160,31 +213,35 @@ async function stalledExport(args: readonly string[], isStalled: () => boolean):
   await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
   const grpc = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
   const command = new RunningCommand(directory, ...args, '-S', server.url, '--grpc', grpc)
-  await command.until('it stalls', isStalled)
+  await command.until('it stalls', () => isStalled(receivedBytes))
   return command
 }
 
 t.test('an interrupted export resumes', async t => {
-  const count = BATCH_EVENTS_MAX + 10
+  const count = 2 * BATCH_EVENTS_MAX + 10
   const many = await Context.create(t, server, 'many', true)
   await many.appendTagged(
-    ...Array.from({ length: count }, (_, i) => ({ id: `${i}`, name: 'E', tags: [`n=${i}`] }))
+    ...Array.from({ length: count }, (_, i) => ({
+      id: `${i}`,
+      name: 'E',
+      tags: [`n=${i}`],
+      payloadBytes: 500
+    }))
   )
   const partial = () => partialOf('many.out')
   const args = ['export', '-c', 'many', '-f', at('many.out')]
   let hasExited = false
-  const command = await stalledExport(
-    args,
-    () => !hasExited && partial() !== undefined && read(partial()!) !== ''
-  )
+  const command = await stalledExport(args, bytes => !hasExited && bytes > 1.5 * BATCH_BYTES_MAX)
+  await command.until('a batch is written', () => read(partial()!) !== '')
   t.match(await command.signal('SIGINT'), { exitCode: 1, errors: /Interrupted. Run the same command again/ })
   hasExited = true
   const marked = read(partial()!).replace('"name":"E"', '"name":"M"')
   writeFileSync(at(partial()!), marked)
   truncateSync(at(partial()!), marked.length - 5)
-  t.match(await run(...args), { exitCode: 0, output: /Exported 2,010 events/ })
+  t.match(await run(...args), { exitCode: 0, output: /Exported 4,010 events/ })
   t.same(tokensOf(read('many.out')), [...Array(count).keys()])
   t.match(read('many.out'), '"name":"M"', 'the earlier lines are kept')
+  t.ok(read('many.out').endsWith(`${end(count)}\n`), 'the end record counts the events of both runs')
   t.equal(partial(), undefined)
 })
 
@@ -203,5 +260,10 @@ t.test(
     t.match(await slow.finished, { exitCode: 1, errors: /was created during the export/ })
     t.equal(read('twice.out'), 'other events')
     t.equal(read(partial()!), read('tagged.out'), 'its own file is complete')
+
+    rmSync(at('twice.out'))
+    t.has(await run(...args), { exitCode: 0 })
+    t.equal(read('twice.out'), read('tagged.out'), 'resuming a complete file adds no second end record')
+    t.equal(partial(), undefined)
   }
 )

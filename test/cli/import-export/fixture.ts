@@ -46,7 +46,7 @@ export function withoutAppendAt(): string {
   assert(code.includes(path), `${plugin} serves ${path}`)
   writeFileSync(
     plugin,
-    code.replaceAll(path, `${path}Hidden`).replaceAll('/myelin.Schedules', '/myelin.Hidden')
+    code.replaceAll(path, `${path}Hidden`).replace(/\/myelin\.(Schedules|EventExport)/g, '/myelin.Hidden$1')
   )
   return checkout
 }

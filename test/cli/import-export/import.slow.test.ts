@@ -302,7 +302,7 @@ for (const isDcb of [false, true])
         ]),
         {
           exitCode: 0,
-          output: /^\{"token":105,.*Overdue.*\n$/
+          output: /^\{"token":105,.*Overdue.*\n\{"end":\{"events":1\}\}\n$/
         }
       )
       t.match(

@@ -6,6 +6,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { type LogEvent, sortTags } from '../../../src/cli/commands/import-export/event-log.js'
 import { formatLine } from '../../../src/cli/commands/import-export/format-line.js'
+import { fileInput } from '../../../src/cli/commands/import-export/input.js'
 import { parseLine } from '../../../src/cli/commands/import-export/parse-line.js'
 import { readLines } from '../../../src/cli/commands/import-export/read-lines.js'
 import { encodeKeyValuePair, wrapMessage } from '../../../src/wire/index.js'
@@ -119,7 +120,7 @@ t.test('lines are read across chunks, with their numbers and a bounded length', 
   writeFileSync(path, `\ufeffone\n\n\r\n${long}\nlast`)
   const { signal } = new AbortController()
   t.same(
-    (await collect(readLines(path, signal)))
+    (await collect(readLines(fileInput(path), signal)))
       .flat()
       .map(({ number, bytes, end }) => [number, bytes.toString(), end]),
     [
@@ -128,5 +129,8 @@ t.test('lines are read across chunks, with their numbers and a bounded length', 
       [5, 'last', undefined]
     ]
   )
-  await t.rejects(collect(readLines(path, signal, 300_000)), /Line 4 .* is longer than 300000 bytes/)
+  await t.rejects(
+    collect(readLines(fileInput(path), signal, 300_000)),
+    /Line 4 .* is longer than 300000 bytes/
+  )
 })

@@ -46,6 +46,55 @@ await t.test('a copy of an encrypted context is not stored in plaintext by accid
   t.match(await run('import -c personal --into plain --ignore-plugins'), { exitCode: 0 })
 })
 
+await t.test('what the source stores encrypted counts, even if its "fields" no longer list it', async t => {
+  const configure = (name: string, ...types: string[]) =>
+    run(
+      `configure-plugin -p encryption -c ${name} --force -prop key=secret:master fields=${types.map(type => `${type}:$.id:$.email`)}`
+    )
+  const create = async (name: string, ...types: string[]) => {
+    const { client } = await Context.create(t, server, name)
+    await configure(name, ...types)
+    await run(`activate-plugin -p encryption -c ${name}`)
+    return client.events
+  }
+  const refusal = (fields: string) => ({ exitCode: 1, errors: `would store in clear: ${fields}. ` })
+  const data = { id: 'bob', email: 'bob@example.com' }
+  const aggregate = { type: 'Member', id: 'bob', sequence: 0 }
+  const original = await create('renamed', 'Old', 'Snapshot', 'Due', 'Later')
+  await original.append([{ type: 'Old', data, aggregate }])
+  await original.append([{ type: 'Later', data }])
+  await original.saveSnapshot({ type: 'Snapshot', data, aggregate })
+  await original.schedule({ type: 'Due', data }, { after: '1d' })
+  await configure('renamed', 'New')
+  const files = testDirectory(t)
+  await run(`export -c renamed -f ${files}/all`)
+  await run(`export -c renamed -f ${files}/first --until 0`)
+
+  const copy = await create('moved', 'New')
+  const [fromServer, fromFile] = ['import -c renamed --into moved', `import -f ${files}/all -c moved`]
+  t.match(await run(fromServer), refusal('$.email of Due, $.email of Snapshot'))
+  await configure('moved', 'New', 'Snapshot', 'Due')
+  for (const command of [fromServer, fromFile, `${fromFile} --dry-run`, `${fromFile} --into missing`])
+    t.match(await run(command), refusal('$.email of Old, $.email of Later'), command)
+  t.equal(await copy.head(), 0)
+
+  await configure('moved', 'New', 'Snapshot', 'Due', 'Old')
+  t.has(await run(`import -f ${files}/first -c moved`), { exitCode: 0 })
+  for (const command of [fromServer, fromFile])
+    t.match(await run(command), refusal('$.email of Later'), 'a resumed import is checked too')
+
+  await configure('moved', 'New', 'Snapshot', 'Due', 'Old', 'Later')
+  await run('pause-plugin -p encryption -c moved --force')
+  await run(`export -c renamed -f ${files}/second --since 1`)
+  t.match(await run(`import -f ${files}/second -c moved --append`), refusal('$.email of Later'))
+  await run('activate-plugin -p encryption -c moved')
+  t.match(await run(fromServer), { exitCode: 0, output: /2 events.*1 snapshot.*1 scheduled event/s })
+  t.same(filesWith(directory, data.email), [])
+
+  t.has(await run(`${fromFile} --into clear --ignore-plugins`), { exitCode: 0 })
+  t.notSame(filesWith(directory, data.email), [])
+})
+
 await t.test('a copy is not ready if retention has deleted events that the source has', async t => {
   await (await Context.create(t, server, 'kept')).append(classicEvent('a', 0))
   t.has(await run('import -c kept --into trimmed'), { exitCode: 0 })

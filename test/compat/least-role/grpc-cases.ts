@@ -43,6 +43,8 @@ READ_EVENTS|READ event.dcb.DcbEventStore/GetTail {}
 READ_EVENTS|READ event.dcb.DcbEventStore/GetSequenceAt {}
 PUBLISH_EVENTS event.dcb.DcbEventStore/AddTags {"tag":[{"key":"YQ==","value":"YQ=="}]}
 READ_EVENTS event.dcb.DcbEventStore/GetTags {}
+READ_EVENTS myelin.EventExport/Read {"toToken":1000}
+READ_EVENTS myelin.EventExport/ListEncryptedFields {}
 PUBLISH_EVENTS event.dcb.DcbEventStore/RemoveTags {"tag":[{"key":"YQ==","value":"YQ=="}]}
 PUBLISH_EVENTS|WRITE event.dcb.DcbSnapshotStore/Add {"key":"YQ==","snapshot":{"name":"S"}}
 READ_EVENTS|READ event.dcb.DcbSnapshotStore/List {"key":"YQ==","toSequence":9}

@@ -57,6 +57,11 @@ const VARIANTS: Readonly<Record<string, { name: string; context: string; json: s
     context: DCB_CONTEXT,
     json: '{"key":"########","taggedEvent":{"event":{"name":"T"}}}'
   },
+  'myelin.EventExport/Read': {
+    name: 'on DCB',
+    context: DCB_CONTEXT,
+    json: '{"toToken":1000,"withTags":true}'
+  },
   'command.CommandService/Dispatch': {
     name: 'with a rule',
     context: CLASSIC_CONTEXT,

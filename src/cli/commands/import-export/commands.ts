@@ -30,7 +30,7 @@ export const importCommand: AdminCommand = {
     ...FROM_OPTIONS,
     {
       flags: '-f, --file <path>',
-      description: 'read a file that myelin export has written, instead of a server'
+      description: 'read a file that myelin export has written, or standard input for -, instead of a server'
     },
     {
       flags: '-c, --context <names...>',
@@ -57,12 +57,12 @@ export const importCommand: AdminCommand = {
     {
       flags: '--ignore-plugins',
       description:
-        'copy a context although a plugin of it, such as encryption, is paused or not active in the target, or encrypts fewer fields there'
+        'copy although the target would store encrypted fields in clear, or a plugin of the source is paused or not active in the target'
     },
     {
       flags: '--allow-incomplete',
       description:
-        'accept a copy that may lack persistent streams, scheduled events, tags, transformations or expired events, with a warning'
+        'accept a copy that may lack persistent streams, scheduled events, tags, transformations or expired events, or a file without a matching end record, with a warning'
     },
     { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
     GRPC_OPTION
@@ -77,7 +77,7 @@ export const exportCommand: AdminCommand = {
   name: 'export',
   summary: 'write the events of a context as JSON Lines',
   description:
-    'Each line is one event, with its token and its tags. Snapshots are not included. An interrupted export to a file resumes when you run it again. See docs/how-to/export-and-import-events.md.',
+    'Each line is one event, with its token and its tags, and a last line counts them. Encrypted fields are in clear. Snapshots are not included. An interrupted export to a file resumes when you run it again. See docs/how-to/export-and-import-events.md.',
   options: [
     { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
     { flags: '-f, --file <path>', description: 'the file to create (default: standard output)' },

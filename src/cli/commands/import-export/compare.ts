@@ -1,7 +1,14 @@
 import { READ, wrapMessage } from '../../../wire/index.js'
 import { counted, formatCount } from '../../progress.js'
 import { describeEvent } from './cut.js'
-import { classicView, EventCursor, type EventLog, type LogEvent, type TokenRange } from './event-log.js'
+import {
+  aggregateTags,
+  classicView,
+  EventCursor,
+  type EventLog,
+  type LogEvent,
+  type TokenRange
+} from './event-log.js'
 import { formatLine } from './format-line.js'
 
 const LISTED_EVENTS_MAX = 20
@@ -89,18 +96,16 @@ export async function* readPairs(
 
 /** Returns whether the target has the source's event. Only the order of fields may differ. Tags are not compared, because they can change. */
 export function isSameEvent({ source, target }: Pair): boolean {
-  if (source.api !== target.api)
-    // If both APIs describe an event completely, it may be read back through the other one.
-    return contentOf(asClassic(source)) === contentOf(asClassic(target))
-  return source.bytes.equals(target.bytes) || contentOf(source) === contentOf(target)
+  if (source.api === target.api)
+    return source.bytes.equals(target.bytes) || contentOf(source) === contentOf(target)
+  // If both APIs describe an event completely, it may be read back through the other one.
+  const [classic, tagged] = source.api === 'aggregate' ? [source, target] : [target, source]
+  const bytes = classicView({ ...tagged, tags: aggregateTags(classic.bytes) })
+  return contentOf(classic) === contentOf({ ...classic, bytes })
 }
 
-function asClassic(event: LogEvent): LogEvent {
-  return { ...event, api: 'aggregate', bytes: classicView(event) }
-}
-
-function contentOf(event: LogEvent): string {
-  return formatLine({ ...event, bytes: withoutShreddedFlag(event.bytes, event.api), tags: undefined })
+function contentOf({ token, api, bytes }: LogEvent): string {
+  return formatLine({ token, api, bytes: withoutShreddedFlag(bytes, api), tags: undefined })
 }
 
 /** Returns an event or snapshot without the flag, which a copy has only if the subject is shredded in its context too. */

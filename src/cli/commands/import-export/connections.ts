@@ -65,6 +65,10 @@ export class Connections {
   /** Opens a context of the source. Throws if the source would serve the same under any name, as older servers with a single store do. */
   async openSource(context: string): Promise<ServerLog> {
     const log = await ServerLog.open(await this.toSource(context), context)
+    if (!(await log.servesExports()))
+      log.warnings.push(
+        'Warning: the source does not say whether it stores fields encrypted. If it does, make sure that the target of the import encrypts them too.'
+      )
     const head = this.#from && context !== 'default' ? await this.unknownContextHead() : undefined
     // A server that presents unknown contexts as empty does tell apart those that have events.
     if (head === undefined || (head === 0 && (await log.range()).to > 0)) return log

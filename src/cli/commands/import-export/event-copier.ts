@@ -9,10 +9,11 @@ import {
   type EventLog,
   encodeTags,
   type LogEvent,
+  readAll,
   type Tag,
   type TokenRange
 } from './event-log.js'
-import type { ServerLog } from './server-log.js'
+import { ServerLog } from './server-log.js'
 
 /**
  * Copies events to the same tokens of a target context, and verifies them. It keeps no state outside the target: every append is
@@ -33,7 +34,9 @@ export class EventCopier {
     private readonly source: EventLog,
     private readonly target: ServerLog,
     existing: TokenRange,
-    warn: (text: string) => void
+    warn: (text: string) => void,
+    /** Rejects if a batch must not be stored. */
+    private readonly check: { checkEvents(events: readonly LogEvent[]): Promise<void> } | undefined
   ) {
     this.#appender = new Appender(target.connection, warn)
     this.#head = existing.to
@@ -52,13 +55,17 @@ export class EventCopier {
   /** Copies the events before token `end`. */
   async copy(end: number, progress?: Progress): Promise<void> {
     progress?.update(this.#head, end)
+    const { source } = this
+    // Reading such a source again would take another call for the tags of each event.
+    const verifiesAtOnce = source instanceof ServerLog && source.isDcb && !(await source.servesExports())
     // The next batch is read while the target stores this one.
     let storing = Promise.resolve()
     try {
-      for await (const events of this.source.read({ from: this.#head, to: end })) {
+      for await (const events of source.read({ from: this.#head, to: end })) {
         await storing
         progress?.update(this.#head, end)
         storing = this.#store(events)
+        if (verifiesAtOnce) storing = storing.then(() => this.#readBack(events))
         storing.catch(() => {})
       }
     } finally {
@@ -92,23 +99,36 @@ export class EventCopier {
     const { from } = this.#verified
     const to = this.#head
     for await (const pairs of readPairs(this.source, this.target, { from: this.#verified.to, to })) {
-      for (const pair of pairs) {
-        const { token, bytes, tags } = pair.source
-        if (!isSameEvent(pair))
-          throw await this.#divergedError(
-            token,
-            `Verification failed: event ${token} of ${this.target.name} differs from that of ${this.source.name}`
-          )
-        this.#digest.update(bytes)
-        if (tags !== undefined) await this.#verifyTags(pair)
-      }
-      this.#verified = { from, to: this.#verified.to + pairs.length }
+      await this.#verifyPairs(pairs)
       progress?.update(this.#verified.to - from, to - from)
     }
     await this.#checkHead()
   }
 
+  /** Verifies a batch that has just been stored, unless earlier events still await `verify`. */
+  async #readBack(events: readonly LogEvent[]): Promise<void> {
+    const from = events[0]!.token
+    if (from !== this.#verified.to) return
+    const copies = await readAll(this.target, { from, to: from + events.length })
+    await this.#verifyPairs(events.map((source, i) => ({ source, target: copies[i]! })))
+  }
+
+  async #verifyPairs(pairs: readonly Pair[]): Promise<void> {
+    for (const pair of pairs) {
+      const { token, bytes, tags } = pair.source
+      if (!isSameEvent(pair))
+        throw await this.#divergedError(
+          token,
+          `Verification failed: event ${token} of ${this.target.name} differs from that of ${this.source.name}`
+        )
+      this.#digest.update(bytes)
+      if (tags !== undefined) await this.#verifyTags(pair)
+    }
+    this.#verified = { ...this.#verified, to: this.#verified.to + pairs.length }
+  }
+
   async #store(events: readonly LogEvent[]): Promise<void> {
+    await this.check?.checkEvents(events)
     const first = events[0]!.token
     while (this.#head < first + events.length) {
       const transaction = takeTransaction(events, this.#head - first, this.#eventsMax)

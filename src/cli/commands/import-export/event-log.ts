@@ -19,6 +19,8 @@ export interface LogEvent {
   readonly bytes: Buffer
   /** The current tags, as `sortTags` returns them. Undefined in a classic context. */
   readonly tags: readonly Tag[] | undefined
+  /** The paths of the payload's fields that the source stores encrypted, if it reports any. `bytes` has them in clear. */
+  readonly encrypted?: readonly string[] | undefined
 }
 
 /** The tokens `from` ≤ token < `to`. */
@@ -32,6 +34,8 @@ export interface EventLog {
   /** Identifies the log in messages, as in `context orders at node-1:8124`. */
   readonly name: string
   readonly isDcb: boolean
+  /** What the log has had to assume about its source. */
+  readonly warnings: readonly string[]
   /** Returns the tokens that the log has now. */
   range(): Promise<TokenRange>
   /** Yields every event in the range, in order and in non-empty batches of bounded size. Throws if one is missing. */

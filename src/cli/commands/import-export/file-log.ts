@@ -1,7 +1,7 @@
-import { stat } from 'node:fs/promises'
 import { ClassicTag, scanEvent, withInt64 } from '../../../wire/index.js'
-import type { Progress } from '../../progress.js'
+import { counted, formatCount, type Progress } from '../../progress.js'
 import { printable } from './cut.js'
+import { parseEndRecord } from './end-record.js'
 import {
   BATCH_BYTES_MAX,
   BATCH_EVENTS_MAX,
@@ -9,12 +9,15 @@ import {
   type LogEvent,
   type TokenRange
 } from './event-log.js'
+import type { Input } from './input.js'
 import { parseLine } from './parse-line.js'
 import { type Line, readLines } from './read-lines.js'
 
 export interface FileLogOptions {
   /** Whether to ignore the tokens in the file, and number the events from 0. */
   readonly renumber: boolean
+  /** Whether to accept events that no end record counts, with a warning. */
+  readonly allowsIncomplete: boolean
   readonly signal: AbortSignal
 }
 
@@ -22,30 +25,51 @@ export class MalformedLineError extends Error {}
 
 /** Reads a file that `myelin export` has written. Its first line determines whether it comes from a DCB context. */
 export class FileLog implements EventLog {
+  readonly warnings: string[] = []
+
   private constructor(
-    readonly name: string,
+    private readonly input: Input,
     readonly isDcb: boolean,
     private readonly tokens: TokenRange,
     private readonly options: FileLogOptions
   ) {}
 
-  /** Counts the lines of the file, but parses only the first. */
-  static async open(path: string, options: FileLogOptions, progress: Progress): Promise<FileLog> {
-    if (!(await stat(path)).isFile())
-      throw new Error(
-        `${path} is not a regular file. The import reads it more than once, so it cannot be a pipe`
-      )
+  /** Counts the events, and checks them against the end records, of which concatenated exports have several. Parses only the first event. */
+  static async open(input: Input, options: FileLogOptions, progress: Progress): Promise<FileLog> {
+    const { name } = input
     let first: Awaited<ReturnType<typeof parseLine>> | undefined
-    let count = 0
-    for await (const lines of readLines(path, options.signal)) {
-      if (first === undefined && lines.length > 0)
-        first = await parseLine(lines[0]!.bytes).catch(error => rejectLine(path, lines[0]!, error.message))
-      count += lines.length
+    let [count, countAtRecord] = [0, 0]
+    let problem: string | undefined
+    for await (const lines of readLines(input, options.signal)) {
+      for (const line of lines) {
+        const expected = parseEndRecord(line.bytes)
+        if (expected === undefined) {
+          first ??= await parseLine(line.bytes).catch(error => rejectLine(name, line, error.message))
+          count++
+          continue
+        }
+        if (expected !== count - countAtRecord)
+          problem ??= `its end record in line ${line.number} counts ${counted(expected, 'event')}, but follows ${formatCount(count - countAtRecord)}`
+        countAtRecord = count
+      }
       progress.update(count)
     }
-    if (first === undefined) throw new Error(`${path} has no events`)
+    if (first === undefined) throw new Error(`${name} has no events`)
+    if (count > countAtRecord)
+      problem ??=
+        'it has no end record. Either it was cut short, or it comes from Myelin 0.4, whose files also do not say which fields must be encrypted'
     const from = options.renumber ? 0 : (first.token ?? 0)
-    return new FileLog(path, first.tags !== undefined, { from, to: from + count }, options)
+    const log = new FileLog(input, first.tags !== undefined, { from, to: from + count }, options)
+    if (problem === undefined) return log
+    const message = `${name} may be incomplete: ${problem}.`
+    if (!options.allowsIncomplete)
+      throw new Error(`${message} Export the events again, or add --allow-incomplete`)
+    log.warnings.push(`Warning: ${message}`)
+    return log
+  }
+
+  get name(): string {
+    return this.input.name
   }
 
   async range(): Promise<TokenRange> {
@@ -61,9 +85,9 @@ export class FileLog implements EventLog {
     let token = this.tokens.from
     let batch: LogEvent[] = []
     let batchBytes = 0
-    for await (const lines of readLines(this.name, this.options.signal)) {
+    for await (const lines of readLines(this.input, this.options.signal)) {
       for (const line of lines) {
-        if (token++ < from) continue
+        if (parseEndRecord(line.bytes) !== undefined || token++ < from) continue
         batch.push(await this.#parse(line, token - 1))
         batchBytes += line.bytes.length
         if (token < to && batch.length < BATCH_EVENTS_MAX && batchBytes < BATCH_BYTES_MAX) continue

@@ -17,7 +17,7 @@ const CANONICAL_NAN = 0x7ff8000000000000n
  * Formats an event as one line of JSON, without the line break. Events with the same content give the same line, whatever the order of
  * their fields. Nothing is dropped: an event that JSON cannot express is written as base64.
  */
-export function formatLine({ token, api, bytes, tags }: LogEvent): string {
+export function formatLine({ token, api, bytes, tags, encrypted }: LogEvent): string {
   let content: object
   try {
     content = (api === 'aggregate' ? readAggregateEvent : readDcbEvent)(new FieldReader(bytes))
@@ -25,7 +25,7 @@ export function formatLine({ token, api, bytes, tags }: LogEvent): string {
     content = { protobuf: { api, base64: bytes.toString('base64') } }
   }
   const tagsJson = tags?.map(({ key, value }) => ({ key: bytesJson(key), value: bytesJson(value) }))
-  return JSON.stringify({ token, ...content, tags: tagsJson })
+  return JSON.stringify({ token, ...content, tags: tagsJson, encrypted })
 }
 
 function readAggregateEvent(reader: FieldReader): AggregateEventJson {

@@ -23,6 +23,7 @@ interface CommonJson {
   readonly id?: string
   readonly timestamp?: number
   readonly tags?: readonly { readonly key: BytesJson; readonly value: BytesJson }[]
+  readonly encrypted?: readonly string[]
 }
 
 export interface AggregateEventJson extends CommonJson {
@@ -39,7 +40,7 @@ export interface DcbEventJson extends CommonJson {
 }
 
 /** An event that the other forms cannot express, for example because it has unknown fields. */
-export interface EncodedEventJson extends Pick<CommonJson, 'token' | 'tags'> {
+export interface EncodedEventJson extends Pick<CommonJson, 'token' | 'tags' | 'encrypted'> {
   readonly protobuf: { readonly api: 'aggregate' | 'dcb'; readonly base64: string }
 }
 
@@ -60,11 +61,12 @@ const METADATA_VALUE = {
   minProperties: 1,
   maxProperties: 1
 }
-const POSITION = {
+const ENVELOPE = {
   token: Type.Integer({ ...BOUNDS, minimum: 0 }),
-  tags: { type: 'array', items: object({ key: BYTES, value: BYTES }, ['key', 'value']) }
+  tags: { type: 'array', items: object({ key: BYTES, value: BYTES }, ['key', 'value']) },
+  encrypted: { type: 'array', items: STRING }
 }
-const COMMON = { ...POSITION, id: STRING, timestamp: INTEGER }
+const COMMON = { ...ENVELOPE, id: STRING, timestamp: INTEGER }
 
 export const AGGREGATE_EVENT_SCHEMA = object(
   {
@@ -82,6 +84,6 @@ export const DCB_EVENT_SCHEMA = object(
 )
 
 export const ENCODED_EVENT_SCHEMA = object({
-  ...POSITION,
+  ...ENVELOPE,
   protobuf: object({ api: Type.StringEnum(['aggregate', 'dcb']), base64: STRING }, ['api', 'base64'])
 })

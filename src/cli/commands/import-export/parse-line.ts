@@ -55,7 +55,8 @@ export async function parseLine(
     token: json.token,
     api,
     bytes,
-    tags: tags && sortTags(tags.map(({ key, value }) => ({ key: toBytes(key), value: toBytes(value) })))
+    tags: tags && sortTags(tags.map(({ key, value }) => ({ key: toBytes(key), value: toBytes(value) }))),
+    ...(json.encrypted && { encrypted: json.encrypted })
   }
 }
 

@@ -6,8 +6,10 @@ import { counted, formatCount, Progress } from '../../progress.js'
 import { CallError, type Connection } from './connection.js'
 import type { CommandContext, Connections } from './connections.js'
 import { describeCut, locateCut, parseCut } from './cut.js'
+import { EncryptionCheck } from './encryption-check.js'
 import type { EventLog, TokenRange } from './event-log.js'
 import { FileLog } from './file-log.js'
+import { openInput } from './input.js'
 import { preflight } from './preflight.js'
 import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
@@ -26,6 +28,8 @@ export interface Plan {
   readonly range: TokenRange
   /** The events that an earlier run has copied. */
   readonly existing: TokenRange
+  /** Undefined with `--ignore-plugins`. */
+  readonly encryption: EncryptionCheck | undefined
   /** Describes the plan to the user. */
   readonly lines: readonly string[]
 }
@@ -82,10 +86,15 @@ export class Planner {
         const inTarget = status && target && (await schedulerStatus(target.connection))
         // Release 0.4 reports its plugins only over HTTP.
         const plugins = status || args.list('from').length > 0 ? [] : await this.#listPlugins()
+        const interceptors = status?.interceptors ?? interceptorsIn(plugins, name)
         checkInterceptors(
-          { context: name, interceptors: status?.interceptors ?? interceptorsIn(plugins, name) },
+          { context: name, interceptors },
           { context, interceptors: inTarget?.interceptors ?? interceptorsIn(plugins, context) }
         )
+        if (interceptors.encryption && !(await source.servesExports()))
+          throw new Error(
+            `Cannot tell which fields ${source.name} stores encrypted. Upgrade all its nodes. Or give the target all "fields" that the source has ever had, and add --ignore-plugins`
+          )
         const exposed = status?.encryptedFields.filter(field => !inTarget?.encryptedFields.includes(field))
         if (exposed?.length)
           throw new Error(
@@ -136,8 +145,14 @@ export class Planner {
   async #openSource(context: string): Promise<EventLog> {
     const file = this.args.text('file')
     if (file === undefined) return this.connections.openSource(context)
-    const options = { renumber: this.args.has('renumber'), signal: this.signal }
-    return FileLog.open(file, options, new Progress(this.command.terminal, `Reading ${file}`, 'lines'))
+    const { args, signal } = this
+    const input = await openInput(file, signal)
+    const options = { renumber: args.has('renumber'), allowsIncomplete: args.has('allow-incomplete'), signal }
+    return FileLog.open(
+      input,
+      options,
+      new Progress(this.command.terminal, `Reading ${input.name}`, 'events')
+    )
   }
 
   async #plan(
@@ -150,7 +165,10 @@ export class Planner {
     const progress = new Progress(this.command.terminal, `Checking ${context}`, 'events')
     const cut = until && (await locateCut(source, all, until))
     const range = { from: all.from, to: cut ?? all.to }
-    const { existing, uncheckedEvents } = await preflight(source, range, target, progress)
+    const encryption = this.args.has('ignore-plugins')
+      ? undefined
+      : new EncryptionCheck(source, target, context)
+    const { existing, uncheckedEvents } = await preflight(source, range, target, progress, encryption)
     if (existing.to > 0 && existing.from >= existing.to && !this.args.has('append'))
       throw new Error(
         `Context ${context} has ${counted(existing.to, 'event')}, and ${source.name} has none of them, so nothing shows that the two belong together. If they do, add --append`
@@ -167,7 +185,7 @@ export class Planner {
           : `already has ${formatCount(existing.to)} of them`
     const lines = [
       `${context}: ${counted(range.to - range.from, 'event')} in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
-      ...(source instanceof ServerLog ? source.warnings : []),
+      ...source.warnings,
       ...(cut === undefined ? [] : await describeCut(source, all, cut)),
       ...(target === undefined ? [] : await this.#describePlugins(context))
     ]
@@ -175,7 +193,7 @@ export class Planner {
       lines.push(
         `Warning: there are too many aggregates to check in advance. The sequence numbers of ${counted(uncheckedEvents, 'event')} are checked when they are stored.`
       )
-    return { context, source, target, range, existing, lines }
+    return { context, source, target, range, existing, encryption, lines }
   }
 
   async #isTargetCluster(source: Connection): Promise<boolean> {

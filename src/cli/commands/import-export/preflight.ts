@@ -3,6 +3,7 @@ import { ClassicTag, LastFields } from '../../../wire/index.js'
 import { formatCount, type Progress } from '../../progress.js'
 import { describeDivergence, findForeignEvent } from './compare.js'
 import { printable } from './cut.js'
+import type { EncryptionCheck } from './encryption-check.js'
 import { type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
 
 /** An import never appends after a foreign event, so the last events tell whether it can resume. The verification compares the rest. */
@@ -30,7 +31,8 @@ export async function preflight(
   source: EventLog,
   range: TokenRange,
   target: EventLog | undefined,
-  progress: Progress
+  progress: Progress,
+  encryption?: EncryptionCheck
 ): Promise<Preflight> {
   const stored = (await target?.range()) ?? { from: 0, to: 0 }
   if (stored.to < range.from)
@@ -38,13 +40,14 @@ export async function preflight(
       `The events cannot keep their tokens: ${source.name} starts at token ${range.from}, but the next token of the target is ${stored.to}. Import the earlier events first. If they are gone, import an exported file with --renumber, without the aggregates that have lost events. Projections then need new tokens, and cannot be rebuilt from the events that are gone`
     )
   const existing = { from: Math.max(range.from, stored.from), to: stored.to }
+  await encryption?.checkSnapshotsAndSchedules()
   if (target !== undefined && stored.to > 0) {
     await checkResumable(source, target, existing)
     return { existing, uncheckedEvents: 0 }
   }
   // Reading an event in full shows whether the source gives its tags.
   await readAll(source, { from: 0, to: Math.min(1, range.to) })
-  return { existing, uncheckedEvents: await checkSequences(source, range, progress) }
+  return { existing, uncheckedEvents: await checkEvents(source, range, progress, encryption) }
 }
 
 async function checkResumable(source: EventLog, target: EventLog, { from, to }: TokenRange): Promise<void> {
@@ -57,11 +60,17 @@ async function checkResumable(source: EventLog, target: EventLog, { from, to }: 
     )
 }
 
-async function checkSequences(source: EventLog, range: TokenRange, progress: Progress): Promise<number> {
+async function checkEvents(
+  source: EventLog,
+  range: TokenRange,
+  progress: Progress,
+  encryption: EncryptionCheck | undefined
+): Promise<number> {
   const check = new SequenceCheck(source.isDcb, range.to)
   const problems: string[] = []
   let count = 0
   for await (const events of source.skim(range)) {
+    await encryption?.checkEvents(events)
     for (const event of events) {
       const problem = check.add(event)
       if (problem === undefined) continue

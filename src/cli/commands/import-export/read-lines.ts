@@ -1,8 +1,7 @@
-import { createReadStream } from 'node:fs'
+import type { Input } from './input.js'
 
 /** Has room for an event of 16 MiB that consists of control characters. */
 const LINE_BYTES_MAX = 100 * 1024 * 1024
-const CHUNK_BYTES = 256 * 1024
 const LINE_FEED = 0x0a
 const BYTE_ORDER_MARK = Buffer.from('\ufeff')
 
@@ -17,7 +16,7 @@ export interface Line {
 
 /** Yields the lines of a file that are not empty, in batches. Unlike `readline`, it keeps their bytes intact, and bounds their length. */
 export async function* readLines(
-  path: string,
+  input: Input,
   signal: AbortSignal,
   lineBytesMax = LINE_BYTES_MAX
 ): AsyncGenerator<Line[]> {
@@ -30,7 +29,7 @@ export async function* readLines(
     const isEmpty = bytes.length === 0 || (bytes.length === 1 && bytes[0] === 0x0d)
     return isEmpty ? [] : [{ number, bytes, end }]
   }
-  for await (const chunk of createReadStream(path, { highWaterMark: CHUNK_BYTES }) as AsyncIterable<Buffer>) {
+  for await (const chunk of input.chunks()) {
     signal.throwIfAborted()
     const lines: Line[] = []
     let start = 0
@@ -46,7 +45,7 @@ export async function* readLines(
     yield lines
     if (offset - startOffset > lineBytesMax)
       throw new Error(
-        `Line ${number} of ${path} is longer than ${lineBytesMax} bytes. Each event needs a line of its own`
+        `Line ${number} of ${input.name} is longer than ${lineBytesMax} bytes. Each event needs a line of its own`
       )
   }
   yield takeLine(undefined)

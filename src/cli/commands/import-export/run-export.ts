@@ -8,9 +8,14 @@ import { type ParsedArguments, UsageError } from '../../options.js'
 import { counted, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { locateCut, parseCut } from './cut.js'
+import { formatEndRecord, parseEndRecord } from './end-record.js'
 import { type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
 import { formatLine } from './format-line.js'
+import { fileInput } from './input.js'
 import { type Line, readLines } from './read-lines.js'
+
+/** A partial file of an earlier version is not resumed. The lines of version 1, in release 0.4, do not list their encrypted fields. */
+const FORMAT_VERSION = 2
 
 interface Selection {
   readonly log: EventLog
@@ -26,7 +31,7 @@ export async function* runExport(
 ): AsyncGenerator<string | Buffer> {
   const [since, until] = [parseCut(args, 'since'), parseCut(args, 'until')]
   const context = args.nonEmpty('context', 'default')
-  const file = args.text('file')
+  const file = args.text('file') === '-' ? undefined : args.text('file')
   if (file !== undefined && existsSync(file))
     throw new Error(`${file} already exists. Choose another name, or move that file aside`)
   const signal = command.terminal.interruption()
@@ -52,11 +57,10 @@ export async function* runExport(
     // The log finds out which APIs the server has when it first reads an event.
     await readAll(log, { from: range.from, to: Math.min(range.to, range.from + 1) })
     for (const warning of log.warnings) command.warn(warning)
-    if (file === undefined)
-      for await (const lines of selectLines(selection, range.from)) yield Buffer.from(lines.join(''))
+    if (file === undefined) yield* chunksOf(selection, range.from, { events: 0 })
     else {
       // The name depends on the options, so that an export resumes only its own work.
-      const options = [log.name, since, until, args.text('aggregate'), args.text('tag')]
+      const options = [FORMAT_VERSION, log.name, since, until, args.text('aggregate'), args.text('tag')]
       const partial = await claimPartialFile(
         `${file}.${createHash('sha256').update(JSON.stringify(options)).digest('hex').slice(0, 8)}`
       )
@@ -92,14 +96,19 @@ function filterOf(args: ParsedArguments, log: EventLog): (event: LogEvent) => bo
   return event => (aggregate === undefined || hasId(event)) && (tag === undefined || hasTag(event))
 }
 
-async function* selectLines(
+/** Yields the lines from token `from` on, and then the end record. `total` includes the events of an earlier run, and is kept up to date. */
+async function* chunksOf(
   { log, range, isSelected, progress }: Selection,
-  from: number
-): AsyncGenerator<string[]> {
+  from: number,
+  total: { events: number }
+): AsyncGenerator<Buffer> {
   for await (const events of log.read({ from, to: range.to })) {
-    yield events.filter(isSelected).map(event => `${formatLine(event)}\n`)
+    const lines = events.filter(isSelected).map(event => `${formatLine(event)}\n`)
+    total.events += lines.length
+    yield Buffer.from(lines.join(''))
     progress.update(events.at(-1)!.token + 1 - range.from, range.to - range.from)
   }
+  yield Buffer.from(formatEndRecord(total.events))
 }
 
 /** Returns the path `PREFIX.PID.partial`, to which it renames the file of an export that has ended. Two exports never share a file. */
@@ -114,31 +123,29 @@ async function claimPartialFile(prefix: string): Promise<string> {
   return pathOf(process.pid)
 }
 
-/** Completes the file, which may have the lines of an earlier run. Returns the number of its lines. */
+/** Completes the file, which may have the lines of an earlier run. Returns the number of its events. */
 async function writeFile(path: string, selection: Selection, signal: AbortSignal): Promise<number> {
   const file = await open(path, 'a', 0o600)
   try {
     const last = await findLastLine(path, signal)
     const from = last === undefined ? selection.range.from : await resumeAfter(last, selection, path)
     await file.truncate(last?.end ?? 0)
-    let count = last?.number ?? 0
-    for await (const lines of selectLines(selection, from)) {
-      await file.appendFile(lines.join(''))
-      count += lines.length
-    }
+    const total = { events: last?.number ?? 0 }
+    for await (const chunk of chunksOf(selection, from, total)) await file.appendFile(chunk)
     await file.sync()
-    return count
+    return total.events
   } finally {
     await file.close()
   }
 }
 
-/** Returns the last line before any that is incomplete. After a power failure, a file may have zeros in place of lost data. */
+/** Returns the last event before any line that is incomplete. After a power failure, a file may have zeros in place of lost data. */
 async function findLastLine(path: string, signal: AbortSignal): Promise<Line | undefined> {
   let last: Line | undefined
-  for await (const lines of readLines(path, signal))
+  for await (const lines of readLines(fileInput(path), signal))
     for (const line of lines) {
-      if (line.end === undefined || line.bytes.includes(0)) return last
+      if (line.end === undefined || line.bytes.includes(0) || parseEndRecord(line.bytes) !== undefined)
+        return last
       last = line
     }
   return last

@@ -25,7 +25,11 @@ interface Job extends Plan {
 export async function runImport(args: ParsedArguments, command: CommandContext): Promise<undefined> {
   const run = new ImportRun(args, command)
   try {
-    for await (const line of run.lines()) command.terminal.print(`${line}\n`)
+    const { server, terminal, warn } = command
+    for await (const line of run.lines())
+      if (server.isJson) warn(line)
+      else terminal.print(`${line}\n`)
+    if (server.isJson) terminal.print(`${JSON.stringify(run.summary())}\n`)
   } catch (error) {
     if (run.isAborted) throw new Error('Interrupted. Run the same command again to resume')
     const outcome = run.hasStartedWriting
@@ -45,6 +49,8 @@ class ImportRun {
   #isFollowing = false
   readonly #connections: Connections
   readonly #planner: Planner
+  readonly #plans: Plan[] = []
+  readonly #jobs: Job[] = []
 
   constructor(
     private readonly args: ParsedArguments,
@@ -64,9 +70,25 @@ class ImportRun {
     return this.#connections.close()
   }
 
+  /** Returns the output for `-o json`, once `lines` has ended. */
+  summary(): object {
+    const contexts = this.#plans.map(({ context, source, range, existing }, i) => {
+      const copier = this.#jobs[i]?.copier
+      const nextToken = copier?.verified.to ?? range.to
+      return {
+        context,
+        dcb: source.isDcb,
+        nextToken,
+        newEvents: nextToken - existing.to,
+        ...(copier && { verifiedEvents: nextToken - copier.verified.from, sha256: copier.digest })
+      }
+    })
+    return { dryRun: this.args.has('dry-run'), contexts }
+  }
+
   async *lines(): AsyncGenerator<string> {
     const { args } = this
-    const plans: Plan[] = []
+    const [plans, jobs] = [this.#plans, this.#jobs]
     for await (const plan of this.#planner.plans()) {
       plans.push(plan)
       yield* plan.lines
@@ -80,14 +102,13 @@ class ImportRun {
     })
     if (args.has('dry-run')) return yield 'The checks have passed. Nothing was written.'
     this.hasStartedWriting = true
-    const jobs: Job[] = []
     const copies: Copy[] = []
     for (const plan of plans) {
       const target = plan.target ?? (await this.#createContext(plan))
       const job = {
         ...plan,
         target,
-        copier: new EventCopier(plan.source, target, plan.existing, this.command.warn)
+        copier: new EventCopier(plan.source, target, plan.existing, this.command.warn, plan.encryption)
       }
       jobs.push(job)
       const { source } = plan
@@ -150,6 +171,7 @@ class ImportRun {
       isEveryContext: false,
       isSwitchOver: this.args.has('switch-over')
     }
+    for (const { encryption } of jobs) await encryption?.checkSnapshotsAndSchedules()
     // Before a switch-over, this shows that the target accepts the events, and leaves little to copy while neither side is armed.
     yield* this.#copySchedules(copies, outcome)
     if (outcome.isSwitchOver) yield* handOver(copies, this.#copyRest(jobs, copies, outcome))
@@ -203,8 +225,9 @@ class ImportRun {
     outcome.isEveryContext = listed !== undefined
   }
 
-  async *#copySnapshots({ context, source, target, copier }: Job): AsyncGenerator<string> {
+  async *#copySnapshots({ context, source, target, copier, encryption }: Job): AsyncGenerator<string> {
     if (!(source instanceof ServerLog)) return
+    await encryption?.checkSnapshotsAndSchedules()
     const progress = (unit: string) => this.#progress(`Copying the snapshots of ${context}`, unit)
     const { verified, reason } = await copySnapshots(source, target.connection, copier.verified, progress)
     if (verified > 0 || !source.isDcb) yield `${context}: verified ${counted(verified, 'snapshot')}.`

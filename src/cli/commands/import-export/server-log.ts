@@ -3,6 +3,7 @@ import { ConnectionError, rpcs } from '../../../client/index.js'
 import { escapeLine } from '../../../kernel/index.js'
 import { SourceEventsRequest } from '../../../wire/generated/dcb.js'
 import { GetEventsRequest, type Transformation } from '../../../wire/generated/event.js'
+import { ExportedEvent, ExportRequest } from '../../../wire/generated/event-export.js'
 import { encodeMessage, FieldReader, readEmbeddedMessage } from '../../../wire/index.js'
 import { responsesOf } from '../admin/grpc-connection.js'
 import { CallError, type Connection, forEachConcurrently, isRefusal } from './connection.js'
@@ -29,15 +30,15 @@ interface EventStream {
   /** Each is an event with its token. */
   readonly responses: AsyncIterable<Buffer>
   /** Lets the server send further events, because those before token `next` have been read. */
-  consumed(next: number): void
+  consumed?(next: number): void
 }
 
-/** Reads a context of Axon Server or Myelin through the public protocol. */
+/** Reads a context of a server: through `myelin.EventExport` if it has that service, and otherwise through the public protocol. */
 export class ServerLog implements EventLog {
-  /** What the log has had to assume about the server. */
   readonly warnings: string[] = []
   /** Whether the server has not told whether this is a DCB context. If it is one, its tags are not read. */
   isKindAssumed = false
+  #servesExports: Promise<boolean> | undefined
   #hasAggregateApi: boolean | undefined
   /** The event with token 0, which `recoverOriginal` needs. The value is undefined if it has been deleted. */
   #first: { readonly value: LogEvent | undefined } | undefined
@@ -95,7 +96,17 @@ export class ServerLog implements EventLog {
       : (await this.connection.get(rpcs.EventStore.GetTokenAt, { instant: instantMs })).token
   }
 
+  /** Returns whether the server has `myelin.EventExport`, which Axon Server and release 0.4 lack. */
+  servesExports(): Promise<boolean> {
+    const { connection } = this
+    this.#servesExports ??= connection
+      .probe(() => connection.list(rpcs.EventExport.Read, {}))
+      .then(result => !(result instanceof CallError))
+    return this.#servesExports
+  }
+
   async *read(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
+    if (await this.servesExports()) return yield* this.#readThrough('export', range, this.isDcb)
     if (!this.isDcb) return yield* this.#readThrough('aggregate', range)
     if (range.from >= range.to) return
     const classic = (await this.#servesAggregateApi(range.from))
@@ -122,6 +133,11 @@ export class ServerLog implements EventLog {
   }
 
   async *skim(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
+    yield* (await this.servesExports()) ? this.#readThrough('export', range) : this.readAsAggregates(range)
+  }
+
+  /** Yields the events as the aggregate API presents them, or none if the context does not serve that API. */
+  async *readAsAggregates(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
     if (range.from < range.to && (!this.isDcb || (await this.#servesAggregateApi(range.from))))
       yield* this.#readThrough('aggregate', range)
   }
@@ -171,8 +187,12 @@ export class ServerLog implements EventLog {
     return tags
   }
 
-  /** Yields the events in the range as one API presents them, without tags. */
-  #readThrough(api: LogEvent['api'], { from, to }: TokenRange): AsyncGenerator<LogEvent[]> {
+  /** Yields the events in the range as one API presents them. Only `export` can include their tags. */
+  #readThrough(
+    api: LogEvent['api'] | 'export',
+    { from, to }: TokenRange,
+    withTags = false
+  ): AsyncGenerator<LogEvent[]> {
     const log = this
     let next = from
     return this.connection.resuming(async function* (signal) {
@@ -180,18 +200,24 @@ export class ServerLog implements EventLog {
       let batch: LogEvent[] = []
       let batchBytes = 0
       const call =
-        api === 'aggregate' ? log.#listEvents({ from: next, to }, signal) : log.#source(next, signal)
+        api === 'export'
+          ? log.#export({ fromToken: next, toToken: to, withTags }, signal)
+          : api === 'aggregate'
+            ? log.#listEvents({ from: next, to }, signal)
+            : log.#source(next, signal)
       for await (const message of call.responses) {
-        const { token, bytes } = readPositionedEvent(message)
+        const event =
+          api === 'export' ? readExportedEvent(message, withTags) : readPositionedEvent(message, api)
+        const { token } = event
         if (token !== next + batch.length)
           throw new Error(
             `Expected token ${next + batch.length} from ${log.name}, but got ${token}. If retention is deleting its events, suspend that`
           )
-        batch.push({ token, api, bytes, tags: undefined })
+        batch.push(event)
         batchBytes += message.length
         if (token + 1 < to && batch.length < BATCH_EVENTS_MAX && batchBytes < BATCH_BYTES_MAX) continue
         next = token + 1
-        call.consumed(next)
+        call.consumed?.(next)
         yield batch
         if (next === to) return
         batch = []
@@ -199,6 +225,11 @@ export class ServerLog implements EventLog {
       }
       throw new ConnectionError('The server ended the event stream')
     })
+  }
+
+  #export(request: ExportRequest, signal: AbortSignal): EventStream {
+    const requests = [encodeMessage(ExportRequest, request)]
+    return { responses: this.connection.client.call(rpcs.EventExport.Read.path, requests, { signal }) }
   }
 
   #listEvents({ from, to }: TokenRange, signal: AbortSignal): EventStream {
@@ -227,13 +258,24 @@ export class ServerLog implements EventLog {
         if (event !== undefined) yield event
       }
     }
-    return { responses: events(), consumed: () => {} }
+    return { responses: events() }
   }
 }
 
 /** Reads an `EventWithToken` (event.proto) or a `SequencedEvent` (dcb.proto), which have the same fields. */
-function readPositionedEvent(message: Buffer): { token: number; bytes: Buffer } {
+function readPositionedEvent(message: Buffer, api: LogEvent['api']): LogEvent {
   const reader = new FieldReader(message)
   const token = reader.find(TOKEN_TAG) ? reader.int64() : 0
-  return { token, bytes: readEmbeddedMessage(message, EVENT_FIELD) ?? EMPTY }
+  return { token, api, bytes: readEmbeddedMessage(message, EVENT_FIELD) ?? EMPTY, tags: undefined }
+}
+
+function readExportedEvent(message: Buffer, withTags: boolean): LogEvent {
+  const { token, content, tag, encryptedPath } = ExportedEvent.decode(message)
+  return {
+    token,
+    api: content!.$case === 'dcbEvent' ? 'dcb' : 'aggregate',
+    bytes: content!.value,
+    tags: withTags ? sortTags(tag) : undefined,
+    encrypted: encryptedPath.length > 0 ? encryptedPath : undefined
+  }
 }

@@ -49,7 +49,7 @@ export async function copySnapshots(
   // The protocol has no other way to list snapshots than to ask for those of each aggregate.
   const shown = progress('events')
   const seen = new Set<string>()
-  for await (const events of source.skim(range)) {
+  for await (const events of source.readAsAggregates(range)) {
     if (seen.size > SEEN_IDS_MAX) seen.clear()
     const newIds = events
       .map(({ bytes }) => scanEvent(bytes))

@@ -51,6 +51,12 @@ export class TagApi {
     })
   }
 
+  /** Like `get`, for an event that the caller has already read. */
+  async current(token: number, stored: Buffer): Promise<Buffer[]> {
+    const changed = this.hasChangesFrom(token) ? await this.#changedTags(token) : undefined
+    return visibleTags(changed ?? storedTags(stored))
+  }
+
   /** Returns an event's current tags as `key=value` strings, or undefined if they have never been changed. */
   async changed(token: number): Promise<string[] | undefined> {
     const now = await this.#changedTags(token)

@@ -110,14 +110,14 @@ export class SnapshotApi {
   }
 
   /** Yields every snapshot that is not blank, in stored form, without a read barrier. */
-  async *all(): AsyncGenerator<Buffer> {
+  async *all(snapshotsPerPage = SNAPSHOTS_PER_PAGE): AsyncGenerator<Buffer> {
     const idsAfter = (id?: string) => this.aggregateIds(id, IDS_PER_PAGE)
     for (let ids = await idsAfter(); ids.length > 0; ids = await idsAfter(ids.at(-1))) {
       for (const id of ids) {
         for (let to = Number.MAX_SAFE_INTEGER; to >= 0; ) {
-          const page = await this.range(id, { from: 0, to, limit: SNAPSHOTS_PER_PAGE })
+          const page = await this.range(id, { from: 0, to, limit: snapshotsPerPage })
           yield* page.map(({ event }) => event).filter(event => !isBlankSnapshot(event))
-          to = page.length < SNAPSHOTS_PER_PAGE ? -1 : page.at(-1)!.sequenceNumber - 1
+          to = page.length < snapshotsPerPage ? -1 : page.at(-1)!.sequenceNumber - 1
         }
       }
     }
