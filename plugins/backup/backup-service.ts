@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import { readFile } from '../../src/storage/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { BadRequest, ServerError } from '../../src/wire/index.js'
 import type {
   BackupProgress,
   BackupReport,
@@ -39,6 +39,7 @@ export interface BackupRun {
 
 type RunRequest = BackupRequest & { readonly isVerified?: boolean }
 
+const NAME_IN_BUCKET = /\/[\d-]{10}T\d{6}Z-[^/]+-[0-9a-f]{8}(\/|$)/
 const NOTHING_PRUNED: PruneResult = { removed: [], reduced: [], kept: [], warnings: [] }
 
 /** Creates backups of a running node, one at a time, and records the result of the latest backup. */
@@ -147,7 +148,11 @@ export class BackupService {
     const { fs, location, directories, node, eventStore, clock } = this.options
     if (!isUrl(folder)) return resolveTargetDirectory(fs, folder, location, directories)
     const parent = parseBucketUrl(folder)
+    // Refuse an unknown scheme before the run starts.
     repositoryOf(this.options, parent)
+    // No search would find a backup inside another.
+    if (NAME_IN_BUCKET.test(parent))
+      throw new BadRequest(`${parent} names a backup. Specify only its prefix, also to resume it`)
     const nowMs = clock.now()
     return `${parent}/${backupName(nowMs, node)}-${sha256Of(`${currentOwner(eventStore)} ${nowMs}`).slice(0, 8)}`
   }

@@ -6,6 +6,7 @@ import {
   restoreTarget,
   writeNote
 } from '../../src/eventstore/index.js'
+import { reasonOf } from '../../src/kernel/index.js'
 import { removeSegments } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions } from './backup-file-restorer.js'
 
@@ -49,7 +50,7 @@ export async function restoreIntoCluster(
     throw new Error(
       `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little free space for the node. Nothing was written. Free up some space`
     )
-  for (const { name, dcb, saved, location, store } of stores) {
+  const write = async ({ name, dcb, saved, location, store }: (typeof stores)[number]) => {
     const { position } = saved
     const checkpoint = renameCheckpoint(saved.checkpoint, saved.name, name)
     await removeSegments(location, { kind: 'ordered' })
@@ -62,5 +63,15 @@ export async function restoreIntoCluster(
       { keys: files.keys(saved) }
     )
   }
+  for (const [i, current] of stores.entries())
+    await write(current).catch(async (error: unknown) => {
+      // No erasure would reach these files. The complete stores stay, because the node may already be using them.
+      if (!(await current.store.isComplete())) await removeSegments(current.location, { kind: 'ordered' })
+      if (i === 0) throw error
+      const [done, rest] = [stores.slice(0, i), stores.slice(i)].map(some => some.map(({ name }) => name))
+      throw new Error(
+        `${reasonOf(error)}. The files of ${done} are restored. To continue, use --context ${rest}`
+      )
+    })
   return stores
 }

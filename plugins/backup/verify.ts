@@ -24,12 +24,16 @@ import { validateManifest } from './validate-manifest.js'
 export interface OpenedBackup extends Backup {
   /** Problems with one of the two copies of the manifest. Empty if both are intact. */
   readonly problems: readonly string[]
+  /** Whether the second copy is from before a reduction. */
+  readonly hasStaleCopy: boolean
 }
 
 /** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no valid manifest, or is of an unsupported version. */
 export async function openBackup(repository: BackupRepository, directory: string): Promise<OpenedBackup> {
   await repository.requireComplete(directory)
-  return readManifests(repository, directory)
+  const backup = await readManifests(repository, directory)
+  // A download may have been corrupted on its way.
+  return repository.isRemote && backup.problems.length > 0 ? readManifests(repository, directory) : backup
 }
 
 /** Reads a backup back before it is marked as complete, and makes the checks of `myelin backup verify`. Throws if one of them fails. */
@@ -66,7 +70,13 @@ async function readManifests(repository: BackupRepository, directory: string): P
     throw new Error(
       `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of the two files out of the directory, then verify the backup again`
     )
-  return { repository, directory, manifest, problems }
+  return {
+    repository,
+    directory,
+    manifest,
+    problems,
+    hasStaleCopy: copy !== undefined && isReductionOf(manifest, copy)
+  }
 }
 
 /** The copies of a manifest differ in this way while pruning reduces the backup, or after it was interrupted. */

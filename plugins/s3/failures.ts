@@ -29,7 +29,8 @@ export function classify(error: unknown): { reason: string; isTransient: boolean
     return {
       reason:
         'no AWS credentials could be obtained. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or role',
-      isTransient: false
+      // The service that issues them may have timed out.
+      isTransient: true
     }
   if (name === 'TimeoutError' && status === 0)
     return {

@@ -149,7 +149,7 @@ t.test('during a restore, no pod bootstraps an empty cluster', options, async t 
     ofKind(manifests, 'StatefulSet').map(({ spec }) =>
       spec.template.spec.initContainers?.[0].args?.join(' ')
     ),
-    ['backup restore s3://backups/scheduled --bootstrap --latest --yes', undefined]
+    ['backup restore s3://backups/scheduled --bootstrap --latest --allow-incomplete', undefined]
   )
 })
 

@@ -19,6 +19,7 @@ import {
   fileProblem,
   skipUnreadable
 } from '../repository/backup-repository.js'
+import { isUrl } from '../repository/locations.js'
 import { readEarlierBackups } from './earlier-backups.js'
 import {
   type ContextInBackup,
@@ -116,7 +117,10 @@ export function describeRetained({
     erasedContexts.length > 0
       ? `It predates an erasure in ${erasedContexts.join(', ')}, and MAY STILL HOLD THE ERASED DATA.`
       : 'Later erasures do not reach it.'
-  return `The older backup ${directory} was retained because ${because}. ${erasure} It may be the only copy of the data that it is retained for. To free the space, move that directory to other storage.`
+  const advice = isUrl(directory)
+    ? 'Its data is shared, so before you delete it, restore it or copy the whole prefix.'
+    : 'To free the space, move that directory to other storage.'
+  return `The older backup ${directory} was retained because ${because}. ${erasure} It may be the only copy of the data that it is retained for. ${advice}`
 }
 
 async function describeExpired(

@@ -66,7 +66,8 @@ export class BucketDraft implements BackupDraft {
       )
     await repository.replaceManifest(directory, manifest)
     // Pruning is about to rely on this backup.
-    await openBackup(repository, directory)
+    const [problem] = (await openBackup(repository, directory)).problems
+    if (problem !== undefined) throw new Error(`Verification failed: ${problem}. Check the storage service`)
   }
 
   /** Passes a file's chunks through, while it stores them as blocks in the background. Adds the name of each block to `names`. */

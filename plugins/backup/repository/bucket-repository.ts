@@ -83,17 +83,16 @@ export class BucketRepository implements BackupRepository {
     const { bucket } = this
     const pool = new BlockPool(bucket, directory, manifest.owner)
     const unused = await bucket.list(pool.url)
-    const retain = (other: Manifest) => {
-      if (other.owner === manifest.owner) for (const { name } of blocksOfBackup(other)) unused.delete(name)
+    for (const { name } of blocksOfBackup(manifest)) unused.delete(name)
+    for (const sibling of await this.#siblings(directory)) {
+      // Another node may be writing or removing this backup.
+      const other = await openBackup(this, sibling).catch(async () =>
+        hasManifest(await this.list(sibling)) ? openBackup(this, sibling) : undefined
+      )
+      if (other?.manifest.owner !== manifest.owner) continue
+      if (other.hasStaleCopy) await this.replaceManifest(sibling, other.manifest)
+      for (const { name } of blocksOfBackup(other.manifest)) unused.delete(name)
     }
-    retain(manifest)
-    for (const sibling of await this.#siblings(directory))
-      try {
-        retain((await openBackup(this, sibling)).manifest)
-      } catch {
-        // Another node may be writing or removing this backup.
-        if (hasManifest(await this.list(sibling))) retain((await openBackup(this, sibling)).manifest)
-      }
     const names = unused.keys()
     const deleteRest = async () => {
       for (const name of names) await bucket.delete(pool.urlOf(name))

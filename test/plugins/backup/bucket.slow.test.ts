@@ -2,11 +2,14 @@ import { basename } from 'node:path'
 import t from 'tap'
 import { BackupCatalog } from '../../../plugins/backup/backup-catalog.js'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
+import { writeFile } from '../../../plugins/backup/files.js'
 import { openLatest } from '../../../plugins/backup/latest.js'
 import { blocksOfBackup } from '../../../plugins/backup/repository/block-pool.js'
 import { repositoryOf } from '../../../plugins/backup/repository/locations.js'
+import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { pluginFeature } from '../../../src/eventstore/index.js'
+import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
@@ -175,6 +178,16 @@ t.test('backups in a bucket', async t => {
     t.match((await bucket.catalog.list()).backups, [{ folder: PREFIX, state: 'unreadable' }])
   })
 
+  await t.test('leave no events behind if a restore into a cluster fails', async t => {
+    const [bucket, disk] = [template.copy(), new MemoryDisk()]
+    await writeFile(disk.fs, '/events/other', [])
+    const options = await bucket.volume.restoreOptions(second, disk)
+    bucket.before = () => bucket.touched('get').length === 2 && Promise.reject(new Error('unreachable'))
+    await t.rejects(restoreIntoCluster(options), /unreachable/)
+    t.same(disk.fs.paths, ['/events/other'])
+    await t.resolves(restoreIntoCluster(options))
+  })
+
   await t.test('refuse invalid URLs', async t => {
     const { volume, calls } = new TestBucket()
     for (const url of [
@@ -187,6 +200,7 @@ t.test('backups in a bucket', async t => {
       'memory://b/_blocks'
     ])
       await t.rejects(volume.create(node, url), /^(?!.*hunter2)The URL is invalid/, url)
+    await t.rejects(volume.create(node, first), /names a backup/)
     await t.rejects(volume.create(node, 'ftp://b/p'), /No plugin can store backups/)
     t.same([calls, await volume.directories], [[], []])
   })
@@ -224,6 +238,13 @@ t.test('backups in a bucket', async t => {
     t.ok(hasKey())
     await putKey('shredded', 'operator')
     await tiered.admin.deleteContext(CONTEXT)
+    const interrupted = bucket.copy()
+    interrupted.before = call =>
+      call === `put ${folder}/manifest.copy` && Promise.reject(new Error('unreachable'))
+    await create(interrupted, 1)
+    interrupted.before = () => {}
+    await create(interrupted, 1)
+    t.match(String(interrupted.objects.get(`${folder}/manifest.copy`)), 'removedContexts')
     t.match(await create(bucket, 1), { reduced: [{ folder, contexts: ['people'] }] })
     t.notOk(hasKey())
     t.match(await bucket.audit(), { folders: { length: 2 }, garbage: { length: 0 } })
