@@ -35,6 +35,7 @@ export { type RecoverableEvents, type RepairSources, Sequencer } from './core/po
 export { type BatchFormat, STORED_FORMAT, takeStoredEvents } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export { checkHistory, currentHistory, HISTORY_FEATURE_VERSION } from './core/read/history.js'
+export { decodeKeyValues } from './core/state/key-values.js'
 export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
 export { NEAR_QUOTA_RATIO, STORAGE_QUOTA_PROPERTY } from './core/storage-quota.js'
 export { estimateQueryMemoryBytes } from './core/tags/criteria.js'
@@ -86,6 +87,7 @@ export {
   hasAllChanges,
   transformationsOf
 } from './features/transformations/erasure-trace.js'
+export { lacksChanges } from './features/transformations/transformation-cut.js'
 export {
   type ChangeRequest,
   type TransformationProgress,
@@ -113,6 +115,6 @@ export {
 export { BACKUP_CONTEXT_ID, PreservedState } from './replica/directory/preserved-state.js'
 export { type EventStore, EventStoreToken } from './replica/event-store.js'
 export type { RepairDirectory } from './replica/integrity/repair-directories.js'
-export { CopyWriter, type LaterChanges } from './replica/point-in-time/copy-writer.js'
+export { CopyWriter, type LaterChanges, outdatedBefore } from './replica/point-in-time/copy-writer.js'
 export { type CopyOrigin, type Cut, type CutPoint, locateCut } from './replica/point-in-time/locate-cut.js'
 export { PayloadTransfer } from './replica/transfer/payload-transfer.js'

@@ -191,7 +191,7 @@ t.test('a DCB context', async () => {
 })
 
 const WITHOUT_CONTENT =
-  /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams|ListEncryptedFields)$/
+  /StreamControl|States\/SaveSnapshot|\/(Cancel\w+|Get(Status|Head|Tail|SequenceAt|Tags|\w+Token|TokenAt)|(Add|Remove)Tags|Delete(DcbSnapshots)?|Find|ArmCopy|ReadHighestSequenceNr|Compact|(Create|Delete|Update|Reset)Stream|ListStreams|ListEncryptedFields)$/
 
 t.test('every rpc that carries events or snapshots has been tested', async t => {
   const paths = Object.values(rpcs).flatMap(service =>

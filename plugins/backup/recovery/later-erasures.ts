@@ -1,7 +1,12 @@
 import {
   type ContextStore,
+  type CopyOrigin,
   type Cut,
+  decodeKeyValues,
   type LaterChanges,
+  lacksChanges,
+  outdatedBefore,
+  pluginFeature,
   transformationFeature,
   transformationsOf
 } from '../../../src/eventstore/index.js'
@@ -28,7 +33,11 @@ export async function continuesBackup(live: LiveOrigin, backup: BackupOrigin, cu
  * Returns what a running context has erased since a backup that it continues. Without a backup, that is what its own files lack so far.
  * Throws while a transformation is being applied, because its changes cannot be read yet.
  */
-export function laterChangesOf(live: LiveOrigin, backup: BackupOrigin | undefined): LaterChanges {
+export async function laterChangesOf(
+  live: LiveOrigin,
+  backup: BackupOrigin | undefined,
+  cut: Cut
+): Promise<LaterChanges> {
   const origin = backup ?? live
   const [then, now] = [transformationsOf(origin.checkpoint), transformationsOf(live.checkpoint)]
   if (now.newest?.state === 'APPLYING')
@@ -36,9 +45,23 @@ export function laterChangesOf(live: LiveOrigin, backup: BackupOrigin | undefine
   const transformed = { from: Math.max(now.extent.from, live.firstToken), to: now.extent.to }
   return {
     correct: records => withCurrentEvents(live.store, transformed, records),
-    state: hasErasedSince(then, now) ? live : undefined,
-    mayLackChanges: now.version > then.version && origin.firstToken < live.firstToken
+    source: live,
+    // A shred by release 0.4 leaves no trace if its compaction fails, so the keys in a backup are never trusted.
+    supplies: feature =>
+      feature === pluginFeature || (feature.eventKeyKinds !== undefined && hasErasedSince(then, now)),
+    mayLackChanges:
+      origin.firstToken < live.firstToken &&
+      (now.version > then.version || (await wasRewriting(origin, Math.min(live.firstToken, cut.nextToken))))
   }
+}
+
+/** Returns whether an event before the token `end` had yet to be rewritten. A follower may still do so when a transformation is applied. */
+async function wasRewriting(origin: CopyOrigin, end: number): Promise<boolean> {
+  async function* items() {
+    for await (const chunk of origin.keys()) yield* decodeKeyValues(chunk)
+  }
+  const saved = transformationsOf(origin.checkpoint)
+  return saved.extent.from < end && lacksChanges(items(), saved, outdatedBefore(origin, end))
 }
 
 /** Compactions count too: they are the only trace of an erased snapshot, and of a shred by release 0.4. */

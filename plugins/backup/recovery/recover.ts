@@ -8,6 +8,7 @@ import {
   locateCut,
   renameCheckpoint,
   restoreTarget,
+  scheduleFeature,
   transformationFeature,
   transformationsOf,
   writeNote
@@ -37,7 +38,9 @@ interface Plan {
 }
 
 /** Copies a context up to a cut. The restored store appears atomically, and a failure leaves files only in `scratch`. */
-export async function recover(request: RecoveryRequest, deps: RecoveryDeps): Promise<RecoveryReport> {
+export async function recover(request: RecoveryRequest, options: RecoveryDeps): Promise<RecoveryReport> {
+  // The size of the keys is not known in advance, and the node goes on writing too.
+  const deps = { ...options, pause: () => options.pause().then(() => checkDiskSpace(options, 0)) }
   const { context, ignoreErasures, untilMs = 0 } = request
   const backup =
     request.backup === undefined ? undefined : await openBackupOrigin(deps, request.backup, context)
@@ -55,13 +58,13 @@ export async function recover(request: RecoveryRequest, deps: RecoveryDeps): Pro
     let cut = await locateCut(origin, request)
     if (backup && live && !(await continuesBackup(live, backup, cut)))
       doubt = `The running context ${context} does not continue the history of this backup`
-    const later = live && doubt === undefined ? laterChangesOf(live, backup) : undefined
+    const later = live && doubt === undefined ? await laterChangesOf(live, backup, cut) : undefined
     if (later?.mayLackChanges)
       doubt = `The events before token ${live!.firstToken} come from the backup alone, because retention has deleted them since`
     // The running context has also been given schedules after the end of the backup.
-    if (backup && later?.state)
+    if (backup && later?.supplies(scheduleFeature))
       cut = { ...cut, untilMs: Math.min(cut.untilMs, Math.max(backup.takenAtMs, cut.before.storedAtMs)) }
-    await checkDiskSpace(deps, origin, cut)
+    await checkDiskSpace(deps, eventBytesOf(origin, cut))
     if (!request.dryRun) await writeCopy(request, { origin, cut, later }, deps)
     if (live && hasErasedMeanwhile(live)) doubt ??= `An erasure in ${context} went on during the recovery`
     const warnings: string[] = []
@@ -90,15 +93,16 @@ export async function recover(request: RecoveryRequest, deps: RecoveryDeps): Pro
   }
 }
 
-async function checkDiskSpace(
-  { fs, target }: RecoveryDeps,
-  { segments }: CopyOrigin,
-  cut: Cut
-): Promise<void> {
-  const { events } = target.directories
+function eventBytesOf({ segments }: CopyOrigin, cut: Cut): number {
   const sizes = segments.filter(({ segment }) => segment < cut.nextToken).map(({ fileLength }) => fileLength)
   // One more segment may be in the scratch directory.
-  const needed = sizes.reduce((a, b) => a + b) + sizes.reduce((a, b) => Math.max(a, b)) + target.freeBytesMin
+  return sizes.reduce((a, b) => a + b) + sizes.reduce((a, b) => Math.max(a, b))
+}
+
+/** Throws unless the node keeps its reserve after `bytes` more have been written. */
+async function checkDiskSpace({ fs, target }: RecoveryDeps, bytes: number): Promise<void> {
+  const { events } = target.directories
+  const needed = bytes + target.freeBytesMin
   const free = await fs.freeBytes(events)
   if (free < needed)
     throw new Error(

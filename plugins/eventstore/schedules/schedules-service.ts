@@ -92,17 +92,22 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
   }
 
   async function setMode(request: Buffer, call: ServerCall): Promise<Buffer> {
-    const { mode, armsCopy } = decodeModeRequest(request)
+    const { mode } = decodeModeRequest(request)
     if (mode < 0 || !(mode in SchedulerMode))
       throw new ServerError('AXONIQ-2311', `There is no scheduler mode ${mode}`)
     const api = schedules(call)
     // This request would change nothing, and its sender would take the context for armed.
-    if (api.isDisarmedCopy && !armsCopy && mode === SchedulerMode.ARMED && api.mode === mode)
+    if (api.isDisarmedCopy && mode === SchedulerMode.ARMED && api.mode === mode)
       throw new ServerError(
         'AXONIQ-2311',
         `Context ${call.context} is a disarmed copy. Nothing was changed. To start its scheduled events and its plugins, run "myelin arm-context -c ${call.context}"`
       )
-    await api.setMode(mode, armsCopy)
+    await api.setMode(mode)
+    return EMPTY
+  }
+
+  async function armCopy(_: Buffer, call: ServerCall): Promise<Buffer> {
+    await schedules(call).setMode(SchedulerMode.ARMED, true)
     return EMPTY
   }
 
@@ -113,6 +118,7 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
       leaderMethod(`${SERVICE}/Import`, 'SCHEDULE_EVENT', importEvent),
       replicaMethod(`${SERVICE}/GetStatus`, 'GET_LAST_TOKEN', getStatus),
       leaderMethod(`${SERVICE}/SetMode`, 'ARM_SCHEDULED_EVENTS', setMode),
+      leaderMethod(`${SERVICE}/ArmCopy`, 'ARM_COPY', armCopy),
       withReadHooks(
         options.interception,
         READ.scheduledEvent,

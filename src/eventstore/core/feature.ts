@@ -250,6 +250,7 @@ export interface AppendResult {
 
 /** The input for recovering lost log entries from the events that they left in the event files (docs/reference/start-up-checks.md). */
 export interface RecoveryInput {
+  readonly options: Pick<ContextOptions, 'name'>
   readonly keySpace: number
   /** The keys as of the checkpoint. Changes are persisted only after `FeatureRecovery.finish`. */
   readonly overlay: StateOverlay

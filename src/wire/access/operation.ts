@@ -20,6 +20,8 @@ export const OPERATIONS = {
   CANCEL_SCHEDULED_EVENT: PUBLISHING,
   /** Myelin's own operation, which also covers disarming. */
   ARM_SCHEDULED_EVENTS: PROCESSORS,
+  /** Myelin's own operation. It starts the work of plugins, so it needs the same role as ACTIVATE_PLUGIN. */
+  ARM_COPY: ADMINISTRATION,
   LIST_EVENTS: READING,
   LIST_SNAPSHOTS: READING,
   READ_HIGHEST_SEQNR: ['READ_EVENTS', 'USE_CONTEXT'],

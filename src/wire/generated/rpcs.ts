@@ -185,6 +185,7 @@ export const rpcs = {
     List: rpc('/myelin.Schedules/List', false, schedules.ListSchedulesRequest, schedules.ScheduledEvent),
     GetStatus: rpc('/myelin.Schedules/GetStatus', false, schedules.SchedulerStatusRequest, schedules.SchedulerStatus),
     SetMode: rpc('/myelin.Schedules/SetMode', false, schedules.SetSchedulerModeRequest, schedules.SchedulesResponse),
+    ArmCopy: rpc('/myelin.Schedules/ArmCopy', false, schedules.ArmCopyRequest, schedules.SchedulesResponse),
     Import: rpc('/myelin.Schedules/Import', false, schedules.ScheduledEvent, schedules.SchedulesResponse)
   },
   States: {

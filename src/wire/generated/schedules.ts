@@ -72,8 +72,9 @@ export interface SchedulerStatus_InterceptorsEntry {
 
 export interface SetSchedulerModeRequest {
   mode: SchedulerMode;
-  /** Also ends `is_disarmed_copy`. */
-  armsCopy: boolean;
+}
+
+export interface ArmCopyRequest {
 }
 
 export interface SchedulesResponse {
@@ -462,16 +463,13 @@ export const SchedulerStatus_InterceptorsEntry: MessageFns<SchedulerStatus_Inter
 };
 
 function createBaseSetSchedulerModeRequest(): SetSchedulerModeRequest {
-  return { mode: 0, armsCopy: false };
+  return { mode: 0 };
 }
 
 export const SetSchedulerModeRequest: MessageFns<SetSchedulerModeRequest> = {
   encode(message: SetSchedulerModeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.mode !== 0) {
       writer.uint32(8).int32(message.mode);
-    }
-    if (message.armsCopy !== false) {
-      writer.uint32(16).bool(message.armsCopy);
     }
     return writer;
   },
@@ -497,14 +495,44 @@ export const SetSchedulerModeRequest: MessageFns<SetSchedulerModeRequest> = {
             message.mode = reader.int32() as any;
             continue;
           }
-          case 2: {
-            if (tag !== 16) {
-              break;
-            }
+        }
+        if ((tag & 7) === 4 || tag >>> 3 === 0) {
+          throw new globalThis.Error("unexpected tag");
+        }
+        reader.skip(tag & 7);
+      }
+      if (reader.pos !== end) {
+        throw new globalThis.Error("a field extends past the end of its message");
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
-            message.armsCopy = reader.bool();
-            continue;
-          }
+function createBaseArmCopyRequest(): ArmCopyRequest {
+  return {};
+}
+
+export const ArmCopyRequest: MessageFns<ArmCopyRequest> = {
+  encode(_: ArmCopyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ArmCopyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseArmCopyRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");

@@ -35,6 +35,7 @@ READ_EVENTS|READ myelin.Schedules/GetStatus {}
 CONTEXT_ADMIN|USE_CONTEXT myelin.Schedules/SetMode {"mode":"DISARMED"}
 PUBLISH_EVENTS myelin.Schedules/Import {"token":"copy","dueMs":9e12,"event":"MgA="}
 CONTEXT_ADMIN myelin.Schedules/SetMode {}
+ADMIN myelin.Schedules/ArmCopy {}
 PUBLISH_EVENTS|WRITE event.dcb.DcbEventStore/Append {"event":[{"event":{"identifier":"1","name":"T"}}]}
 READ_EVENTS|READ event.dcb.DcbEventStore/Source {}
 READ_EVENTS|READ event.dcb.DcbEventStore/Stream {} ...

@@ -20,7 +20,7 @@ export const armContext: AdminCommand = {
     const context = args.required('context')
     const client = await server.connect(context)
     try {
-      await responsesOf(client.call((await loadRpcs()).Schedules.SetMode, [{ armsCopy: true }]))
+      await responsesOf(client.call((await loadRpcs()).Schedules.ArmCopy, [{}]))
     } finally {
       await client.close()
     }

@@ -20,7 +20,10 @@ export const ScheduleEntry = {
   postpone: 17,
   /** Like `schedule`, in a context that is not armed. With an empty `token`, removes `replaces` if that is due at `dueMs`. */
   import: 18,
-  /** Body: a `SchedulerMode`, in one byte. A second byte of 1 also arms a disarmed copy. */
+  /**
+   * Body: a `SchedulerMode`, in one byte, and optionally the name of the disarmed copy to arm, in UTF-8. A copy of that copy may replay the
+   * entry, and must stay disarmed.
+   */
   setMode: 19
 } as const
 

@@ -118,7 +118,10 @@ export class ScheduleApi {
    */
   async setMode(mode: SchedulerMode, armsCopy = false): Promise<void> {
     await this.store.requireFeatureVersion(SCHEDULE_FEATURE_VERSION, 'Disarming scheduled events')
-    await this.#propose(ScheduleEntry.setMode, [Buffer.of(mode, armsCopy ? 1 : 0)])
+    await this.#propose(ScheduleEntry.setMode, [
+      Buffer.of(mode),
+      Buffer.from(armsCopy ? this.store.name : '')
+    ])
   }
 
   /** Makes the leader notice that `clock` has jumped. Resolves with whether it has yet to publish an event that is due at `nowMs`. */

@@ -1,6 +1,6 @@
 import { SchedulerMode } from '../../../wire/generated/schedules.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { StateServices } from '../../core/feature.js'
+import type { RecoveryInput } from '../../core/feature.js'
 import { decodeStaged, encodeStaged, type StagedEvent } from '../../core/staged-events.js'
 import { relativeKey } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable, prefixEnd } from '../../core/state/keys.js'
@@ -26,7 +26,7 @@ export interface ScheduledEvent extends StagedEvent {
   readonly dueMs: number
   /** Why publishing failed permanently, or an empty string. A failed schedule is retained for the operator and never retried. */
   readonly failure: string
-  /** When the event was scheduled, in milliseconds since the epoch. Absent if that was before `SCHEDULE_FEATURE_VERSION`. */
+  /** When the event was last scheduled or moved, in milliseconds since the epoch. Absent if that was before `SCHEDULE_FEATURE_VERSION`. */
   readonly scheduledAtMs?: number | undefined
 }
 
@@ -42,6 +42,11 @@ interface SchedulerSummary {
 /** Returns the long form of a saved value. */
 export function expandSaved(saved: SavedSchedules = 0): SchedulerSummary {
   return typeof saved === 'number' ? { count: saved, mode: SchedulerMode.ARMED } : saved
+}
+
+function toSaved({ count, mode, isDisarmedCopy }: SchedulerSummary): SavedSchedules {
+  if (isDisarmedCopy) return { count, mode, isDisarmedCopy }
+  return mode === SchedulerMode.ARMED ? count : { count, mode }
 }
 
 /** The result of an entry that the context's `SchedulerMode` does not allow. */
@@ -63,7 +68,7 @@ export class ScheduleStore {
   readonly #loaded = new Map<string, ScheduledEvent | undefined>()
 
   constructor(
-    private readonly context: Pick<StateServices, 'overlay' | 'keySpace'>,
+    private readonly context: Pick<RecoveryInput, 'overlay' | 'keySpace' | 'options'>,
     saved: SavedSchedules
   ) {
     const { count, mode, isDisarmedCopy = false } = expandSaved(saved)
@@ -81,15 +86,14 @@ export class ScheduleStore {
   }
 
   save(): SavedSchedules {
-    const { count, mode, isDisarmedCopy } = this
-    return this.isPublishing ? count : { count, mode, ...(isDisarmedCopy && { isDisarmedCopy }) }
+    return toSaved(this)
   }
 
   /** Applies a prepared entry that publishes nothing. Returns false if the schedule that it needs is gone. */
   change({ kind, storedAtMs }: EntryHeader, body: Buffer, stamp?: string): boolean | typeof WRONG_MODE {
     if (kind === ScheduleEntry.setMode) {
       this.mode = body[0]!
-      if (body[1] === 1) this.isDisarmedCopy = false
+      if (body.toString('utf8', 1) === this.context.options.name) this.isDisarmedCopy = false
       this.onScheduled?.(0)
       return true
     }
@@ -165,11 +169,11 @@ export class ScheduleStore {
   #replace(
     { token, replaces, dueMs, event }: ScheduleBody,
     keepsEvent: boolean,
-    origin: Pick<ScheduledEvent, 'stamp' | 'scheduledAtMs'>
+    { stamp, scheduledAtMs }: Pick<ScheduledEvent, 'stamp' | 'scheduledAtMs'>
   ): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)
-    const toStore = keepsEvent ? replaced : { event, ...origin }
-    if (toStore !== undefined) this.put({ ...toStore, token, dueMs, failure: '' })
+    const toStore = keepsEvent ? replaced : { event, stamp }
+    if (toStore !== undefined) this.put({ ...toStore, token, dueMs, scheduledAtMs, failure: '' })
     return toStore !== undefined
   }
 
@@ -247,8 +251,8 @@ export class ScheduleStore {
   }
 }
 
-/** Carries the pending and failed events, except for those that are known to have been scheduled after the cut. */
-export async function cutSchedules(cut: StateCut): Promise<SavedSchedules> {
+/** Carries the mode, and the pending and failed events, except for those that are known to have been scheduled after the cut. */
+export async function cutSchedules(cut: StateCut, saved: SavedSchedules): Promise<SavedSchedules> {
   let count = 0
   for await (const [key, value] of cut.items(ScheduleKeyKind.schedule)) {
     const scheduled = decode(key.toString('utf8', 1), value)
@@ -258,7 +262,7 @@ export async function cutSchedules(cut: StateCut): Promise<SavedSchedules> {
     await cut.put(relativeKey(ScheduleKeyKind.due, dueSuffix(scheduled)), EMPTY)
     count++
   }
-  return count
+  return toSaved({ ...expandSaved(saved), count })
 }
 
 const EMPTY = Buffer.alloc(0)

@@ -26,8 +26,9 @@ import type { CopyOrigin, Cut } from './locate-cut.js'
 export interface LaterChanges extends Pick<StateCut, 'mayLackChanges'> {
   /** Returns consecutive transactions with the events that the context has now. */
   correct(records: TransactionRecord[]): Promise<TransactionRecord[]>
-  /** If set, it supplies the state of the features whose keys an erasure can change. */
-  readonly state: CopyOrigin | undefined
+  readonly source: CopyOrigin
+  /** Returns whether a feature's state must come from `source`. */
+  supplies(feature: Feature): boolean
 }
 
 export interface CopyWriterOptions extends SegmentDirectory {
@@ -43,6 +44,14 @@ export interface CopyWriterOptions extends SegmentDirectory {
   readonly pause: () => Promise<void>
   readonly progress: { copiedEvents: number }
   readonly log: Logger
+}
+
+/** Returns `StateCut.isOutdated` for the events of `origin` before the token `end`, which is at most its next token. */
+export function outdatedBefore({ firstToken, segments }: CopyOrigin, end: number): StateCut['isOutdated'] {
+  return (token, transformation) =>
+    token >= firstToken &&
+    token < end &&
+    (segments.find(({ nextToken }) => token < nextToken)!.version ?? 0) < transformation
 }
 
 /** Writes a context up to a cut into a new directory, as a restored store (ADR 70). Its indexes are rebuilt when it is first opened. */
@@ -65,7 +74,7 @@ export class CopyWriter {
     const { features, origin, later, dcb, rename } = this.options
     // Read the keys first, because the state store cannot reclaim space while they are pinned.
     await this.#readKeys(origin)
-    if (later?.state) await this.#readKeys(later.state)
+    if (later && later.source !== origin) await this.#readKeys(later.source)
     const end = await this.#writeEvents()
     const saved: Record<string, unknown> = {}
     for (const feature of features) {
@@ -73,7 +82,7 @@ export class CopyWriter {
       saved[name] = await feature.cut(this.#stateCut(), this.#originOf(feature).checkpoint[name] ?? initial)
     }
     const checkpoint = rename({ segments: end, ...saved })
-    const { position } = later?.state ?? origin
+    const { position } = later?.source ?? origin
     const logEnd = { index: position.index, term: position.term }
     await new PreservedState(this.options).write(
       { contextId: BACKUP_CONTEXT_ID, dcb, position, checkpoint, logEnd, segments: this.#segments },
@@ -81,8 +90,9 @@ export class CopyWriter {
     )
   }
 
-  #originOf({ eventKeyKinds }: Feature): CopyOrigin {
-    return (eventKeyKinds && this.options.later?.state) ?? this.options.origin
+  #originOf(feature: Feature): CopyOrigin {
+    const { later, origin } = this.options
+    return later?.supplies(feature) ? later.source : origin
   }
 
   async #readKeys(from: CopyOrigin): Promise<void> {
@@ -158,10 +168,7 @@ export class CopyWriter {
         for await (const item of this.#input.items(kind)) if (filter(...item)) await this.#output.put(...item)
       },
       highestSequences: ids => this.#highestSequences(ids),
-      isOutdated(token, transformation) {
-        if (later !== undefined || token < origin.firstToken || token >= cut.nextToken) return false
-        return (origin.segments.find(({ nextToken }) => token < nextToken)!.version ?? 0) < transformation
-      }
+      isOutdated: later === undefined ? outdatedBefore(origin, cut.nextToken) : () => false
     }
   }
 

@@ -232,7 +232,7 @@ class EventRecovery {
       this.recoveredLog.entries(this.options.group, this.#position.index + 1, this.#lastIndex)
     return FeatureRecoveryCoordinator.begin(
       this.options.features,
-      { keySpace: this.#keySpace, overlay, remaining, storing, newestAtMs },
+      { options: this.options, keySpace: this.#keySpace, overlay, remaining, storing, newestAtMs },
       this.#payload
     )
   }

@@ -10,12 +10,14 @@ import {
   currentHistory,
   dcbFeature,
   keyedSnapshotFeature,
+  pluginFeature,
   receiptFeature,
   scheduleFeature,
   snapshotFeature,
   streamFeature,
   transformationFeature
 } from '../../../../src/eventstore/index.js'
+import { PreservedState } from '../../../../src/eventstore/replica/directory/preserved-state.js'
 import { SchedulerMode } from '../../../../src/wire/generated/schedules.js'
 import { until } from '../../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../../../cluster/retention/tiered-nodes.js'
@@ -129,11 +131,16 @@ t.test('a cut before a conversion, a transformed event and a stream leaves nothi
 })
 
 t.test('state that spans several pages and temporary files is cut too', async t => {
-  const { store, recover } = await setUp(t)
+  const { nodes, store, run, recover, leftovers } = await setUp(t)
   for (const n of range(0, 260)) {
     await appendWith(store, { key: `${n}` }, event(`${n}`, 0))
     await store.feature(snapshotFeature).append(event(`${n}`, 0, 0, 'x'.repeat(4000)))
   }
+  await run({ dryRun: true })
+  const reserveBytes = (await nodes.node('a').disk.fs.freeBytes()) - 500_000
+  await t.resolves(run({ dryRun: true }, reserveBytes), 'the events fit')
+  await t.rejects(run({}, reserveBytes), /Not enough disk space/, 'the keys do not')
+  t.same(leftovers(), [])
   const { copy } = await recover({ untilToken: 149 })
   const receipts = await Promise.all(
     range(0, 260).map(n => copy.feature(receiptFeature).find(CALLER, `${n}`))
@@ -265,4 +272,94 @@ t.test('a copy survives a crash, and stays disarmed under a new leader', async t
   t.equal(leader().feature(scheduleFeature).count, 1)
   await leader().feature(scheduleFeature).setMode(SchedulerMode.ARMED, true)
   await until('the event is published', () => leader().lastToken() === 14)
+})
+
+t.test('an erasure that a backup had yet to write is reported after retention', async t => {
+  const { tiered, nodes, volume, run } = await setUp(t, { b: 'PRIMARY' })
+  await tiered.fill(25)
+  const leader = nodes.node('a').router.nodeFor(CONTEXT, 'leader')!
+  const [store, follower] = [tiered.store(leader), leader === 'a' ? 'b' : 'a']
+  const pinned = nodes.node(follower).eventStore.pin([])
+  await beginApplying(store, masked(3))
+  await until(
+    'it is applied',
+    () => tiered.store(follower).feature(transformationFeature).progress.saved.version === 1
+  )
+  await volume.create(nodes.node(follower), 'behind')
+  await pinned.close()
+  await untilFinished(store)
+  await volume.create(nodes.node(leader), 'rewritten')
+  await store.feature(transformationFeature).compact()
+  await tiered.deleteFullSegments()
+  t.match(await run({ backup: 'behind' }), { hasAllErasures: false, warnings: [/from the backup alone/] })
+  t.has(await run({ backup: 'behind', untilToken: 2 }), { hasAllErasures: true })
+  t.has(await run({ backup: 'rewritten' }), { hasAllErasures: true })
+})
+
+t.test('a key that was destroyed without a trace does not return, but a cancelled schedule does', async t => {
+  const { tiered, store, recover, backUp } = await setUp(t)
+  const setKey = (value: string | null) =>
+    store.feature(pluginFeature).change({ plugin: 'vault', entries: [['key', value]], ifAbsent: false })
+  await setKey('secret')
+  const token = await store.feature(scheduleFeature).schedule(NEVER_MS, event('', 0))
+  await tiered.fill(1)
+  await backUp('before')
+  await setKey(null)
+  await store.feature(scheduleFeature).cancel(token)
+  const { copy } = await recover({ backup: 'before' })
+  t.notOk(await copy.feature(pluginFeature).hasValues('vault'))
+  t.equal(copy.feature(scheduleFeature).count, 1)
+})
+
+t.test('a schedule that was moved after the cut is left out', async t => {
+  const { nodes, store, recover } = await setUp(t, {}, true)
+  const schedules = store.feature(scheduleFeature)
+  for (const key of ['key:kept', 'key:moved']) await schedules.schedule(NEVER_MS, event('', 0), key)
+  nodes.clocks.pass(10)
+  for (const id of ['before', 'after']) await append(store, [{ id, name: 'Noted', tags: [] }])
+  nodes.clocks.pass(10)
+  await schedules.move(NEVER_MS + 1, 'key:moved')
+  const { copy } = await recover({ untilToken: 0 })
+  t.equal(copy.feature(scheduleFeature).count, 1)
+})
+
+t.test('a recovery under the same name arms nothing', async t => {
+  const { tiered, nodes, store, run, open, recover, backUp } = await setUp(t)
+  await tiered.fill(1)
+  await store.feature(scheduleFeature).setMode(SchedulerMode.HANDED_OVER)
+  const { into } = await recover({})
+  await backUp('both')
+  const { eventStore } = nodes.node('a')
+  for (const name of [CONTEXT, into]) {
+    await tiered.admin.deleteContext(name)
+    await until('it is gone', () => !eventStore.has(name))
+    await run({ context: name, into: name, backup: 'both' })
+    const restored = await eventStore.detached.find(name, 'restored')
+    const { position } = await eventStore.detachedReader.manifest(restored!)
+    t.equal(position.membership?.rules, store.featureVersion, 'so an older replica refuses its state')
+    const schedules = (await open(name)).feature(scheduleFeature)
+    t.same([schedules.mode, schedules.isDisarmedCopy], [SchedulerMode.HANDED_OVER, name === into])
+    await schedules.setMode(SchedulerMode.ARMED, true)
+    t.same([schedules.mode, schedules.isDisarmedCopy], [SchedulerMode.ARMED, false])
+  }
+})
+
+t.test('a copy that replays the arming of its source stays disarmed', async t => {
+  const { tiered, nodes, store, run, open } = await setUp(t)
+  await tiered.fill(1)
+  const { into } = await run({})
+  const proposals = t.capture(store, 'propose', store.propose)
+  await store.feature(scheduleFeature).setMode(SchedulerMode.DISARMED, true)
+  // Give the copy a log, like that of a replica that was quarantined without a final checkpoint.
+  const { directory } = (await nodes.node('a').eventStore.detached.find(into, 'restored'))!
+  const state = new PreservedState({ fs: store.options.fs, directory })
+  const manifest = await state.manifest()
+  const logEnd = { ...manifest.logEnd, index: manifest.logEnd.index + 1 }
+  async function* entries() {
+    yield { ...logEnd, data: proposals()[0]!.args[0] as Buffer }
+  }
+  await state.write({ ...manifest, logEnd }, { entries: entries() })
+  const schedules = (await open(into)).feature(scheduleFeature)
+  await until('the entry is replayed', () => schedules.mode === SchedulerMode.DISARMED)
+  t.ok(schedules.isDisarmedCopy)
 })
