@@ -183,7 +183,7 @@ export class Cluster {
     })
     const stores = new PreservedStoreHandler({
       ...common,
-      isUpgraded: () => this.admin.featureVersion > PEER_FEATURE_VERSION_MIN,
+      isUpgraded: () => reports.allSupport(PEER_FEATURE_VERSION_MIN + 1),
       hasPreserved: id => metadata().isPreserved(id, undefined) && this.#local.hasRemoved(id)
     })
     this.storeSelector = new InitialStoreSelector({

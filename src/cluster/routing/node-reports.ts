@@ -251,6 +251,16 @@ export class NodeReports {
     return report !== undefined && (report.rulesMax ?? 1) < version
   }
 
+  /** Returns whether all nodes are known to support a feature version of `_admin`. A new cluster takes a moment to agree on one. */
+  allSupport(version: number): boolean {
+    const { admin, node } = this.options
+    const newestOf = (name: string) =>
+      name === node ? admin.featureVersionMax : (this.#latest.get(name)?.rulesMax ?? 1)
+    return (
+      admin.featureVersion >= version || admin.metadata.nodes.every(({ name }) => newestOf(name) >= version)
+    )
+  }
+
   receive(node: string, report: NodeReport): void {
     if (countCorruptEvents(report.integrity) < countCorruptEvents(this.#latest.get(node)?.integrity))
       this.options.eventStore.integrity.repairer.retryNow()

@@ -62,6 +62,7 @@ export async function openFixture(t: Test, server: ServerProcess, context = CONT
         command,
         `${name}-v1`,
         ...args,
+        '--yes',
         '-c',
         context,
         '-S',

@@ -49,7 +49,7 @@ t.test(
           .trimEnd()
           .split('\n')
         const token = `${kind}-${reached.length}`
-        const asksFirst = argv[0] === 'repair' ? ['--yes'] : []
+        const asksFirst = ['repair', 'continue-alone'].includes(argv[0]!) ? ['--yes'] : []
         await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
         reached.push(
           `${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`

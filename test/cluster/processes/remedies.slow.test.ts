@@ -247,6 +247,14 @@ t.test('the commands of every kind of finding work as printed', options, async t
     await follow(t, 'b', 'schedulesDisarmed', 'solo')
   })
 
+  await t.test('a disarmed copy', async t => {
+    await run(t, `myelin recover-context -c solo --into copy --cacert 'my ca.pem' -S ${urlOf('c')}`)
+    await createContext('copy', { c: 'PRIMARY' })
+    await follow(t, 'b', 'copyDisarmed', 'copy')
+    await api('a').change('DELETE', '/v1/context/copy')
+    await settled()
+  })
+
   await t.test('corrupt events', async t => {
     const directory = join(cluster.server('c').directory, 'data', 'solo')
     const file = join(directory, readdirSync(directory).find(name => name.endsWith('.events'))!)
