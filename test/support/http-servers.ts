@@ -1,5 +1,11 @@
 import { once } from 'node:events'
-import { createServer, type RequestListener, request } from 'node:http'
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  request,
+  type ServerResponse
+} from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Test } from 'tap'
@@ -17,10 +23,14 @@ export async function prefixingProxy(t: Test, prefix: string, origin: () => stri
   const url = await listen(t, (incoming, outgoing) => {
     const { method, headers, url = '' } = incoming
     const path = url.startsWith(`${prefix}/`) ? url.slice(prefix.length) : '/nowhere'
-    const forwarded = request(origin() + path, { method, headers }, response =>
-      pipeline(response, outgoing.writeHead(response.statusCode!, response.headers), () => {})
-    )
+    const forwarded = request(origin() + path, { method, headers }, response => relay(response, outgoing))
     incoming.pipe(forwarded).on('error', () => outgoing.destroy())
   })
   return url + prefix
+}
+
+/** Passes a response on to the client of a proxy. `pipeline` would throw if that client has already gone. */
+export function relay(response: IncomingMessage, outgoing: ServerResponse): void {
+  if (outgoing.destroyed) response.destroy()
+  else pipeline(response, outgoing.writeHead(response.statusCode!, response.headers), () => {})
 }

@@ -121,7 +121,8 @@ async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): P
 
 /** Checks that this version's commands work on the node that is upgraded last, also where a name has changed. */
 async function checkCommandLine(t: Test, nodes: ClusterProcesses): Promise<void> {
-  t.match(await nodes.run(NODES[2], 'status'), { output: /^(OK|WARNING) - / })
+  const status = async () => (await nodes.run(NODES[2], 'status')).output
+  await t.resolves(becomes('the contexts that were just created have leaders', status, /^(OK|WARNING) - /))
   for (const flag of ['--forget-directories', '--forget-folders'])
     t.match(await nodes.run(NODES[2], 'repair', '-c', 'default', flag), { exitCode: 0 }, flag)
 }

@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, request, type Server } from 'node:h
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Test } from 'tap'
+import { relay } from '../../support/http-servers.js'
 
 export const PASSWORD = 'hunter2/é'
 
@@ -22,7 +23,7 @@ export class ForwardProxy {
       const { method, headers } = incoming
       const forwarded = request(
         { host: '127.0.0.1', port, path: pathname + search, method, headers },
-        response => pipeline(response, outgoing.writeHead(response.statusCode!, response.headers), () => {})
+        response => relay(response, outgoing)
       )
       return incoming.pipe(forwarded).on('error', () => outgoing.writeHead(502).end())
     })
