@@ -33,11 +33,16 @@ interface HarperfastStore {
   keyBuffer: Buffer
   encodeKey(key: Buffer): Buffer
   readKey(source: Buffer, start: number, end: number): Buffer
+  /** Whether iterators may pass values in a buffer that they reuse, with the length in `end`. */
+  decoderCopies: boolean
+  decodeValue(value: Buffer & { readonly end?: number }): Buffer
   readonly db: { setDefaultKeyBuffer(buffer: Buffer): void }
 }
 
 /** Size of the library's built-in key buffers. */
 export const SHORT_KEY_BYTES_MAX = 4096
+/** Longer values, such as snapshots, may be cached, and would then pin a whole pool of small buffers. */
+const POOLED_BYTES_MAX = 96
 const OPEN_FILES_MAX = 1000
 const INFO_LOG_BYTES_MAX = 1024 * 1024
 
@@ -57,6 +62,7 @@ export function openDatabase({ RocksDatabase }: HarperfastLibrary, location: str
     maxLogFileSize: INFO_LOG_BYTES_MAX
   })
   allowLongKeys(database.store)
+  copyIteratedValues(database.store)
   return database
 }
 
@@ -72,6 +78,18 @@ function allowLongKeys(store: HarperfastStore): void {
   store.db.setDefaultKeyBuffer(large)
   // Native reads use the whole view as the key; native writes use `start` and `end`.
   store.encodeKey = key => Object.assign(large.subarray(0, key.copy(large)), { start: 0, end: key.length })
-  store.readKey = (source, start, end) =>
-    Buffer.from((source === small ? large : source).subarray(start, end))
+  store.readKey = (source, start, end) => copyOf(source === small ? large : source, start, end)
+}
+
+/** By default, native code allocates two buffers for each entry of an iterator, which makes a scan of an index five times as slow. */
+function copyIteratedValues(store: HarperfastStore): void {
+  store.decoderCopies = true
+  store.decodeValue = value => (value.end === undefined ? value : copyOf(value, 0, value.end))
+}
+
+function copyOf(source: Buffer, start: number, end: number): Buffer {
+  const length = end - start
+  const copy = length > POOLED_BYTES_MAX ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length)
+  source.copy(copy, 0, start, end)
+  return copy
 }
