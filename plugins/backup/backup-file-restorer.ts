@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { ContextDirectories } from '../../src/eventstore/index.js'
 import { type FileSystem, segmentFileName } from '../../src/storage/index.js'
-import { readChunks, writeFile } from './files.js'
+import { drain, writeThrough } from './files.js'
 import { type BackupFile, type ContextManifest, contextFiles } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
 import { type Backup, fileProblem } from './repository/backup-repository.js'
@@ -60,17 +60,19 @@ export class BackupFileRestorer {
   }
 
   /** Copies and fsyncs the segments of a context. Throws if a file is corrupt or missing. */
-  async copyEvents({ segments }: ContextManifest, destination: string): Promise<void> {
+  async copyEvents(
+    { segments }: ContextManifest,
+    destination: string,
+    suffix = this.options.target.suffix
+  ): Promise<void> {
     const { fs, repository } = this.options
     await fs.createDirectory(destination)
     for (const file of segments) {
-      const target = join(destination, segmentFileName(file.summary.segment, this.options.target.suffix))
-      try {
-        await writeFile(fs, target, readBackupFile(this.options, file))
-        if (repository.isRemote) await verifyEvents(file, readChunks(fs, target, file.bytes))
-      } catch (error) {
+      const target = join(destination, segmentFileName(file.summary.segment, suffix))
+      const chunks = writeThrough(fs, target, readBackupFile(this.options, file))
+      await (repository.isRemote ? verifyEvents(file, chunks) : drain(chunks)).catch(error =>
         this.#fail(file, error)
-      }
+      )
     }
     await fs.syncDirectory(destination)
   }

@@ -72,20 +72,32 @@ export async function writeFile(
   chunks: AsyncIterable<Buffer> | readonly Buffer[],
   hash?: Hash
 ): Promise<void> {
+  for await (const chunk of writeThrough(fs, path, chunks)) hash?.update(chunk)
+}
+
+/** Like `writeFile`, but passes `chunks` through. The file is complete once they have been read to their end. */
+export async function* writeThrough(
+  fs: FileSystem,
+  path: string,
+  chunks: AsyncIterable<Buffer> | readonly Buffer[]
+): AsyncGenerator<Buffer> {
   await fs.remove(path)
-  return withFile(fs, path, 'create', async file => {
+  const file = await fs.open(path, 'create')
+  try {
     let position = 0
     let syncedBytes = 0
     for await (const chunk of chunks) {
-      hash?.update(chunk)
       await file.write([chunk], position)
+      yield chunk
       position += chunk.length
       if (position - syncedBytes < SYNC_BYTES) continue
       await file.sync()
       syncedBytes = position
     }
     await file.sync()
-  })
+  } finally {
+    await file.close()
+  }
 }
 
 /** Creates or replaces a small file, atomically and durably. */

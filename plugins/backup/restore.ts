@@ -6,14 +6,13 @@ import {
   toSingleNodePosition
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../src/eventstore/index.js'
-import {
-  type FileSystem,
-  type KeyValueStore,
-  parseSegmentFileName,
-  unlinkEventFile
-} from '../../src/storage/index.js'
+import { groupBy } from '../../src/kernel/index.js'
+import { type FileSystem, type KeyValueStore, parseSegmentFileName } from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions, type RestoreTarget } from './backup-file-restorer.js'
 import { removeTree, writeFile } from './files.js'
+
+/** Follows the name of each event file until the restore is complete. A cleanup can thus tell them from files that an operator has copied. */
+const PARTIAL_SUFFIX = '.restoring'
 
 export interface ClusterRestoreOptions extends RestoreOptions {
   /** The state store of the node. It must not be open yet. */
@@ -31,8 +30,8 @@ export interface ClusterRestoreOptions extends RestoreOptions {
  * the node already has data or a file in a directory is corrupt. After any other failure, such as of a download, it removes what it wrote.
  */
 export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promise<void> {
-  const { manifest, names, fs, store, node, randomId } = options
-  const { restoringFile } = options.target.directories
+  const { manifest, names, fs, store, node, randomId, target } = options
+  const { restoringFile, state } = target.directories
   const files = new BackupFileRestorer(options)
   const stateImport = new StateImport(store)
   const configuration = new BackedUpMetadata(manifest.admin).toSingleNode({
@@ -40,7 +39,7 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
     node,
     names
   })
-  await rejectExistingData(options, files)
+  await rejectExistingData(options)
   await files.verify()
   let ownsStore = false
   try {
@@ -57,8 +56,13 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
     })
     for (const { name, group, contextId, directory } of configuration.contexts) {
       const saved = files.contexts.find(context => context.group === group)!
-      await files.copyEvents(saved, await files.contextDirectories.resolve(directory))
-      for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
+      const destination = await files.contextDirectories.resolve(directory)
+      const importKeys = async () => {
+        for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
+      }
+      // The events mostly wait for I/O, and the keys for the CPU. Neither may still be writing during a cleanup.
+      const tasks = [files.copyEvents(saved, destination, target.suffix + PARTIAL_SUFFIX), importKeys()]
+      await Promise.all(tasks).finally(() => Promise.allSettled(tasks))
       const summaries = saved.segments.map(({ summary }) => summary)
       await stateImport.addSegments(
         contextId,
@@ -73,27 +77,31 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
   } catch (error) {
     await store.close()
     // If this fails too, the marker stays, and keeps the node from starting.
-    if (ownsStore) await discardPartialRestore(fs, options.target).catch(() => {})
+    if (ownsStore || (await fs.list(state)).length === 0)
+      await discardPartialRestore(fs, target).catch(() => {})
     throw error
   }
   await store.close()
+  for (const [directory, paths] of await findEventFiles(fs, target, PARTIAL_SUFFIX)) {
+    for (const path of paths) await fs.rename(path, path.slice(0, -PARTIAL_SUFFIX.length))
+    await fs.syncDirectory(directory)
+  }
   await fs.remove(restoringFile)
   await fs.syncDirectory(dirname(restoringFile))
 }
 
-/** Undoes an unfinished restore. These files all came from the backup: a restore begins only without them, and no node starts meanwhile. */
-export async function discardPartialRestore(
-  fs: FileSystem,
-  { directories, suffix }: RestoreTarget
-): Promise<void> {
-  const { events, restoringFile } = directories
-  for (const context of await fs.list(events)) {
-    const directory = join(events, context)
-    const segments = (await fs.list(directory)).filter(
-      name => parseSegmentFileName(name, suffix) !== undefined
+/** Undoes an unfinished restore. Throws, and removes nothing, if the node has event files that may not be from that restore. */
+export async function discardPartialRestore(fs: FileSystem, target: RestoreTarget): Promise<void> {
+  const { directories } = target
+  const { restoringFile } = directories
+  const others = [...(await findEventFiles(fs, target)).keys()]
+  if (others.length > 0)
+    throw new Error(
+      `A restore into this node was interrupted, but the event files in ${others.join(', ')} may be the only copy of their events. Nothing was removed. Move them elsewhere, then run the restore again`
     )
-    for (const name of segments) await unlinkEventFile(fs, join(directory, name), { kind: 'ordered' })
-    if (segments.length > 0) await fs.syncDirectory(directory)
+  for (const [directory, paths] of await findEventFiles(fs, target, PARTIAL_SUFFIX)) {
+    for (const path of paths) await fs.remove(path)
+    await fs.syncDirectory(directory)
   }
   // The directory itself may be a link or a mount point.
   const state = (await fs.realPath?.(directories.state)) ?? directories.state
@@ -104,14 +112,26 @@ export async function discardPartialRestore(
   await fs.syncDirectory(dirname(restoringFile))
 }
 
-async function rejectExistingData({ fs, target }: RestoreOptions, files: BackupFileRestorer): Promise<void> {
-  const { events, state, journal } = target.directories
+async function rejectExistingData({ fs, target }: RestoreOptions): Promise<void> {
+  const { state, journal } = target.directories
   const used: string[] = []
   for (const directory of [state, journal]) if ((await fs.list(directory)).length > 0) used.push(directory)
-  for (const name of await fs.list(events))
-    if (await files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
+  for (const ending of ['', PARTIAL_SUFFIX]) used.push(...(await findEventFiles(fs, target, ending)).keys())
   if (used.length > 0)
     throw new Error(
       `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data elsewhere. To add a context to the existing cluster, use --into-cluster`
     )
+}
+
+/** Returns the paths of the node's event files that have `ending` after their usual name, by directory. */
+async function findEventFiles(
+  fs: FileSystem,
+  { directories: { events }, suffix }: RestoreTarget,
+  ending = ''
+): Promise<Map<string, string[]>> {
+  const paths: string[] = []
+  for (const context of await fs.list(events))
+    for (const name of await fs.list(join(events, context)))
+      if (parseSegmentFileName(name, suffix + ending) !== undefined) paths.push(join(events, context, name))
+  return groupBy(paths, dirname)
 }

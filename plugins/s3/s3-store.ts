@@ -12,6 +12,8 @@ const IDLE_MS = 30_000
 export class S3Store implements ObjectStore {
   readonly scheme = 's3'
   #thread: { readonly worker: Worker; readonly failed: AbortSignal } | undefined
+  /** At most one for each concurrent `put`. A new buffer for each would wait in the worker for a full garbage collection. */
+  readonly #spareBuffers: SharedArrayBuffer[] = []
   #calls = 0
   #idleTimer: NodeJS.Timeout | undefined
 
@@ -24,9 +26,14 @@ export class S3Store implements ObjectStore {
     return this.#call('get', { url, bytesMax }, signal)
   }
 
-  put(url: string, content: Uint8Array, signal: AbortSignal): Promise<void> {
-    const copy = new Uint8Array(content)
-    return this.#call('put', { url, content: copy }, signal, [copy.buffer])
+  async put(url: string, content: Uint8Array, signal: AbortSignal): Promise<void> {
+    const spare = this.#spareBuffers.pop()
+    const buffer = spare && spare.byteLength >= content.length ? spare : new SharedArrayBuffer(content.length)
+    const shared = new Uint8Array(buffer, 0, content.length)
+    shared.set(content)
+    await this.#call('put', { url, content: shared }, signal)
+    // After a failure, the worker may still be reading it.
+    this.#spareBuffers.push(buffer)
   }
 
   delete(url: string, signal: AbortSignal): Promise<void> {
@@ -46,8 +53,7 @@ export class S3Store implements ObjectStore {
   async #call<Method extends keyof S3Requests>(
     method: Method,
     request: Parameters<S3Requests[Method]>[0],
-    signal: AbortSignal,
-    transfer: ArrayBuffer[] = []
+    signal: AbortSignal
   ): Promise<Awaited<ReturnType<S3Requests[Method]>>> {
     signal.throwIfAborted()
     this.#thread ??= this.#spawn()
@@ -62,7 +68,7 @@ export class S3Store implements ObjectStore {
     clearTimeout(this.#idleTimer)
     this.#calls++
     try {
-      worker.postMessage({ method, request, port: port2 } satisfies WorkerCall, [port2, ...transfer])
+      worker.postMessage({ method, request, port: port2 } satisfies WorkerCall, [port2])
       const [reply] = (await once(port1, 'message', { signal: ended.signal })) as [WorkerReply]
       if ('error' in reply) throw new Error(reply.error)
       return reply.result as never
@@ -94,6 +100,7 @@ export class S3Store implements ObjectStore {
 
   #endWorker(): void {
     void this.#thread?.worker.terminate()
+    this.#spareBuffers.length = 0
     this.#thread = undefined
   }
 }

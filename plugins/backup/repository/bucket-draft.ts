@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { BufferCollector } from '../../../src/kernel/index.js'
 import { drain, sha256Of } from '../files.js'
 import type { BackupFile, Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
@@ -32,6 +33,7 @@ export interface BucketDraftOptions extends DraftOptions {
 export class BucketDraft implements BackupDraft {
   /** The latest uploads, oldest first. Each resolves with its buffer, which a later block reuses. */
   readonly #uploads: Promise<Buffer>[] = []
+  readonly #collector = new BufferCollector()
 
   constructor(private readonly options: BucketDraftOptions) {}
 
@@ -102,6 +104,8 @@ export class BucketDraft implements BackupDraft {
         if (bytes === BLOCK_BYTES) flush(buffer)
       }
       yield chunk
+      // The check makes a copy.
+      this.#collector.count(2 * chunk.length)
     }
     if (buffer !== undefined) flush(buffer)
   }

@@ -1,7 +1,12 @@
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import type { Worker } from 'node:worker_threads'
-import { type Clock, type Logger, type Reservation, reasonOf, type Timer } from '../../../src/kernel/index.js'
+import {
+  BufferCollector,
+  type Clock,
+  type Logger,
+  type Reservation,
+  reasonOf,
+  type Timer
+} from '../../../src/kernel/index.js'
 import type { JobKind, ReadJob, ReadWorkers, TaskOutput } from '../../../src/storage/index.js'
 import type { JobMessage, WorkerReply, WorkerRequest } from './worker-server.js'
 
@@ -48,7 +53,7 @@ export class WorkerPool implements ReadWorkers {
   readonly workersMax: number
   readonly counts = { started: 0, died: 0, completed: 0, failed: 0 }
   readonly #slots: WorkerSlot[] = []
-  readonly #collector = new BatchCollector()
+  readonly #collector = new BufferCollector()
   #lastId = 0
   #idleCheck: Timer | undefined
   #startsPausedUntilMs = Number.NEGATIVE_INFINITY
@@ -150,7 +155,7 @@ export class WorkerPool implements ReadWorkers {
       // Cloning turns a Buffer into a Uint8Array.
       if (output?.bytes)
         output.bytes = Buffer.from(output.bytes.buffer, output.bytes.byteOffset, output.bytes.length)
-      this.#collector.received(output?.bytes?.length ?? 0)
+      this.#collector.count(output?.bytes?.length ?? 0)
       if (output === undefined) this.counts.failed++
       else this.counts.completed++
       job.settle(output)
@@ -212,29 +217,4 @@ function send(slot: WorkerSlot): void {
   slot.thread.postMessage(slot.unsent satisfies WorkerRequest)
   slot.unsent = []
   slot.unsentLoad = 0
-}
-
-/** Well below the 64 MiB of new off-heap memory at which V8 starts a full collection. */
-export const COLLECTED_BYTES = 16 * 1024 * 1024
-
-/**
- * Frees the buffers that workers have handed over, by collecting the young generation. During a replay, the main thread allocates so little
- * on its own heap that V8 would not do so in time. Node.js 24 then runs full collections instead, which pause all calls ten times as long.
- */
-export class BatchCollector {
-  #bytes = 0
-  #collect: ((options: { type: 'minor' }) => void) | undefined
-
-  received(bytes: number): void {
-    this.#bytes += bytes
-    if (this.#bytes < COLLECTED_BYTES) return
-    this.#bytes = 0
-    this.#collect ??= exposeCollector()
-    this.#collect({ type: 'minor' })
-  }
-}
-
-function exposeCollector(): (options: { type: 'minor' }) => void {
-  setFlagsFromString('--expose-gc')
-  return runInNewContext('gc')
 }

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -351,7 +352,11 @@ t.test('backups of one node', async t => {
         join(directory, FIRST.replace('contexts', 'data'))
       ]
       writeFileSync(mark, '')
+      t.match(await bootstrap(at('b/good')), { errors: /may be the only copy/ }, 'other event files are kept')
       truncateSync(segment, 10)
+      const data = join(directory, 'data')
+      for (const name of readdirSync(data, { recursive: true, encoding: 'utf8' }))
+        if (name.endsWith('.events')) renameSync(join(data, name), join(data, `${name}.restoring`))
       t.match(await bootstrap(at('b/good')), { output: /The node is restored/ })
       t.match(await bootstrap('pruned'), { output: /already has data/ })
       const restored = await start(directory)

@@ -1,13 +1,19 @@
 import type { KeyValueStore } from '../../../storage/index.js'
-import { BUCKET_BYTES, bucketForContext, decodeSortable, initialKeySpace } from './keys.js'
+import { BUCKET_BYTES, decodeSortable, initialKeySpace } from './keys.js'
 
 // The form in which a context's keys leave the state store: in a state transfer, a backup or a detached replica.
 
 const ITEM_HEADER_BYTES = 8
+const KEY_SPACE_BYTES = BUCKET_BYTES - 1
+/** In a larger batch, each key costs RocksDB more time and memory. */
+const IMPORT_BATCH_KEYS = 1000
 
 /** Strips the key space from a key, which makes it a relative key. Relative keys sort in the same order as absolute keys. */
 export function toRelativeKey(key: Buffer): Buffer {
-  return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
+  const relative = Buffer.allocUnsafe(key.length - KEY_SPACE_BYTES)
+  relative[0] = key[0]!
+  key.copy(relative, 1, BUCKET_BYTES)
+  return relative
 }
 
 /** Returns the aggregate id in a relative key whose bucket is one aggregate. */
@@ -27,7 +33,11 @@ export function relativeKey(kind: number, rest: Buffer): Buffer {
 
 /** Inserts a key space into a relative key. This is the inverse of `toRelativeKey`. */
 export function toAbsoluteKey(relative: Buffer, keySpace: number): Buffer {
-  return Buffer.concat([bucketForContext(relative.readUInt8(0), keySpace), relative.subarray(1)])
+  const key = Buffer.allocUnsafe(relative.length + KEY_SPACE_BYTES)
+  key.set(relative, KEY_SPACE_BYTES)
+  key[0] = relative.readUInt8(0)
+  key.writeUInt32BE(keySpace, 1)
+  return key
 }
 
 /** Encodes one key-value pair as `u32 key length, u32 value length, key, value`. */
@@ -52,9 +62,14 @@ export function* decodeKeyValues(items: Buffer): Iterable<readonly [key: Buffer,
 }
 
 /** Durably adds keys, encoded with `encodeKeyValue`, to the state of a context that has never been opened. */
-export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
-  const batch = store.batch()
-  for (const [key, value] of decodeKeyValues(items))
+export async function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
+  let batch = store.batch()
+  for (const [key, value] of decodeKeyValues(items)) {
+    if (batch.length === IMPORT_BATCH_KEYS) {
+      await batch.write({ sync: false })
+      batch = store.batch()
+    }
     batch.put(toAbsoluteKey(key, initialKeySpace(contextId)), value)
-  return batch.write({ sync: true })
+  }
+  await batch.write({ sync: true })
 }

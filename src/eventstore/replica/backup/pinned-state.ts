@@ -61,21 +61,26 @@ export class PinnedState {
   /** Yields the keys of all pinned contexts, and awaits `pause` after every few milliseconds of work. Can be iterated only once. */
   async *keys(pause: () => Promise<void>): AsyncGenerator<KeyValueChunk> {
     const groups = new Map(this.contexts.map(({ keySpace, group }) => [keySpace, group]))
-    let chunk = { group: 0, items: [] as Buffer[], bytes: 0 }
+    // Keeping each item until its chunk is complete would fill the old generation with small buffers.
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES)
+    let chunk = { group: 0, bytes: 0 }
+    const finish = (...last: Buffer[]): KeyValueChunk => {
+      const { group, bytes } = chunk
+      chunk = { group, bytes: 0 }
+      return { group, items: Buffer.concat([buffer.subarray(0, bytes), ...last]) }
+    }
     let count = 0
     for await (const [key, value] of { [Symbol.asyncIterator]: () => this.#iterator }) {
       if (++count % KEYS_PER_PAUSE === 0) await pause()
       const group = this.#keyKinds.includes(key[0]!) ? groups.get(key.readUInt32BE(1)) : undefined
       if (group === undefined) continue
-      if (group !== chunk.group || chunk.bytes >= CHUNK_BYTES) {
-        if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
-        chunk = { group, items: [], bytes: 0 }
-      }
+      if (group !== chunk.group && chunk.bytes > 0) yield finish()
+      chunk.group = group
       const item = encodeKeyValue(toRelativeKey(key), value)
-      chunk.items.push(item)
-      chunk.bytes += item.length
+      if (chunk.bytes + item.length >= CHUNK_BYTES) yield finish(item)
+      else chunk.bytes += item.copy(buffer, chunk.bytes)
     }
-    if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }
+    if (chunk.bytes > 0) yield finish()
   }
 
   async close(): Promise<void> {

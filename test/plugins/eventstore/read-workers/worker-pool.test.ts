@@ -4,12 +4,8 @@ import { join } from 'node:path'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import {
-  BatchCollector,
-  COLLECTED_BYTES,
-  IDLE_CHECK_MS,
-  RESTART_DELAY_MS
-} from '../../../../plugins/eventstore/read-workers/worker-pool.js'
+import { IDLE_CHECK_MS, RESTART_DELAY_MS } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
+import { BufferCollector, COLLECTED_BYTES } from '../../../../src/kernel/buffer-collector.js'
 import type { JobKind } from '../../../../src/storage/index.js'
 import {
   createReadResources,
@@ -217,7 +213,7 @@ t.test('the buffers that workers hand over are freed by collections of the young
 
   // V8 turns a request into a full collection if it has been marking the heap, so check the kind when it cannot have been.
   collectGarbage()
-  new BatchCollector().received(COLLECTED_BYTES)
+  new BufferCollector().count(COLLECTED_BYTES)
   await until('these two are reported', () => forcedKinds.length >= 2)
   t.same(forcedKinds, [constants.NODE_PERFORMANCE_GC_MAJOR, constants.NODE_PERFORMANCE_GC_MINOR])
 })
