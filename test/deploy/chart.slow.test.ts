@@ -67,10 +67,13 @@ t.test('unsafe values are refused', options, async t => {
     [{ properties: { 'myelin.cluster.continue-alone': 'id' } }, /every pod would recover/],
     [{ extraEnv: [{ name: 'MYELIN_CLUSTER_CONTINUE_ALONE', value: 'id' }] }, /every pod would recover/],
     [{ extraEnv: [{ name: 'AXONIQ_AXONSERVER_EVENT_STORAGE', value: '/tmp' }] }, /controls the property/],
-    [{ backupNodes: { replicaCount: 1, backups: { schedule: 'daily' } } }, /five or six fields/],
-    [{ properties: { 'myelin.backup.schedule': '0 24 * * *' } }, /24 is out of range/],
+    [{ backupNodes: { replicaCount: 1, backups: { schedule: 'daily' } } }, /backupNodes.backups.schedule/],
+    [{ properties: { 'myelin.backup.schedule': '0 24 * * *' } }, /properties.myelin.backup.schedule/],
     [{ primaries: { backups: { enabled: true, timeZone: 'Berlin' } } }, /time zone "Berlin" is unknown/],
     [{ primaries: { backups: { destination: 's3://key:secret@bucket' } } }, /backups.destination/],
+    [{ primaries: { backups: { destination: 's3://bucket/../other' } } }, /backups.destination/],
+    [{ restore: { from: 's3://bucket/backup/manifest' } }, /restore.from/],
+    [{ restore: { from: 's3://bucket//backup' } }, /restore.from/],
     [
       { restore: { from: '/backup' }, cluster: { podManagementPolicy: 'OrderedReady' } },
       /podManagementPolicy/
@@ -85,8 +88,14 @@ t.test('unsafe values are refused', options, async t => {
 })
 
 t.test('the secret properties are refused, unless they come from the environment', options, async t => {
-  for (const { name } of PROPERTY_TABLE.filter(({ sensitive }) => sensitive))
-    t.throws(() => render({ properties: { [name]: 'x' } }), /is secret/, name)
+  const secrets = PROPERTY_TABLE.filter(({ sensitive }) => sensitive).map(({ name }) => name)
+  // The linter enforces only the schema. Its message may reach a build log, so it must not quote the value.
+  for (const name of [...secrets, 'my.adminToken', 'SPRING_DATASOURCE_URL', 'AWS_SECRET_ACCESS_KEY'])
+    t.throws(
+      () => helm(['lint', CHART], { properties: { [name]: 'hunter2' } }),
+      /^(?!.*hunter2).*EXTRA_ENV/s,
+      name
+    )
   const similar = PROPERTY_TABLE.filter(
     ({ name, sensitive }) => !sensitive && /token|password|secret/.test(name)
   )
@@ -114,7 +123,7 @@ t.test('the chart and the node agree on schedules', options, async t => {
   ]
   for (const check of checks) {
     for (const schedule of valid) t.doesNotThrow(() => check(schedule), schedule)
-    for (const schedule of invalid) t.throws(() => check(schedule), /is invalid/, schedule)
+    for (const schedule of invalid) t.throws(() => check(schedule), /is invalid|backups.schedule/, schedule)
   }
 })
 

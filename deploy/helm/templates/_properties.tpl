@@ -63,7 +63,7 @@ server.ssl.client-auth: none
 {{- end }}
 {{- end }}
 
-{{/* Adds the `properties` value to "myelin.properties", and refuses a property or variable that would override one of the chart's, break the pod or expose a secret. */}}
+{{/* Adds the `properties` value to "myelin.properties", and refuses a property or variable that would override one of the chart's or break the pod. */}}
 {{- define "myelin.configuration" -}}
 {{- $own := include "myelin.properties" . -}}
 {{- $reserved := list "myelin.autocluster.peers" "myelin.autocluster.role" "server.port" "myelin.journal.directory" -}}
@@ -86,8 +86,6 @@ server.ssl.client-auth: none
 {{- $id := regexReplaceAll "[-_.]" (lower $name) "" -}}
 {{- if or (not $value) (regexMatch "^\\$\\{[^:}]+\\}$" (toString $value)) -}}
 {{- /* A placeholder takes its value from the environment. */ -}}
-{{- else if regexMatch "(token|password|secret|datasourceurl)$" $id -}}
-{{- fail (printf "The property %s is secret, but properties are stored in a ConfigMap. Set it in extraEnv, with a secretKeyRef" $name) -}}
 {{- else if eq $id "myelinbackupschedule" -}}
 {{- include "myelin.checkSchedule" (toString $value) -}}
 {{- else if eq $id "myelinbackuptimezone" -}}
