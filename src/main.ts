@@ -5,6 +5,7 @@ import {
   type ConfigCheckResult,
   type DemoRequest,
   exitOnUnexpectedErrors,
+  exitOnUnhandledSignals,
   limitBufferPool,
   limitOldGeneration,
   limitYoungGeneration,
@@ -37,6 +38,7 @@ const printError = printerOf(process.stderr)
 
 /** The entry point of the executable. */
 export async function main(argv: readonly string[]): Promise<void> {
+  if (process.pid === 1) exitOnUnhandledSignals()
   // A server does this later, once it has loaded its code.
   if (argv[0] !== 'start') limitYoungGeneration()
   if (hasProxyVariable()) (await import('./wire/proxy/global-fetch.js')).proxyGlobalFetch()

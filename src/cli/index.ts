@@ -23,6 +23,7 @@ export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'
 export {
   exitOnUnexpectedErrors,
+  exitOnUnhandledSignals,
   limitBufferPool,
   listenForStop,
   optimizeEarly,

@@ -26,6 +26,14 @@ export function listenForStop(onSecond: (exitCode: number) => void = process.exi
   return { signal: controller.signal, requested }
 }
 
+/** Ends the process on a SIGTERM or SIGINT that nothing else handles. Linux does so by itself, except for a container's first process. */
+export function exitOnUnhandledSignals(): void {
+  for (const name of ['SIGTERM', 'SIGINT'] as const)
+    process.on(name, () => {
+      if (process.listenerCount(name) === 1) process.exit(128 + constants.signals[name])
+    })
+}
+
 /** `EX_SOFTWARE` from sysexits.h. */
 const UNEXPECTED_EXIT_CODE = 70
 

@@ -96,6 +96,8 @@ t.test('a cluster with TLS and access control', options, async t => {
   }
   await Promise.all(PODS.map(destroy))
   kubernetes.apply(render({ ...values, restore: { from: `${destination}/scheduled`, latest: true } }))
+  await startAlone()
+  t.equal(await kubernetes.deletePod('myelin-0'), 143, 'stops a restore on SIGTERM')
   const volume = (await startAlone()).environment.claim('data-myelin-0')
   for (const name of PODS.slice(1)) kubernetes.createPod(name)
   // Kill the restore as soon as it writes events.
