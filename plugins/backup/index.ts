@@ -13,6 +13,7 @@ import {
   MetricsSource,
   provide,
   type Resolved,
+  reasonOf,
   Settings,
   token
 } from '../../src/kernel/index.js'
@@ -151,11 +152,18 @@ export default definePlugin({
       backupMetrics(backups, ages, scheduling.schedule)
     )
   ],
+  check: async settings => {
+    const problems: string[] = []
+    try {
+      validateProperties(settings)
+    } catch (error) {
+      problems.push(reasonOf(error))
+    }
+    return { problems, warnings: [], notes: [] }
+  },
   // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
   preflight: settings => {
-    const cron = settings.string('myelin.backup.schedule')
-    if (cron) parseSchedule(cron, Date.now(), settings.string('myelin.backup.time-zone'))
-    destinationOf(settings)
+    validateProperties(settings)
     const { restoringFile, state, events } = nodeDirectories(settings)
     if (existsSync(restoringFile))
       throw new Error(
@@ -174,6 +182,12 @@ export default definePlugin({
     await ages.stop()
   }
 })
+
+function validateProperties(settings: Settings): void {
+  const cron = settings.string('myelin.backup.schedule')
+  if (cron) parseSchedule(cron, Date.now(), settings.string('myelin.backup.time-zone'))
+  destinationOf(settings)
+}
 
 function destinationOf(settings: Settings): string | undefined {
   const url = settings.string('myelin.backup.destination')

@@ -8,6 +8,7 @@ import {
 } from '../../../plugins/backup/backup-schedule.js'
 import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { writeFile } from '../../../plugins/backup/files.js'
+import { checkServerConfiguration } from '../../../src/kernel/check-server.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
@@ -191,4 +192,14 @@ t.test('a backup that fails verification stays incomplete, prunes nothing, and i
     removed: ['/backups/s/1']
   })
   t.equal((await verifyDirectory('/backups/s/2', volume.fs)).exitCode, 0)
+})
+
+t.test('config check refuses the backup properties with which a node would not start', async t => {
+  const cwd = t.testdir()
+  const check = (...properties: string[]) =>
+    checkServerConfiguration({ argv: properties.map(text => `--myelin.backup.${text}`), env: {}, cwd })
+  t.same((await check('schedule=@daily', 'destination=s3://backups')).report.errors, [])
+  t.match((await check('schedule=daily')).report.errors, [/schedule is "daily"/])
+  t.match((await check('schedule=@daily', 'time-zone=Berlin')).report.errors, [/time-zone is "Berlin"/])
+  t.match((await check('destination=backups')).report.errors, [/destination is invalid/])
 })
