@@ -1,7 +1,10 @@
+import type { BackupEntry } from '../../src/api/index.js'
 import { BackedUpMetadata } from '../../src/cluster/index.js'
 import { BackupCatalog } from './backup-catalog.js'
 import { type BackupStorage, repositoryOf } from './repository/locations.js'
 import { type OpenedBackup, openBackup } from './verify.js'
+
+const isUnreadable = ({ state }: BackupEntry) => state === 'unreadable'
 
 /** Opens the newest current backup under a directory or URL. Throws rather than guess, because the wrong one loses events without a sign. */
 export async function openLatest(
@@ -9,10 +12,13 @@ export async function openLatest(
   location: string,
   warn: (text: string) => void
 ): Promise<OpenedBackup> {
-  const { backups, isTruncated } = await new BackupCatalog({ ...storage, location }).list()
+  const catalog = new BackupCatalog({ ...storage, location })
+  const first = await catalog.list()
+  // A backup also looks unreadable if its node prunes it during the search.
+  const { backups, isTruncated } = first.backups.some(isUnreadable) ? await catalog.list() : first
   const refusal = (reason: string) =>
     new Error(`${reason}. Omit --latest, and name a backup from: myelin backup list ${location}`)
-  const unreadable = backups.find(({ state }) => state === 'unreadable')
+  const unreadable = backups.find(isUnreadable)
   if (isTruncated || unreadable !== undefined)
     throw refusal(
       `Cannot tell which backup is the newest: ${unreadable?.problem ?? 'there are too many entries'}`

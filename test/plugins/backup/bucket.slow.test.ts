@@ -209,6 +209,10 @@ t.test('backups in a bucket', async t => {
     const latest = async ({ volume }: TestBucket) =>
       (await openLatest(volume, PREFIX, text => t.fail(text))).directory
     t.equal(await latest(template), second)
+    const pruned = template.copy()
+    pruned.before = call =>
+      call === `get ${first}/manifest` && repositoryOf(pruned.volume, first).remove(first, '')
+    t.equal(await latest(pruned), second, 'even if an older one is pruned during the search')
     const [corrupt, mixed, partial] = [template.copy(), template.copy(), template.copy()]
     for (const name of ['manifest', 'manifest.copy']) corrupt.corrupt(`${second}/${name}`)
     await t.rejects(latest(corrupt), /Cannot tell which/)
