@@ -71,6 +71,14 @@ export class BackupCatalog {
     }
   }
 
+  /** Returns a warning if a new backup is in a part of a bucket that is not searched. */
+  warningFor(folder: string): string | undefined {
+    const { destination } = this.options
+    if (!isUrl(folder) || (destination !== undefined && folder.startsWith(`${destination}/`)))
+      return undefined
+    return 'This backup is outside myelin.backup.destination, so "myelin erasures" will not report it when it holds erased data. Set that property to a prefix of its URL'
+  }
+
   #find(): Promise<Found> {
     return this.#search.run(async () => {
       const location = await this.#realPath(this.options.location)

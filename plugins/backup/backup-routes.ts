@@ -35,7 +35,10 @@ export function backupRoutes(
         if ((folder === undefined) === (url === undefined))
           throw new BadRequest('Specify either folder or url')
         const { progress } = await backups.start({ ...body, folder: folder ?? parseBucketUrl(url!) })
-        return { status: 202, json: { folder: progress.folder } }
+        return {
+          status: 202,
+          json: { folder: progress.folder, warning: catalog.warningFor(progress.folder) }
+        }
       }
     }),
     defineRoute({

@@ -48,7 +48,7 @@ export const BackupRequest = Type.Object(
 /** Within the node, `folder` holds the URL too. */
 export type BackupRequest = Omit<Infer<typeof BackupRequest>, 'url'> & { readonly folder: string }
 
-export const BackupStarted = Type.Object({ folder: Directory })
+export const BackupStarted = Type.Object({ folder: Directory, warning: Type.Optional(Type.String()) })
 export type BackupStarted = Infer<typeof BackupStarted>
 
 const BackupProgress = Type.Object({

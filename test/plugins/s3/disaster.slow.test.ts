@@ -64,6 +64,7 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
       request.startsWith('PUT') ? s3Error(403, 'QuotaExceeded', ACCESS_KEY) : undefined
     const { errors } = await old.run('c', ...create)
     t.match(errors, /Cannot write s3:.* 403 QuotaExceeded/)
+    t.match(errors, /outside myelin.backup.destination/)
     await until('it is a finding', async () =>
       /The last backup failed on c/.test((await old.run('a', 'status')).output)
     )
@@ -86,6 +87,18 @@ t.test('a cluster with backups in a bucket', { skip: missingProgram('weed') ?? f
     t.ok(report.reusedBytes >= 8 * 1024 * 1024 && report.writtenBytes < 4 * 1024 * 1024)
     const { output } = await runMyelin(['backup', 'verify', report.folder, '-o', 'json'])
     t.match(JSON.parse(output), { folder: report.folder, current: true, contexts: [{ lastToken: 16 }] })
+  })
+
+  await t.test('does not pass off a backup that was already running as a new one', async t => {
+    proxy.inject()
+    proxy.fault = () => s3Error(503, 'SlowDown')
+    const earlier = old.run('c', ...create)
+    await until('the backup has begun', () => proxy.requests.length > 0)
+    await append('c')
+    const later = old.succeed('c', ...create)
+    proxy.inject()
+    t.match(JSON.parse(await later), { contexts: [{ lastToken: acknowledged.size - 1 }] })
+    await earlier
   })
 
   await t.test('returns after the loss of all nodes, with its events and without shredded data', async t => {
