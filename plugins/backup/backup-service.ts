@@ -226,11 +226,11 @@ export class BackupService {
       })
       .finally(() => state.pinned.close())
     const created = { ...target, manifest }
-    const pruned = await this.#prune(created, request, pause)
+    let pruned = await this.#prune(created, request, pause)
+    await repository.collectGarbage?.(created).catch((error: unknown) => {
+      pruned = withFailure(pruned, `Failed to delete unused blocks: ${reasonOf(error)}`)
+    })
     const warnings = [...manifest.warnings, ...pruned.warnings]
-    await repository
-      .collectGarbage?.(created)
-      .catch((error: unknown) => warnings.push(`Failed to delete unused blocks: ${reasonOf(error)}`))
     for (const fields of pruned.reduced ?? [])
       options.log.info(fields, 'removed contexts from an older backup')
     for (const warning of warnings) options.log.warn({ folder }, warning)
@@ -267,9 +267,13 @@ export class BackupService {
       this.#retained = [...elsewhere, ...result.kept]
       return result
     } catch (error) {
-      return { ...NOTHING_PRUNED, warnings: [`Failed to remove older backups: ${reasonOf(error)}`] }
+      return withFailure(NOTHING_PRUNED, `Failed to remove older backups: ${reasonOf(error)}`)
     }
   }
+}
+
+function withFailure(result: PruneResult, pruningFailure: string): PruneResult {
+  return { pruningFailure, ...result, warnings: [...result.warnings, pruningFailure] }
 }
 
 /** Parses a stored report. One without `gaps` describes a backup that is too old for this version to restore. */

@@ -107,6 +107,7 @@ const BackupReport = Type.Object({
   kept: Type.Array(RetainedBackup, {
     description: 'Older backups that were retained beyond the `keep` limit'
   }),
+  pruningFailure: Type.Optional(Type.String({ description: 'Why some older data could not be removed' })),
   warnings: Type.Array(Type.String(), {
     description: 'Messages for the operator, including descriptions of `gaps` and `kept`'
   })

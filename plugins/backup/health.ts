@@ -31,13 +31,22 @@ const SCHEDULE_PROBLEM: Problem = {
   command: ['backup', 'list']
 }
 
+const PRUNING_PROBLEM: Problem = {
+  kind: 'backupFailed',
+  severity: 'degraded',
+  title: 'Older backups could not be removed',
+  meaning: 'They take up space, and may hold erased data. The log and /actuator/health/backup show the cause',
+  remedy: 'Fix the cause, and the next backup will remove them. To list them',
+  command: ['backup', 'list']
+}
+
 /**
- * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed or is not current, if a scheduled
- * backup was not taken, or if no node has backed up a context within the maximum age.
+ * Returns the `backup` component of /actuator/health. It is WARN if this node's last backup failed, is not current or could not prune, if
+ * a scheduled backup was not taken, or if no node has backed up a context within the maximum age.
  */
 export function backupHealth(
   backups: BackupService,
-  ages: BackupAges,
+  ages: Pick<BackupAges, 'list'>,
   { clock, ageMsMax, stores = () => true, schedule }: BackupHealthOptions
 ): HealthCheck {
   return {
@@ -54,6 +63,7 @@ export function backupHealth(
         ...(overdue.length > 0 && { overdue: overdue.map(({ name }) => name) }),
         running: running !== undefined,
         ...(failed && { failure: failed.reason }),
+        ...(last?.pruningFailure && { pruningFailure: last.pruningFailure }),
         ...(schedule && { nextScheduledBackup: instant(nextAtMs) }),
         ...(failure !== undefined && { scheduleFailure: failure })
       }
@@ -120,7 +130,7 @@ function overdueContexts(
 /** The texts name no context, because every tenant can see a finding that is not about one context. */
 function lastBackupProblems(backups: BackupService): Problem[] {
   const { last, failed } = backups.status
-  if (failed === undefined && last?.current !== false) return []
+  if (failed === undefined && last?.current !== false) return last?.pruningFailure ? [PRUNING_PROBLEM] : []
   return [
     {
       kind: 'backupFailed',

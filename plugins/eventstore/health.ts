@@ -56,7 +56,8 @@ function disarmedSchedules(context: string): Problem {
     isClusterWide: true,
     title: `The scheduled events of context ${context} are disarmed`,
     meaning: 'None is published, and applications cannot schedule or cancel any',
-    remedy: 'Finish the import with --switch-over. If no other context publishes these events, arm them',
+    remedy:
+      'If an import disarmed them, finish it with --switch-over. If no other context publishes these events, arm them',
     command: ['schedules', 'arm', '-c', context]
   }
 }

@@ -11,10 +11,10 @@ const DEFAULT_REGION = 'us-east-1'
  */
 export async function createClient(silenceMs: number): Promise<S3Client> {
   const { region, serviceConfiguredEndpoint } = new S3Client().config
-  // Unlike the CLI, the SDK for JavaScript reads neither this variable nor those for proxies.
-  const { AWS_CA_BUNDLE: caFile } = process.env
+  // Unlike the CLI, the SDK for JavaScript reads neither these variables nor those for proxies.
+  const { AWS_CA_BUNDLE: caFile, AWS_DEFAULT_REGION: fallbackRegion } = process.env
   return new S3Client({
-    region: () => region().catch(() => DEFAULT_REGION),
+    region: () => region().catch(() => fallbackRegion || DEFAULT_REGION),
     followRegionRedirects: true,
     // Other servers rarely have a host name for each bucket.
     forcePathStyle: (await serviceConfiguredEndpoint?.()) !== undefined,

@@ -1,3 +1,4 @@
+import { homedir } from 'node:os'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { createClient } from './client.js'
 import { type S3Limits, S3Requests } from './s3-requests.js'
@@ -10,6 +11,13 @@ export interface WorkerCall {
 }
 
 export type WorkerReply = { readonly result: unknown } | { readonly error: string }
+
+try {
+  homedir()
+} catch {
+  // A container may run as a user without a home, where the SDK would fail in its search for profiles.
+  process.env.HOME = '/'
+}
 
 const limits = workerData as S3Limits
 const requests = new S3Requests(await createClient(limits.silenceMs), limits)

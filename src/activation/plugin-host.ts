@@ -179,10 +179,11 @@ export class PluginHost implements PluginActivations, NodeService {
     })
     for (const { context, record } of contexts) {
       const isLeader = consensus.leaderOf(record.group) === node
-      // A replica that is still opening may turn out to be disarmed.
-      const isArmed = eventStore.find(record)?.feature(scheduleFeature).isDisarmedCopy === false
+      // A replica that is still opening has no plugin state yet, and may turn out to be disarmed.
+      const store = isLeader ? eventStore.find(record) : undefined
+      const isArmed = store?.feature(scheduleFeature).isDisarmedCopy === false
       for (const activation of context.current)
-        activation.setLeading(isLeader && (isArmed || activation.leadsWhileDisarmed))
+        activation.setLeading(isArmed || (store !== undefined && activation.leadsWhileDisarmed))
       if (isLeader) void this.#lead(record)
     }
   }

@@ -278,7 +278,7 @@ export const PROBLEM_KINDS = {
   },
   backupFailed: {
     meaning:
-      "The node's last backup failed, or was written but is not current. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",
+      "The node's last backup failed, is not current, or could not remove older ones. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",
     remedy:
       'Fix the cause that `/actuator/health/backup` shows on that node, and [back it up](../how-to/back-up.md) again. The node retries a scheduled backup by itself.'
   },
@@ -331,7 +331,7 @@ export const PROBLEM_KINDS = {
     meaning:
       'An import or an operator has [disarmed](../how-to/schedule-events.md#move-them-to-another-cluster) the scheduled events of a context. None is published, and applications cannot schedule or cancel any.',
     remedy:
-      'Finish the import with `--switch-over`. If no other context publishes these events, run `myelin schedules arm`.'
+      'If an import disarmed them, finish it with `--switch-over`. If no other context publishes these events, run `myelin schedules arm`.'
   },
   pluginsDiffer: {
     meaning:

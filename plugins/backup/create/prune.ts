@@ -30,7 +30,7 @@ import {
 } from './prune-plan.js'
 import { findLeftovers, reduceBackup } from './reduce.js'
 
-export type PruneResult = Pick<BackupReport, 'removed' | 'reduced' | 'kept' | 'warnings'>
+export type PruneResult = Pick<BackupReport, 'removed' | 'reduced' | 'kept' | 'pruningFailure' | 'warnings'>
 
 const REASONS_MAX = 5
 
@@ -81,7 +81,8 @@ export async function prune(created: Backup, policy: PrunePolicy, pause: Throttl
       await reduce(directory, redundant, async () => repository.removeContexts?.(directory, redundant))
   }
   const expired = policy.pruneExpired ? await describeExpired(backups, remaining, checks) : []
-  return { removed, reduced, kept, warnings: [...kept.map(describeRetained), ...failures, ...expired] }
+  const warnings = [...kept.map(describeRetained), ...failures, ...expired]
+  return { removed, reduced, kept, ...(failures[0] && { pruningFailure: failures[0] }), warnings }
 }
 
 /**

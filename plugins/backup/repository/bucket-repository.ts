@@ -13,11 +13,14 @@ import {
   type BackupDraft,
   BackupFileError,
   type BackupRepository,
+  BucketError,
   type DraftOptions
 } from './backup-repository.js'
 import { BLOCKS_DIRECTORY, BlockPool, blocksOfBackup, TRANSFERS_MAX } from './block-pool.js'
 import type { Bucket } from './bucket.js'
 import { BucketDraft } from './bucket-draft.js'
+
+const OBJECTS: readonly string[] = [...MANIFEST_FILES, INCOMPLETE_FILE]
 
 /**
  * Stores each backup as a manifest, and its files as blocks in a shared pool (ADR 69). The `incomplete` marker exists from the start of a
@@ -28,14 +31,17 @@ export class BucketRepository implements BackupRepository {
 
   constructor(private readonly bucket: Bucket) {}
 
+  /** Omits other programs' objects, for each of which a search would make several requests. */
   async list(directory: string): Promise<string[]> {
-    return [...(await this.bucket.list(directory)).keys()].filter(name => name !== BLOCKS_DIRECTORY)
+    return [...(await this.bucket.list(directory))]
+      .filter(([name, bytes]) => (bytes === undefined ? name !== BLOCKS_DIRECTORY : OBJECTS.includes(name)))
+      .map(([name]) => name)
   }
 
   async requireComplete(directory: string): Promise<void> {
     if (!hasManifest(await this.list(directory)))
       throw new Error(
-        `${directory} is not a complete backup. Specify one that "myelin backup list URL" shows, or add --latest for the newest one under this URL`
+        `${directory} is not a complete backup. Specify one that "myelin backup list URL" shows. To restore or verify the newest one under this URL, add --latest`
       )
   }
 
@@ -51,8 +57,15 @@ export class BucketRepository implements BackupRepository {
     return this.readManifest(directory, MANIFEST_FILES[0], bytesMax)
   }
 
-  read(directory: string, owner: string, file: BackupFile): AsyncIterable<Buffer> {
-    return new BlockPool(this.bucket, directory, owner).read(file)
+  async *read(directory: string, owner: string, file: BackupFile): AsyncIterable<Buffer> {
+    try {
+      yield* new BlockPool(this.bucket, directory, owner).read(file)
+    } catch (error) {
+      if (!(error instanceof BackupFileError) || hasManifest(await this.list(directory))) throw error
+      throw new BucketError(
+        `${directory} was removed while it was being read, probably by pruning. Use a later backup`
+      )
+    }
   }
 
   async begin(options: DraftOptions): Promise<BackupDraft> {
@@ -84,7 +97,9 @@ export class BucketRepository implements BackupRepository {
     const pool = new BlockPool(bucket, directory, manifest.owner)
     const unused = await bucket.list(pool.url)
     for (const { name } of blocksOfBackup(manifest)) unused.delete(name)
-    for (const sibling of await this.#siblings(directory)) {
+    // A listing has no checksum, and a backup whose name was corrupted on its way would lose its blocks.
+    const siblings = new Set([...(await this.#siblings(directory)), ...(await this.#siblings(directory))])
+    for (const sibling of siblings) {
       // Another node may be writing or removing this backup.
       const other = await openBackup(this, sibling).catch(async () =>
         hasManifest(await this.list(sibling)) ? openBackup(this, sibling) : undefined

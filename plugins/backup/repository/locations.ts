@@ -20,7 +20,7 @@ const RESERVED: readonly string[] = ['.', '..', BLOCKS_DIRECTORY, INCOMPLETE_FIL
 
 /** Returns whether a location is meant as a URL, even if it is mistyped. */
 export function isUrl(location: string): boolean {
-  return /^[a-z][a-z0-9+.-]+:\//i.test(location)
+  return /^(s3:|[a-z][a-z0-9+.-]+:\/)/i.test(location)
 }
 
 /** Returns a URL without its final slash. Throws a BadRequest if it is invalid, without quoting it, because it might contain a password. */

@@ -3,12 +3,14 @@ import t from 'tap'
 import { BackupCatalog } from '../../../plugins/backup/backup-catalog.js'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { writeFile } from '../../../plugins/backup/files.js'
+import { backupHealth } from '../../../plugins/backup/health.js'
 import { openLatest } from '../../../plugins/backup/latest.js'
 import { blocksOfBackup } from '../../../plugins/backup/repository/block-pool.js'
 import { repositoryOf } from '../../../plugins/backup/repository/locations.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
 import { pluginFeature } from '../../../src/eventstore/index.js'
+import { systemClock } from '../../../src/kernel/index.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
@@ -153,8 +155,51 @@ t.test('backups in a bucket', async t => {
   await t.test('lose no block while a manifest is unreadable', async t => {
     const bucket = template.copy()
     for (const name of ['manifest', 'manifest.copy']) bucket.corrupt(`${first}/${name}`)
-    t.match((await create(bucket, 1)).warnings, [/Failed to delete unused blocks.*not a usable backup/])
+    t.match(await create(bucket, 1), {
+      pruningFailure: /Failed to delete unused blocks.*not a usable backup/
+    })
     t.same(bucket.touched('delete'), [])
+  })
+
+  await t.test('lose no block if any one listing is garbled', async t => {
+    for (let step = 1, hasEnded = false; !hasEnded; step++) {
+      const bucket = template.copy()
+      let listings = 0
+      bucket.list = async function* (...args) {
+        const isGarbled = ++listings === step
+        for await (const entry of TestBucket.prototype.list.apply(bucket, args))
+          yield isGarbled ? { ...entry, name: `${entry.name}x` } : entry
+      }
+      await create(bucket).catch(() => {})
+      hasEnded = listings < step
+      await t.resolves(bucket.copy().audit(), `listing ${step}`)
+    }
+  })
+
+  await t.test('make no request for unrelated objects', async t => {
+    const bucket = template.copy()
+    bucket.objects.set(`${PREFIX}/unrelated`, Buffer.of(1))
+    await create(bucket, 1)
+    t.notMatch(bucket.calls.join(), 'unrelated')
+  })
+
+  await t.test('are not called corrupt if they are pruned while they are read', async t => {
+    const bucket = template.copy()
+    const backup = await openBackup(repositoryOf(bucket.volume, first), first)
+    await create(bucket, 1)
+    await t.rejects(verifyCommand(backup), /was removed while it was being read/)
+  })
+
+  await t.test('are a finding while they cannot be pruned', async t => {
+    const bucket = template.copy()
+    const backups = await bucket.volume.backupsOf(node)
+    const health = backupHealth(backups, { list: () => [] }, { clock: systemClock, ageMsMax: 0 })
+    bucket.before = call => call.startsWith(`delete ${first}`) && Promise.reject(new Error('denied'))
+    await backups.createVerified({ folder: PREFIX, keep: 1 })
+    t.match(await health.check(), { status: 'WARN', details: { pruningFailure: /denied/ } })
+    bucket.before = () => {}
+    await backups.createVerified({ folder: PREFIX, keep: 1 })
+    t.match(await health.check(), { status: 'UP' })
   })
 
   await t.test('do not exist if a block has vanished, or fails its verification', async t => {
@@ -193,6 +238,7 @@ t.test('backups in a bucket', async t => {
     for (const url of [
       'memory://',
       'memory:/b',
+      's3:b/p',
       'memory://ann:hunter2@b/p',
       'memory://b/p?key=hunter2',
       'memory://b//p',
