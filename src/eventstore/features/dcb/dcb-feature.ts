@@ -7,7 +7,12 @@ import { DcbState, type DcbStateDeps } from './dcb-state.js'
 import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
-import { cutTagChanges, type SavedTagChanges, TagKeyKind } from './tag-changes.js'
+import {
+  cutTagChanges,
+  type SavedTagChanges,
+  TAG_HISTORY_FEATURE_VERSION,
+  TagKeyKind
+} from './tag-changes.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
@@ -62,7 +67,7 @@ export class DcbApi {
 }
 
 /**
- * Tagged events and conditional appends (Dynamic Consistency Boundary). This feature needs no feature version, because `_admin` creates a
+ * Tagged events and conditional appends (Dynamic Consistency Boundary). Its entries need no feature version, because `_admin` creates a
  * DCB context only when all nodes support it.
  */
 export const dcbFeature = defineFeature({
@@ -70,6 +75,7 @@ export const dcbFeature = defineFeature({
   entryKinds: DcbEntry,
   interceptedKinds: [DcbEntry.appendIf],
   keyKinds: TagKeyKind,
+  featureVersion: TAG_HISTORY_FEATURE_VERSION,
   async open(context, saved: SavedTagChanges | undefined, deps: DcbStateDeps) {
     const state = new DcbState(context, saved, deps)
     if (context.options.dcb === true) await state.indexes.open()

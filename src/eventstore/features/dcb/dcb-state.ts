@@ -31,7 +31,7 @@ import {
 import { decodeEventTags, type EventTags } from './event-tags.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type AppliedTransformations, VersionedTagIndex } from './index/versioned-tag-index.js'
-import { type SavedTagChanges, TagChanges } from './tag-changes.js'
+import { type SavedTagChanges, TAG_HISTORY_FEATURE_VERSION, TagChanges } from './tag-changes.js'
 import { findAggregateType, findTagKeysByValue, type SearchScope, TagSearch } from './tag-search.js'
 
 /** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
@@ -208,7 +208,11 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       )
     const change = decodeTagChange(entry.data)
     const before = tags ?? decodeEventTags(change.original)
-    return kind === DcbEntry.addTags ? this.changes.add(change, before) : this.changes.remove(change, before)
+    const hasHistory = this.context.featureVersion >= TAG_HISTORY_FEATURE_VERSION
+    const time = hasHistory ? { head: this.segments.nextToken, storedAtMs } : undefined
+    return kind === DcbEntry.addTags
+      ? this.changes.add(change, before, time)
+      : this.changes.remove(change, before, time)
   }
 
   eventsStored(record: TransactionRecord, at: RecordLocation): void {

@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import { relativeKey, trailingNumberOf } from '../../core/state/key-values.js'
+import { trailingNumberOf } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { StateCut } from '../../core/state-cut.js'
@@ -16,7 +16,9 @@ export const TagKeyKind = {
   /** Bucket: one tag. Suffix: token of an event that the tag was added to (it may have been removed since). */
   added: 0x62,
   /** Suffix: zero-based change number. Value: token of the changed event. */
-  change: 0x63
+  change: 0x63,
+  /** Suffix: token and change number. Value: `u64 head, u64 storedAtMs`, and the tags that the change added or removed. */
+  history: 0x60
 } as const
 
 /** The checkpoint value of the DCB feature. Stored as JSON. */
@@ -25,6 +27,15 @@ export interface SavedTagChanges {
   /** No event at or after this token has ever been retagged, so searches over new events skip the state store. */
   readonly unchangedFrom: number
 }
+
+/** When a change was made: the context's next token, and the leader's time in milliseconds since the epoch. */
+interface ChangeTime {
+  readonly head: number
+  readonly storedAtMs: number
+}
+
+/** From this feature version on, a change is recorded with its `ChangeTime`, so that a recovery can undo it. */
+export const TAG_HISTORY_FEATURE_VERSION = 7
 
 /** An event's tags must fit in one response. `apply` enforces this limit on every replica, so it is not configurable. */
 const TAGS_BYTES_MAX = 1024 * 1024
@@ -60,24 +71,26 @@ export class TagChanges implements SavedTagChanges {
     return (await this.overlay.range(this.#addedBucket(tag), range)).map(item => decodeSortable(item.suffix))
   }
 
-  /** Returns the token of the event affected by a change. `change` must be less than `count`. */
+  /** Returns the token of the event affected by a change. `change` must be less than `count`, and not predate a recovery. */
   async tokenOf(change: number): Promise<number> {
     return decodeSortable((await this.overlay.get(this.#bucket(TagKeyKind.change), encodeSortable(change)))!)
   }
 
   /** Adds tags to an event whose current tags are `event`. If that would exceed a limit, changes nothing and returns AXONIQ-2001. */
-  add(change: TagChange, event: EventTags): ServerError | undefined {
+  add(change: TagChange, event: EventTags, time?: ChangeTime): ServerError | undefined {
     const after = withAddedTags(event, change)
     if (after === undefined || after instanceof ServerError) return after
-    for (const term of after.added)
+    for (const [term] of after.added)
       this.overlay.put(this.#addedBucket(term), encodeSortable(change.token), EMPTY)
-    this.#store(change.token, after.encoded)
+    this.#store(change.token, after.encoded, after.added, time)
     return undefined
   }
 
-  remove(change: TagChange, event: EventTags): void {
+  remove(change: TagChange, event: EventTags, time?: ChangeTime): void {
     const after = withoutRemovedTags(event, change)
-    if (after !== undefined) this.#store(change.token, encodeEventTags(after))
+    if (after === undefined) return
+    const removed = [...event.tags].filter(([term]) => !after.tags.has(term))
+    this.#store(change.token, encodeEventTags(after), removed, time)
   }
 
   /** Returns the checkpoint value, or undefined if no tag was ever changed. The checkpoint then has no field for this feature. */
@@ -85,7 +98,13 @@ export class TagChanges implements SavedTagChanges {
     return this.count === 0 ? undefined : { count: this.count, unchangedFrom: this.unchangedFrom }
   }
 
-  #store(token: number, tags: Buffer): void {
+  #store(token: number, tags: Buffer, changed: [Term, Buffer][], time: ChangeTime | undefined): void {
+    if (time !== undefined) {
+      const suffix = Buffer.concat([encodeSortable(token), encodeSortable(this.count)])
+      const difference = encodeEventTags({ name: '', tags: new Map(changed) })
+      const value = Buffer.concat([encodeSortable(time.head), encodeSortable(time.storedAtMs), difference])
+      this.overlay.put(this.#bucket(TagKeyKind.history), suffix, value)
+    }
     this.overlay.put(this.#bucket(TagKeyKind.current), encodeSortable(token), tags)
     this.overlay.put(this.#bucket(TagKeyKind.change), encodeSortable(this.count++), encodeSortable(token))
     this.unchangedFrom = Math.max(this.unchangedFrom, token + 1)
@@ -101,11 +120,11 @@ export class TagChanges implements SavedTagChanges {
   }
 }
 
-/** Returns an event's encoded tags after an `AddTagsRequest`, and the terms that are new. Returns undefined if there are none. */
+/** Returns an event's encoded tags after an `AddTagsRequest`, and those that are new. Returns undefined if there are none. */
 export function withAddedTags(
   event: EventTags,
   { token, request, tagsMax }: Omit<TagChange, 'original'>
-): { readonly encoded: Buffer; readonly added: readonly Term[] } | ServerError | undefined {
+): { readonly encoded: Buffer; readonly added: [Term, Buffer][] } | ServerError | undefined {
   const added = [...readTags(request)].filter(([term]) => !event.tags.has(term))
   if (added.length === 0) return undefined
   if (event.tags.size + added.length > tagsMax) return tooManyTagsError(tagsMax)
@@ -115,7 +134,7 @@ export function withAddedTags(
       'AXONIQ-2001',
       `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
     )
-  return { encoded, added: added.map(([term]) => term) }
+  return { encoded, added }
 }
 
 /** Returns an event's tags after a `RemoveTagsRequest`, or undefined if it has none of the tags. */
@@ -128,17 +147,35 @@ export function withoutRemovedTags(
   return tags.size < event.tags.size ? { name: event.name, tags } : undefined
 }
 
-/** Carries the current tags of the events before the cut. A change has no time, so one that was made after the cut stays in effect. */
-export async function cutTagChanges(cut: StateCut): Promise<SavedTagChanges | undefined> {
+/** Carries the tags that the events had at the cut. A change from before `TAG_HISTORY_FEATURE_VERSION` always stays in effect. */
+export async function cutTagChanges(
+  cut: StateCut,
+  saved?: SavedTagChanges
+): Promise<SavedTagChanges | undefined> {
   await cut.carry(TagKeyKind.added, key => trailingNumberOf(key) < cut.nextToken)
-  let saved: SavedTagChanges | undefined
-  for await (const [key, tags] of cut.items(TagKeyKind.current)) {
+  const history = cut.items(TagKeyKind.history)
+  let change = await history.next()
+  let unchangedFrom = 0
+  for await (const [key, value] of cut.items(TagKeyKind.current)) {
     const token = trailingNumberOf(key)
     if (token >= cut.nextToken) break
-    const number = saved?.count ?? 0
-    await cut.put(key, tags)
-    await cut.put(relativeKey(TagKeyKind.change, encodeSortable(number)), encodeSortable(token))
-    saved = { count: number + 1, unchangedFrom: token + 1 }
+    const event = decodeEventTags(value)
+    // Both kinds of keys are sorted by token.
+    for (; !change.done && decodeSortable(change.value[0], 1) === token; change = await history.next()) {
+      const [, record] = change.value
+      const [head, storedAtMs] = [decodeSortable(record), decodeSortable(record, 8)]
+      if (head < cut.nextToken || (head === cut.nextToken && storedAtMs <= cut.untilMs))
+        await cut.put(...change.value)
+      else toggleTags(event, decodeEventTags(record.subarray(16)))
+    }
+    await cut.put(key, encodeEventTags(event))
+    unchangedFrom = token + 1
   }
-  return saved
+  // The numbering continues, because the history uses it. The keys of kind `change` serve only writes that are in progress.
+  return saved && unchangedFrom > 0 ? { count: saved.count, unchangedFrom } : undefined
+}
+
+/** Undoes a change. Additions and removals of a tag alternate, so changes can be undone in any order. */
+function toggleTags({ tags }: EventTags, changed: EventTags): void {
+  for (const [term, tag] of changed.tags) if (!tags.delete(term)) tags.set(term, tag)
 }

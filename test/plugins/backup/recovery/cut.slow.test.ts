@@ -323,6 +323,35 @@ t.test('a schedule that was moved after the cut is left out', async t => {
   t.equal(copy.feature(scheduleFeature).count, 1)
 })
 
+t.test('tag changes after the cut are undone, also in the copy of a copy', async t => {
+  const { nodes, store, recover } = await setUp(t, {}, true)
+  const { tags } = store.feature(dcbFeature)
+  const tagged = (copy: ContextStore) =>
+    Promise.all(
+      ['a=1', 'b=1', 'c=1'].map(async tag =>
+        (await source(copy, { from: 0, criteria: [{ tags: [tag] }] })).join('')
+      )
+    )
+  for (const id of ['x', 'y']) await append(store, [{ id, name: 'Noted', tags: ['a=1'] }])
+  await tags.add(tagsRequest(0, ['b=1']))
+  const untilMs = store.options.clock.now()
+  nodes.clocks.pass(10)
+  await tags.remove(tagsRequest(0, ['a=1', 'c=1']))
+  nodes.clocks.pass(10)
+  await append(store, [{ id: 'z', name: 'Noted', tags: [] }])
+  for (const token of [0, 1, 2]) {
+    await tags.add(tagsRequest(token, ['a=1', 'b=1', 'c=1']))
+    await tags.remove(tagsRequest(token, ['a=1', 'b=1']))
+  }
+  const whole = await recover({})
+  t.same(await tagged(whole.copy), ['', '', 'xyz'])
+  const { copy, into } = await recover({ untilToken: 1 })
+  t.same(await tagged(copy), ['y', 'x', ''])
+  t.same(await tagged((await recover({ untilToken: 0 })).copy), ['x', '', ''])
+  await copy.feature(dcbFeature).tags.add(tagsRequest(0, ['c=1']))
+  t.same(await tagged((await recover({ context: into, untilMs })).copy), ['xy', 'x', ''])
+})
+
 t.test('a recovery under the same name arms nothing', async t => {
   const { tiered, nodes, store, run, open, recover, backUp } = await setUp(t)
   await tiered.fill(1)
