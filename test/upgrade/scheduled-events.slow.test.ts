@@ -42,8 +42,17 @@ t.test("an upgraded node refuses a Java client's key and tags, whichever release
 t.test('an import from 0.4 says that it leaves the scheduled events, and disarms nothing', async t => {
   const [source, target] = [await startServer(t, { checkout }), await testServer(t)]
   await withClient(source, 'default', client => collect(client.call(ScheduleEvent, [request])))
-  const command = ['import', '--from', source.address]
+  const command = ['import', '--from', source.address, '--ignore-plugins']
   await t.rejects(target.run(...command, '--switch-over'), /needs a source that lists.*Nothing was written/)
   t.match(await target.run(...command), /cannot list scheduled events.*Cancel the scheduled events/s)
   t.match(await target.run('schedules'), /0 pending events, and is armed/)
+
+  await t.test('it does not say what it encrypts, so its events need --ignore-plugins', async t => {
+    await withClient(source, 'default', client => client.events.append([{ type: 'Joined', data: {} }]))
+    const file = `${t.testdir()}/events.jsonl`
+    await target.run('export', '--from', source.address, '-f', file)
+    for (const origin of [`--from=${source.address}`, `--file=${file}`])
+      await t.rejects(target.run('import', origin), /Cannot tell which fields.*Nothing was written/, origin)
+    t.match(await target.run('import', '-f', file, '--ignore-plugins'), /verified 1 event/)
+  })
 })

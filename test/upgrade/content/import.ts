@@ -17,5 +17,5 @@ export const importedContext: Feature = {
 
 async function appendAndImport(server: ServerProcess, firstSequence: number): Promise<void> {
   await withEvents(server, 'original', client => appendOnce(client, 'moved', firstSequence, 3))
-  await myelin(server, `import --from ${server.address} -c original --into copy`)
+  await myelin(server, `import --from ${server.address} -c original --into copy --ignore-plugins`)
 }

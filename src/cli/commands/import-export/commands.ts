@@ -57,7 +57,7 @@ export const importCommand: AdminCommand = {
     {
       flags: '--ignore-plugins',
       description:
-        'copy although the target would store encrypted fields in clear, or a plugin of the source is paused or not active in the target'
+        'copy although the target could store encrypted fields in clear, or a plugin of the source is paused or not active in the target'
     },
     {
       flags: '--allow-incomplete',

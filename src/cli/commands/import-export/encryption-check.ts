@@ -5,6 +5,8 @@ import { classicView, type EventLog, type LogEvent } from './event-log.js'
 import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
 
+/** Takes the place of the paths of encrypted fields that the source cannot list. */
+export const UNKNOWN_PATH = '$'
 const LISTED_FIELDS_MAX = 20
 /** An item of the property `fields`: TYPE:SUBJECT:FIELD. Only the type may contain a colon. */
 const RULE = /^(.+):[^:]+:([^:]+)$/
@@ -45,6 +47,7 @@ export class EncryptionCheck {
     let isEncrypted: ReturnType<typeof matchFields> | undefined
     const exposed = new Set<string>()
     for await (const { type, path } of fields) {
+      if (path.includes(UNKNOWN_PATH)) throw unknownFieldsError(this.source)
       isEncrypted ??= matchFields(await this.#targetFields())
       for (const one of path)
         if (exposed.size < LISTED_FIELDS_MAX && !isEncrypted(type, one))
@@ -61,6 +64,13 @@ export class EncryptionCheck {
     const status = this.target && (await schedulerStatus(this.target.connection))
     return status?.interceptors.encryption ? status.encryptedFields : []
   }
+}
+
+/** Returns the refusal of a source that may have encrypted fields, but does not list them. */
+export function unknownFieldsError({ name }: EventLog): Error {
+  return new Error(
+    `Cannot tell which fields of ${name} must be encrypted, because a node of the source runs Myelin 0.4, or a plugin hides them. If the source has used the plugin encryption, activate it in the target with all "fields" that it has ever had. Then add --ignore-plugins`
+  )
 }
 
 /** Returns a test of whether the items of the property `fields` select a path, or a value that contains it. */

@@ -6,7 +6,7 @@ import { counted, formatCount, Progress } from '../../progress.js'
 import { CallError, type Connection } from './connection.js'
 import type { CommandContext, Connections } from './connections.js'
 import { describeCut, locateCut, parseCut } from './cut.js'
-import { EncryptionCheck } from './encryption-check.js'
+import { EncryptionCheck, unknownFieldsError } from './encryption-check.js'
 import type { EventLog, TokenRange } from './event-log.js'
 import { FileLog } from './file-log.js'
 import { openInput } from './input.js'
@@ -82,21 +82,15 @@ export class Planner {
         throw new Error(
           `--switch-over needs a source that lists its scheduled events, and ${source.name} does not`
         )
-      if (source instanceof ServerLog && !args.has('ignore-plugins')) {
-        const inTarget = status && target && (await schedulerStatus(target.connection))
-        // Release 0.4 reports its plugins only over HTTP.
-        const plugins = status || args.list('from').length > 0 ? [] : await this.#listPlugins()
-        const interceptors = status?.interceptors ?? interceptorsIn(plugins, name)
+      if (source instanceof ServerLog && !args.has('ignore-plugins') && (await source.isMyelin())) {
+        if (status === undefined || !(await source.servesExports())) throw unknownFieldsError(source)
+        const inTarget = target && (await schedulerStatus(target.connection))
         checkInterceptors(
-          { context: name, interceptors },
-          { context, interceptors: inTarget?.interceptors ?? interceptorsIn(plugins, context) }
+          { context: name, interceptors: status.interceptors },
+          { context, interceptors: inTarget?.interceptors ?? {} }
         )
-        if (interceptors.encryption && !(await source.servesExports()))
-          throw new Error(
-            `Cannot tell which fields ${source.name} stores encrypted. Upgrade all its nodes. Or give the target all "fields" that the source has ever had, and add --ignore-plugins`
-          )
-        const exposed = status?.encryptedFields.filter(field => !inTarget?.encryptedFields.includes(field))
-        if (exposed?.length)
+        const exposed = status.encryptedFields.filter(field => !inTarget?.encryptedFields.includes(field))
+        if (exposed.length > 0)
           throw new Error(
             `The source encrypts fields that context ${context} of the target would store in clear: ${escapeLine(exposed.join(', '))}. Add them to the target's "fields", or add --ignore-plugins`
           )
@@ -206,18 +200,10 @@ export class Planner {
     )
   }
 
-  /** The token may lack the right to list plugins, which the import does not need otherwise. */
-  #listPlugins(): Promise<PluginJson[]> {
-    this.#plugins ??= this.command.server.get<PluginJson[]>('/v1/plugins').catch((error: Error) => {
-      if (this.args.list('from').length === 0)
-        this.command.warn(`Warning: the plugins of the contexts were not checked: ${error.message}`)
-      return []
-    })
-    return this.#plugins
-  }
-
   async #describePlugins(context: string): Promise<string[]> {
-    return (await this.#listPlugins())
+    // The token may lack the right to list plugins, which the import does not need otherwise.
+    this.#plugins ??= this.command.server.get<PluginJson[]>('/v1/plugins').catch(() => [])
+    return (await this.#plugins)
       .filter(plugin => isActiveIn(plugin, context))
       .map(
         ({ name }) =>
@@ -247,15 +233,6 @@ function checkOptions(args: ParsedArguments): void {
 
 function isActiveIn({ contextInfoList }: PluginJson, context: string): boolean {
   return contextInfoList.some(info => info.context === context && info.active)
-}
-
-/** Returns whether each plugin that intercepts a context is active. During an upgrade, a plugin is listed once for each of its versions. */
-function interceptorsIn(plugins: readonly PluginJson[], context: string): Record<string, boolean> {
-  const found: Record<string, boolean> = {}
-  for (const { name, contextInfoList } of plugins)
-    for (const info of contextInfoList)
-      if (info.context === context && info.intercepts) found[name] ||= info.active
-  return found
 }
 
 /**

@@ -105,6 +105,16 @@ export class ServerLog implements EventLog {
     return this.#servesExports
   }
 
+  /** Returns whether the server is Myelin. The only rpc that sets release 0.4 apart is an append, so it gets one without events. */
+  async isMyelin(): Promise<boolean> {
+    if (await this.servesExports()) return true
+    const { connection } = this
+    const result = await connection.probe(() =>
+      connection.get(rpcs.EventImport.AppendAt, { firstToken: Number.MAX_SAFE_INTEGER })
+    )
+    return !(result instanceof CallError && result.cause.code === 'AXONIQ-1002')
+  }
+
   async *read(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
     if (await this.servesExports()) return yield* this.#readThrough('export', range, this.isDcb)
     if (!this.isDcb) return yield* this.#readThrough('aggregate', range)
