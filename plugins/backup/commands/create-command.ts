@@ -1,15 +1,11 @@
-import { setTimeout } from 'node:timers/promises'
 import type { NamedCommand } from '../../../src/cli/index.js'
 import type { BackupProgress, BackupReport, BackupStarted, BackupStatus } from '../backup-status.js'
 import { isContextMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { isUrl, parseBucketUrl } from '../repository/locations.js'
 import { describeContext, joinLines } from './output.js'
+import { pollUntilEnded } from './poll.js'
 
 const PATH = '/v1/backups'
-const POLL_MS = 250
-/** A long timeout, because a backup puts the disk under load and can slow down responses. */
-const POLL_TIMEOUT_MS = 120_000
-const POLLS_PER_LINE = 40
 const ADVICE = 'Run the same command again to resume the backup'
 
 /** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
@@ -22,36 +18,26 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
     ...(options.has('prune-expired') && { pruneExpired: true }),
     ...(options.has('stored-only') && { storedOnly: true })
   }
+  const waitFor = (folder: string) =>
+    pollUntilEnded<BackupStatus>(server, warn, {
+      path: PATH,
+      advice: ADVICE,
+      progressOf: ({ running }) => (running?.folder === folder ? describeBytes(running) : undefined)
+    })
   // If a backup is running under the same prefix, the node would answer with that one, which lacks the latest events.
-  const { running } = isUrl(target) ? await server.get<BackupStatus>(PATH, POLL_TIMEOUT_MS) : {}
+  const { running } = isUrl(target) ? await server.get<BackupStatus>(PATH) : {}
   if (running !== undefined) {
     warn(`Waiting for the node to finish ${running.folder}`)
-    await waitFor(running.folder, server, warn)
+    await waitFor(running.folder)
   }
   const { folder, warning } = JSON.parse(await server.change('POST', PATH, request)) as BackupStarted
   if (warning !== undefined) warn(warning)
-  const { last, failed } = await waitFor(folder, server, warn)
+  const { last, failed } = await waitFor(folder)
   if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)
   if (last?.folder !== folder) throw new Error(`The node is no longer writing ${folder}. ${ADVICE}`)
   for (const warning of last.warnings) warn(warning)
   const text = joinLines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
   return { text, exitCode: last.gaps.length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }
-}
-
-/** Reports the progress of a backup, and resolves with the node's status once it has ended. */
-async function waitFor(
-  folder: string,
-  server: Parameters<NamedCommand['run']>[1],
-  warn: (text: string) => void
-): Promise<BackupStatus> {
-  for (let polls = 1; ; polls++) {
-    await setTimeout(POLL_MS)
-    const status = await server.get<BackupStatus>(PATH, POLL_TIMEOUT_MS).catch((error: Error) => {
-      throw new Error(`${error.message}. ${ADVICE}`, { cause: error })
-    })
-    if (status.running?.folder !== folder) return status
-    if (polls % POLLS_PER_LINE === 0) warn(`${describeBytes(status.running)} so far`)
-  }
 }
 
 function describeReport(report: BackupReport): string[] {

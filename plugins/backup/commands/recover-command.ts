@@ -1,15 +1,12 @@
-import { setTimeout } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { type NamedCommand, parseTimeOrAge, UsageError } from '../../../src/cli/index.js'
 import type { CutPoint } from '../../../src/eventstore/index.js'
 import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } from '../recovery/schemas.js'
 import { disarmedNotice, joinLines } from './output.js'
+import { pollUntilEnded } from './poll.js'
 
 const PATH = '/v1/backups/recovery'
-const POLL_MS = 250
-/** A long timeout, because a recovery puts the disk under load. */
-const POLL_TIMEOUT_MS = 120_000
-const POLLS_PER_LINE = 40
+const ADVICE = 'Run the command again'
 
 /** Implements `myelin recover-context`: starts a recovery on the node, and polls until it has finished. */
 export const recoverCommand: NamedCommand['run'] = async (args, server, warn) => {
@@ -22,20 +19,20 @@ export const recoverCommand: NamedCommand['run'] = async (args, server, warn) =>
     dryRun: args.has('dry-run')
   }
   await server.change('POST', PATH, request)
-  for (let polls = 1; ; polls++) {
-    await setTimeout(POLL_MS)
-    const { node, report, failure, ...status } = await server.get<RecoveryStatus>(PATH, POLL_TIMEOUT_MS)
-    if (!isDeepStrictEqual(status.request, request))
-      throw new Error(`${node} is no longer running this recovery. Run the command again`)
-    if (failure !== undefined) throw new Error(`No copy was made. ${failure}`)
-    if (report !== undefined) {
-      for (const warning of report.warnings) warn(`Warning: ${warning}`)
-      return joinLines(
-        server.isJson ? [JSON.stringify({ node, ...report })] : describe(request, report, node)
-      )
+  const { node, report, failure } = await pollUntilEnded<RecoveryStatus>(server, warn, {
+    path: PATH,
+    advice: ADVICE,
+    progressOf(status) {
+      if (!isDeepStrictEqual(status.request, request))
+        throw new Error(`${status.node} is no longer running this recovery. ${ADVICE}`)
+      return (status.report ?? status.failure) === undefined
+        ? `${status.copiedEvents} events copied`
+        : undefined
     }
-    if (polls % POLLS_PER_LINE === 0) warn(`${status.copiedEvents} events copied so far`)
-  }
+  })
+  if (report === undefined) throw new Error(`No copy was made. ${failure}`)
+  for (const warning of report.warnings) warn(`Warning: ${warning}`)
+  return joinLines(server.isJson ? [JSON.stringify({ node, ...report })] : describe(request, report, node))
 }
 
 function parseCutPoint(text: string): CutPoint {
