@@ -57,7 +57,7 @@ command that has no data to show prints \`{"success":true,"message":"..."}\`. Wa
 
 A command that destroys something asks you to type its name, or that of its context. Without a terminal it needs \`--yes\`, and otherwise
 fails before it sends a request. \`--dry-run\` needs neither. Such a command refuses an empty value, which an unset variable would give to an
-option, and every command refuses an empty \`--context\`.
+option, and every command refuses an empty \`--context\`, \`--into\`, \`--file\`, \`--since\`, \`--until\`, \`--aggregate\` or \`--tag\`.
 
 ## Commands of axonserver-cli
 

@@ -89,8 +89,10 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
 /** Strips the options from an unknown command. Otherwise `-h` would make the parser print help instead of rejecting the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
   const [name = 'help'] = argv[0] === 'help' ? argv.slice(1) : argv
-  const isKnown =
-    name.startsWith('-') || name === 'help' || program.commands.some(command => command.name() === name)
+  const command = program.commands.find(one => one.name() === name)
+  // The parser's `help` reads only one word, so `help backup create` becomes `backup help create`.
+  if (argv[0] === 'help' && command?.commands.length) return [name, 'help', ...argv.slice(2)]
+  const isKnown = name.startsWith('-') || name === 'help' || command !== undefined
   return isKnown && argv.length > 0 ? normalizeArguments(argv) : [name]
 }
 

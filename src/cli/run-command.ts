@@ -6,6 +6,8 @@ import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
 import { OUTPUT_FORMATS, type ParsedArguments, UsageError } from './options.js'
 
 const FAILED = 1
+/** These must not be empty. A script's unset variable would select the default context, all events, or standard output. */
+const SELECTING_OPTIONS = ['context', 'into', 'file', 'since', 'until', 'aggregate', 'tag']
 
 /** Runs a command under the rules that all commands share, prints its result or its error, and returns the exit code. */
 export async function runCommand(
@@ -57,8 +59,7 @@ function checkArguments(command: NamedCommand, args: ParsedArguments): void {
   checkChoice('--output', args.nonEmpty('output', 'txt'), OUTPUT_FORMATS)
   checkChoice('the first argument', args.operands[0], command.operands?.choices)
   for (const { name, placeholder } of optionsWithValues(command)) {
-    // A script's unset variable must not select the default context, or all of them.
-    if (name === 'context') args.refuseEmpty(name)
+    if (SELECTING_OPTIONS.includes(name)) args.refuseEmpty(name)
     if (placeholder === 'count') args.integer(name)
     if (placeholder === 'duration') args.durationMs(name)
   }

@@ -83,15 +83,16 @@ await t.test('every command reports a usage error briefly, with one exit code', 
     t.match(await run(`${line} -Z`), usageError('-Z'), name)
     t.match(await run(`${line} -o yaml`), usageError('--output must be one of txt, json'), name)
     t.match(await run(`${name} -h`), { exitCode: 0, output: `Usage: myelin ${name}` }, name)
+    t.same(await runInProcess(['help', ...name.split(' ')], environment), await run(`${name} -h`), name)
     for (const { flags } of options) {
       const [long] = /--\S+/.exec(flags)!
-      if (long === '--context')
-        t.match(await run(`${line} --context=`), usageError('must not be empty'), name)
+      if (/^--(context|into|file|since|until|aggregate|tag)$/.test(long))
+        t.match(await run(`${line} ${long}=`), usageError('must not be empty'), `${name} ${long}`)
       if (/<(count|duration|time.*)>/.test(flags))
         t.match(await run(`${line} ${long}=soon`), usageError(`${long} must be`), `${name} ${long}`)
     }
   }
-  for (const line of [['backup'], ['help', 'nothing']])
+  for (const line of [['backup'], ['help', 'nothing'], ['help', 'backup', 'nothing']])
     t.match(await runInProcess(line, environment), { exitCode: USAGE, errors: /^(.*\n){2}$/ })
 })
 
