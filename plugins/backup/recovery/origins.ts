@@ -7,6 +7,7 @@ import {
   firstTokenOfCheckpoint,
   type PortableCheckpoint
 } from '../../../src/eventstore/index.js'
+import { reasonOf } from '../../../src/kernel/index.js'
 import { readRecords, type SegmentSummary, segmentFileName } from '../../../src/storage/index.js'
 import { BackupFileRestorer, corruptBackupError, type RestoreTarget } from '../backup-file-restorer.js'
 import { type ThrottleHook, throttleChunks, writeFile } from '../files.js'
@@ -73,7 +74,10 @@ export async function openLiveOrigin(deps: OriginDeps, name: string): Promise<Li
   const { checkpointer } = eventStore
   const store = eventStore.get(name)
   const { sequencer, group } = store.options
-  await sequencer.readBarrier?.(group)
+  const refuse = (reason: string): never => {
+    throw new Error(`This node cannot copy context ${name}: ${reason}. See "myelin status"`)
+  }
+  await sequencer.readBarrier?.(group)?.catch(error => refuse(reasonOf(error)))
   const { index } = sequencer.applied(group)
   await checkpointer.advanceTo(group, index)
   let problem = 'it cannot write a checkpoint'
@@ -85,7 +89,7 @@ export async function openLiveOrigin(deps: OriginDeps, name: string): Promise<Li
   const [context] = pinned.contexts
   if (context === undefined || context.position.index < index) {
     await pinned.close()
-    throw new Error(`This node cannot copy context ${name}: ${problem}. See "myelin status"`)
+    return refuse(problem)
   }
   return {
     ...context,

@@ -70,16 +70,23 @@ export class RecoveryService {
 
   #check({ context, into, backup, ignoreErasures }: RecoveryRequest): void {
     const { administration, eventStore } = this.options
-    const exists = (name: string) => administration.contexts().some(one => one.context === name)
     checkName(into)
-    if (exists(into))
-      throw new BadRequest(`Context ${into} already exists: choose a new name for the copy`, 409)
+    this.#checkUnused(into)
     if (ignoreErasures && backup === undefined)
       throw new BadRequest('Erasures can be ignored only in a recovery from a backup')
-    if (!eventStore.has(context) && !ignoreErasures && (backup === undefined || exists(context)))
+    if (!eventStore.has(context) && !ignoreErasures && (backup === undefined || this.#exists(context)))
       throw new BadRequest(
         `${administration.node} does not store context ${context}: send the request to a node that does ("myelin contexts" lists them)`
       )
+  }
+
+  #checkUnused(name: string): void {
+    if (this.#exists(name))
+      throw new BadRequest(`Context ${name} already exists: choose a new name for the copy`, 409)
+  }
+
+  #exists(name: string): boolean {
+    return this.options.administration.groupIds().has(name)
   }
 
   /** Throws if a URL is invalid. It might contain a password, so it must reach neither the status nor the log. */
@@ -99,7 +106,9 @@ export class RecoveryService {
       const scratch = await this.#scratch()
       await fs.createDirectory(scratch)
       const { signal } = this.#stopped
-      const pause = createBackupThrottle(this.options, signal, isUrl(request.backup ?? ''))
+      const throttle = createBackupThrottle(this.options, signal, isUrl(request.backup ?? ''))
+      // A context that is created too early starts empty, and would be mistaken for the copy.
+      const pause = () => throttle().then(() => this.#checkUnused(request.into))
       const report = await recover(request, { ...this.options, scratch, pause, signal, progress })
       if (!request.dryRun) log.info({ ...request, ...report }, 'recovered a context')
       return { report }

@@ -90,7 +90,9 @@ export async function* handOver(
     // In this order, a source that is merely disarmed has no armed copy, so it is always safe to arm it or to hand it over.
     await source.connection.get(SetMode, { mode: HANDED_OVER })
     await target.connection.get(SetMode, { mode: ARMED })
-    yield `${context}: the target now publishes the scheduled events.`
+    yield (await target.connection.get(GetStatus, {})).isDisarmedCopy
+      ? `${context}: Warning: the target is a disarmed copy, so neither side publishes the scheduled events until you run "myelin arm-context -c ${context}" there.`
+      : `${context}: the target now publishes the scheduled events.`
   }
 }
 

@@ -79,3 +79,13 @@ await t.test('a copy sends and publishes nothing until it is armed', async t => 
   await until('the copy has sent its event', () => sent('Due') === 2)
   t.same([sent('Tried'), sent('Unwanted')], [1, 1])
 })
+
+await t.test('a switch-over to a disarmed copy does not claim that it publishes', async t => {
+  await server.run('register-context', '-c', 'old')
+  await allSettled(server.url)
+  await server.open({ context: 'old' }).events.append([{ type: 'Noted', data: {} }])
+  await recover('new', '-c old')
+  const { output } = await run('import -c old --into new --switch-over')
+  t.match(output, /neither side publishes .*arm-context -c new/)
+  t.notMatch(output, 'now publishes')
+})

@@ -12,6 +12,7 @@ import {
   keyedSnapshotFeature,
   pluginFeature,
   receiptFeature,
+  type Sequencer,
   scheduleFeature,
   snapshotFeature,
   streamFeature,
@@ -350,6 +351,19 @@ t.test('tag changes after the cut are undone, also in the copy of a copy', async
   t.same(await tagged((await recover({ untilToken: 0 })).copy), ['x', '', ''])
   await copy.feature(dcbFeature).tags.add(tagsRequest(0, ['c=1']))
   t.same(await tagged((await recover({ context: into, untilMs })).copy), ['xy', 'x', ''])
+})
+
+t.test('a recovery fails if its name is taken meanwhile, or its source has no leader', async t => {
+  const { tiered, nodes, store, run, open, leftovers } = await setUp(t, { b: 'PRIMARY' })
+  await tiered.fill(1)
+  const barrier = t.capture(store.options.sequencer as Required<Sequencer>, 'readBarrier', async () => {
+    barrier.restore()
+    await open('early')
+  })
+  await t.rejects(run({ into: 'early' }), /Context early already exists/)
+  t.same(leftovers(), [])
+  await nodes.crash('b')
+  await t.rejects(run({}), new RegExp(`cannot copy context ${CONTEXT}.*myelin status`))
 })
 
 t.test('a recovery under the same name arms nothing', async t => {
