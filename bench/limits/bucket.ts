@@ -15,13 +15,17 @@ import { fill } from '../workloads.js'
 const REPORT_PEAK =
   '--import=data:text/javascript,process.on("exit",()=>console.error(process.resourceUsage().maxRSS))'
 
-export function bucket(run: Run): Promise<void> {
-  return withSystems([() => startSeaweedFs()], ([seaweed]) =>
-    withMyelin({ contexts: ['default'], classicContext: 'default', env: seaweed!.env }, async myelin => {
-      await fill(myelin, run.overrides.events ?? 6_000_000, { classic: true, context: 'default' })
-      await compare(run, myelin, seaweed!.env)
-    })
-  )
+/** Each event of the classic context has a key of its own in the aggregate index, which is the worst case. The DCB context has almost no keys. */
+export async function bucket(run: Run): Promise<void> {
+  for (const classic of [true, false]) {
+    console.log(classic ? 'A classic context' : 'A DCB context')
+    await withSystems([() => startSeaweedFs()], ([seaweed]) =>
+      withMyelin({ env: seaweed!.env }, async myelin => {
+        await fill(myelin, run.overrides.events ?? 5_000_000, { classic })
+        await compare(run, myelin, seaweed!.env)
+      })
+    )
+  }
 }
 
 async function compare(run: Run, myelin: Myelin, aws: Readonly<Record<string, string>>): Promise<void> {

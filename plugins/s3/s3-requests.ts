@@ -9,7 +9,7 @@ import {
   PutObjectCommand,
   type S3Client
 } from '@aws-sdk/client-s3'
-import { sleep, systemClock } from '../../src/kernel/index.js'
+import { BufferCollector, sleep, systemClock } from '../../src/kernel/index.js'
 import type { ObjectEntry } from '../../src/storage/index.js'
 import { classify } from './failures.js'
 
@@ -25,6 +25,8 @@ export interface S3Limits {
 
 /** The S3 calls behind `ObjectStore`, with retries and deadlines. */
 export class S3Requests {
+  readonly #collector = new BufferCollector()
+
   constructor(
     private readonly client: S3Client,
     private readonly limits: S3Limits
@@ -41,6 +43,8 @@ export class S3Requests {
       for await (const chunk of addAbortSignal(abortSignal, response.Body as Readable)) {
         const copied = (chunk as Buffer).copy(content, length)
         length += copied
+        // Both the socket and the HTTP parser have allocated a buffer for it.
+        this.#collector.count(2 * chunk.length)
         if (copied < chunk.length) break
       }
       return content.subarray(0, length)

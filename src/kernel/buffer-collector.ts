@@ -1,10 +1,12 @@
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /** Well below the 64 MiB of new off-heap memory at which V8 starts a full collection. */
 export const COLLECTED_BYTES = 16 * 1024 * 1024
 
-let collect: ((options: { type: 'minor' }) => void) | undefined
+const POLL_MS = 50
+
+let gc: ((options?: { type: 'minor' }) => void) | undefined
 
 /**
  * Frees large, short-lived buffers by collecting the young generation. During a replay or a backup, a thread allocates so little on its own
@@ -18,12 +20,28 @@ export class BufferCollector {
     this.#bytes += bytes
     if (this.#bytes < COLLECTED_BYTES) return
     this.#bytes = 0
-    collect ??= exposeCollector()
-    collect({ type: 'minor' })
+    collector()({ type: 'minor' })
   }
 }
 
-function exposeCollector(): (options: { type: 'minor' }) => void {
-  setFlagsFromString('--expose-gc')
-  return runInNewContext('gc')
+/**
+ * Runs `work`, and a full collection whenever buffers have grown by `COLLECTED_BYTES`. That also frees those that have waited for I/O, but
+ * pauses the thread, so it suits a command and not a server.
+ */
+export function withFullCollections<T>(work: () => Promise<T>): Promise<T> {
+  let leastBytes = Number.POSITIVE_INFINITY
+  const timer = setInterval(() => {
+    const bytes = getHeapStatistics().external_memory
+    leastBytes = Math.min(leastBytes, bytes)
+    if (bytes - leastBytes < COLLECTED_BYTES) return
+    collector()()
+    leastBytes = bytes
+  }, POLL_MS)
+  return work().finally(() => clearInterval(timer))
+}
+
+function collector(): NonNullable<typeof gc> {
+  if (gc === undefined) setFlagsFromString('--expose-gc')
+  gc ??= runInNewContext('gc')
+  return gc!
 }

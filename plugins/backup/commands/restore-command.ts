@@ -11,7 +11,8 @@ import {
   findTlsEnablingProperty,
   formatAddress,
   nodeIdentity,
-  type Settings
+  type Settings,
+  withFullCollections
 } from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import { corruptBackupError } from '../backup-file-restorer.js'
@@ -69,9 +70,9 @@ export async function restoreCommand(
   const kernel = await prepare()
   try {
     const options = { ...backup, fs, names, target: restoreTarget(kernel.settings) }
+    const node = describeNode(kernel.settings)
     if (parsed.has('into-cluster')) {
-      const stores = await restoreIntoCluster(options)
-      const node = describeNode(kernel.settings)
+      const stores = await withFullCollections(() => restoreIntoCluster(options))
       const server = urlOf(node, kernel.settings)
       return report([
         'The files are restored. With the node running, create the contexts:',
@@ -82,12 +83,7 @@ export async function restoreCommand(
       ])
     }
     const store = kernel.resolve(KeyValueStore)
-    await restoreAsNewCluster({
-      ...options,
-      node: describeNode(kernel.settings),
-      randomId: randomUUID,
-      store
-    })
+    await withFullCollections(() => restoreAsNewCluster({ ...options, node, randomId: randomUUID, store }))
   } finally {
     await kernel.stop()
   }

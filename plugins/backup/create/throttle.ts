@@ -11,7 +11,7 @@ export interface ThrottleOptions {
 
 const SLICE_MS = 10
 /** The shortest pause that is long enough to measure whether the node has other work. */
-const PAUSE_MS_MIN = 3
+const PAUSE_MS_MIN = 1
 const PAUSE_MS_MAX = 2000
 /** The node counts as fully busy at this event loop utilization. The value is well below 1 because requests also wait for I/O. */
 const BUSY_UTILIZATION = 0.4

@@ -89,7 +89,9 @@ function copyIteratedValues(store: HarperfastStore): void {
 
 function copyOf(source: Buffer, start: number, end: number): Buffer {
   const length = end - start
-  const copy = length > POOLED_BYTES_MAX ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length)
-  source.copy(copy, 0, start, end)
+  if (length > POOLED_BYTES_MAX) return Buffer.allocUnsafeSlow(length).fill(source.subarray(start, end))
+  const copy = Buffer.allocUnsafe(length)
+  // For so few bytes, a loop is faster than a native call.
+  for (let i = 0; i < length; i++) copy[i] = source[start + i]!
   return copy
 }

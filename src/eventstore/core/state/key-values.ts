@@ -45,8 +45,8 @@ export function encodeKeyValue(key: Buffer, value: Buffer): Buffer {
   const item = Buffer.allocUnsafe(ITEM_HEADER_BYTES + key.length + value.length)
   item.writeUInt32BE(key.length, 0)
   item.writeUInt32BE(value.length, 4)
-  key.copy(item, ITEM_HEADER_BYTES)
-  value.copy(item, ITEM_HEADER_BYTES + key.length)
+  item.set(key, ITEM_HEADER_BYTES)
+  item.set(value, ITEM_HEADER_BYTES + key.length)
   return item
 }
 
