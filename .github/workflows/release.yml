@@ -62,5 +62,6 @@ jobs:
           docker save --output "artifacts/myelin-$VERSION-image.tar" "myelin:$VERSION"
           gzip "artifacts/myelin-$VERSION-image.tar"
           (cd artifacts && sha256sum myelin-* > SHA256SUMS)
-          awk -v version="$VERSION" '/^## / { current = ($2 == version); next } current' CHANGELOG.md > notes.md
+          awk -v version="$VERSION" '/^## / { current = ($2 == version); next } current' CHANGELOG.md |
+            sed "s|](docs/|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/|g" > notes.md
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Myelin $VERSION" --notes-file notes.md artifacts/*

@@ -57,12 +57,8 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
     for (const { name, group, contextId, directory } of configuration.contexts) {
       const saved = files.contexts.find(context => context.group === group)!
       const destination = await files.contextDirectories.resolve(directory)
-      const importKeys = async () => {
-        for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
-      }
-      // The events mostly wait for I/O, and the keys for the CPU. Neither may still be writing during a cleanup.
-      const tasks = [files.copyEvents(saved, destination, target.suffix + PARTIAL_SUFFIX), importKeys()]
-      await Promise.all(tasks).finally(() => Promise.allSettled(tasks))
+      await files.copyEvents(saved, destination, target.suffix + PARTIAL_SUFFIX)
+      for await (const items of files.keys(saved)) await stateImport.addKeys(contextId, items)
       const summaries = saved.segments.map(({ summary }) => summary)
       await stateImport.addSegments(
         contextId,

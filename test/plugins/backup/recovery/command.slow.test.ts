@@ -72,6 +72,7 @@ await t.test('a copy sends and publishes nothing until it is armed', async t => 
   await until('the source has sent its event', () => sent('Due') === 1)
   t.same([sent('Tried'), await copy.head()], [0, 4])
   t.match(await status(), /beside is a disarmed copy/)
+  t.notMatch(await status(), /plugin encryption is not working/)
   await t.rejects(server.run('schedules', 'arm', '-c', 'beside', '--yes'), /arm-context/)
 
   await copy.cancelSchedule(unwanted)
