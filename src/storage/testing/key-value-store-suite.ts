@@ -221,6 +221,25 @@ function testIterators(test: DefineTest): void {
     t.same(await readKeys(store, { ...ALL, limit: 100 }), LETTERS)
   })
 
+  test('entries of any size stay intact while the iterator moves on', async (t, store) => {
+    const sizes = [1, 92, 93, 97, 4096, 4097, 65_532, 65_533, 100_000]
+    const entries = sizes.flatMap((keyBytes, i) =>
+      sizes.map(
+        (valueBytes, j) =>
+          [Buffer.alloc(keyBytes, 1 + 10 * i + j), Buffer.alloc(valueBytes, String([i, j]))] as const
+      )
+    )
+    await write(store, batch => {
+      for (const [name, value] of entries) batch.put(name, value)
+    })
+    const seen: Buffer[] = []
+    for await (const entry of store.iterate({ ...ALL, gte: Buffer.of(1) })) seen.push(...entry)
+    t.equal(
+      entries.flat().findIndex((bytes, i) => !seen[i]?.equals(bytes)),
+      -1
+    )
+  })
+
   test('an empty range, an inverted range and a limit of zero yield nothing', async (t, store) => {
     await putMany(store, LETTERS)
     t.same(await readKeys(store, { gte: key('b'), lt: key('b') }), [])

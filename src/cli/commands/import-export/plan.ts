@@ -82,6 +82,10 @@ export class Planner {
         throw new Error(
           `--switch-over needs a source that lists its scheduled events, and ${source.name} does not`
         )
+      if (status?.isDisarmedCopy && args.has('switch-over'))
+        throw new Error(
+          `${source.name} is a disarmed copy, whose own source may still publish its scheduled events. If it does not, run "myelin arm-context -c ${name}" before --switch-over`
+        )
       if (source instanceof ServerLog && !args.has('ignore-plugins') && (await source.isMyelin())) {
         if (status === undefined || !(await source.servesExports())) throw unknownFieldsError(source)
         const inTarget = target && (await schedulerStatus(target.connection))

@@ -2,7 +2,7 @@ import type { GroupPosition } from '../../../consensus/index.js'
 import type { SegmentSummary } from '../../../storage/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import { encodeKeyValue, toRelativeKey } from '../../core/state/key-values.js'
-import type { PortableCheckpoint } from '../../core/state-schema.js'
+import type { PortableCheckpoint, StateSchema } from '../../core/state-schema.js'
 
 /** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
 export interface PinnedContext {
@@ -48,7 +48,7 @@ export class PinnedState {
    * store allows open iterators.
    */
   constructor(
-    { store, schema }: Pick<CoreDeps, 'store' | 'schema'>,
+    { store, schema }: Pick<CoreDeps, 'store'> & { readonly schema: Pick<StateSchema, 'keyKinds'> },
     readonly contexts: readonly PinnedContext[],
     private readonly onClose: () => void
   ) {

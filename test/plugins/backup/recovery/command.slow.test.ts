@@ -89,4 +89,9 @@ await t.test('a switch-over to a disarmed copy does not claim that it publishes'
   const { output } = await run('import -c old --into new --switch-over')
   t.match(output, /neither side publishes .*arm-context -c new/)
   t.notMatch(output, 'now publishes')
+  t.match(
+    await run('import -c new --into third --switch-over'),
+    { errors: /is a disarmed copy/ },
+    'nor does one from it arm its events'
+  )
 })
