@@ -15,6 +15,11 @@ const NODES = ['one', 'two', 'three']
 const SOURCE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Source'
 const UPDATES_PER_STEP = process.env.CI_FULL === '1' ? 300 : 18
 const DEADLINE_MS = 150_000
+/**
+ * Each application waits for the others after a round of updates. Version 4 has snapshots, so it would otherwise win every conflict once the
+ * counters have long histories.
+ */
+const currentRounds = new Map<string, Promise<unknown>>()
 
 t.test(
   'Axon Framework 4 and 5 update the same entities across a conversion to DCB and a leader crash',
@@ -156,9 +161,11 @@ function startCounterApplication(
   const confirmed = (counter = '') => outputMatches(new RegExp(`(?<=^confirmed )${counter}.*(?=\n)`, 'gm'))
   let isStopped = false
   const work = async () => {
-    for (let sentCount = 0; !isStopped; await program.printed('done', sentCount, DEADLINE_MS))
+    for (let sentCount = 0; !isStopped; await Promise.all(currentRounds.values())) {
       for (const counter of [...counters, ...counters])
         program.send(`${counter} ${counter}/${name}/${sentCount++}`)
+      currentRounds.set(name, program.printed('done', sentCount, DEADLINE_MS))
+    }
   }
   const working = work()
   t.teardown(() => {
