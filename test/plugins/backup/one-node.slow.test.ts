@@ -300,6 +300,12 @@ t.test('backups of one node', async t => {
     symlinkSync(at('victim'), at('reduced/1/contexts'))
     t.match((await backUp('reduced/3', 1)).last!.warnings.at(-1), /Failed to remove.*symbolic link/)
     t.same(readdirSync(at('victim')), ['file'])
+    t.match(await get('/actuator/health/backup'), {
+      status: 'WARN',
+      details: { pruningFailure: /symbolic link/ }
+    })
+    rmSync(at('reduced/1'), { recursive: true })
+    await backUp('reduced/4', 1)
   })
 
   await t.test('a node remembers its last backup, and a backup never fills the disk', async t => {
