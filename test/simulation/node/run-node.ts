@@ -63,7 +63,18 @@ async function settle(world: NodeWorld): Promise<void> {
     await drain(world)
     if (liveness.missing() === undefined) break
   }
-  await liveness.finish()
+  await runUntilSettled(world, liveness.finish(), liveness.boundSteps)
+}
+
+/** Keeps the clock running during the final reads, because a read of a corrupt block waits for its repair. */
+async function runUntilSettled(world: NodeWorld, reads: Promise<void>, stepsMax: number): Promise<void> {
+  let isSettled = false
+  void reads.catch(error => world.fail(error)).then(() => (isSettled = true))
+  await drain(world)
+  for (let step = 1; !isSettled; step++) {
+    demand(step <= stepsMax, 'liveness', () => `the final reads have not finished after ${stepsMax} steps`)
+    await runUntil(world, world.clock.now + STEP_MS)
+  }
 }
 
 async function runUntil(world: NodeWorld, time: number): Promise<void> {
