@@ -13,7 +13,7 @@ export interface NodeDirectories {
   readonly backupTimesFile: string
   /** Holds the time and the outcome of scheduled backups across restarts. */
   readonly scheduleFile: string
-  /** Marker file that exists while a restore is in progress. */
+  /** Marker file that exists while a restore is in progress. It is empty until everything is copied. */
   readonly restoringFile: string
 }
 

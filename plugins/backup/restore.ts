@@ -7,9 +7,14 @@ import {
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, renameCheckpoint, StateImport } from '../../src/eventstore/index.js'
 import { groupBy } from '../../src/kernel/index.js'
-import { type FileSystem, type KeyValueStore, parseSegmentFileName } from '../../src/storage/index.js'
+import {
+  type FileSystem,
+  type KeyValueStore,
+  parseSegmentFileName,
+  withFile
+} from '../../src/storage/index.js'
 import { BackupFileRestorer, type RestoreOptions, type RestoreTarget } from './backup-file-restorer.js'
-import { removeTree, writeFile } from './files.js'
+import { removeTree, sizeOf, writeFile } from './files.js'
 
 /** Follows the name of each event file until the restore is complete. A cleanup can thus tell them from files that an operator has copied. */
 const PARTIAL_SUFFIX = '.restoring'
@@ -78,8 +83,31 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
     throw error
   }
   await store.close()
+  await withFile(fs, restoringFile, 'write', async file => {
+    await file.write([Buffer.from('copied\n')], 0)
+    await file.sync()
+  })
+  await finishRestore(fs, target)
+}
+
+/** Finishes an interrupted restore that had copied everything, and undoes any other. Throws rather than lose event files from elsewhere. */
+export async function resolveInterruptedRestore(fs: FileSystem, target: RestoreTarget): Promise<void> {
+  if ((await sizeOf(fs, target.directories.restoringFile)) > 0) await finishRestore(fs, target)
+  else await discardPartialRestore(fs, target)
+}
+
+/** Gives the event files their final names, and removes the marker. */
+async function finishRestore(fs: FileSystem, target: RestoreTarget): Promise<void> {
+  const { restoringFile } = target.directories
   for (const [directory, paths] of await findEventFiles(fs, target, PARTIAL_SUFFIX)) {
-    for (const path of paths) await fs.rename(path, path.slice(0, -PARTIAL_SUFFIX.length))
+    for (const path of paths) {
+      const finalPath = path.slice(0, -PARTIAL_SUFFIX.length)
+      if (await fs.exists(finalPath))
+        throw new Error(
+          `The restore cannot finish, because something else has created ${finalPath}. Move it elsewhere, then run the restore again`
+        )
+      await fs.rename(path, finalPath)
+    }
     await fs.syncDirectory(directory)
   }
   await fs.remove(restoringFile)
@@ -87,7 +115,7 @@ export async function restoreAsNewCluster(options: ClusterRestoreOptions): Promi
 }
 
 /** Undoes an unfinished restore. Throws, and removes nothing, if the node has event files that may not be from that restore. */
-export async function discardPartialRestore(fs: FileSystem, target: RestoreTarget): Promise<void> {
+async function discardPartialRestore(fs: FileSystem, target: RestoreTarget): Promise<void> {
   const { directories } = target
   const { restoringFile } = directories
   const others = [...(await findEventFiles(fs, target)).keys()]

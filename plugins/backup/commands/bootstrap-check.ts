@@ -6,7 +6,7 @@ import { NodeCalls, RpcClient } from '../../../src/peers/index.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
 import { Tls } from '../../../src/wire/index.js'
 import { nodeDirectories } from '../node-directories.js'
-import { discardPartialRestore } from '../restore.js'
+import { resolveInterruptedRestore } from '../restore.js'
 import { restoreTarget } from '../restore-target.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -34,7 +34,7 @@ export async function prepareBootstrap(
   const fs = new NodeFileSystem()
   const { journal, state, restoringFile } = nodeDirectories(settings)
   if ((await fs.list(journal)).length > 0) return 'this node has run before'
-  if (await fs.exists(restoringFile)) await discardPartialRestore(fs, restoreTarget(settings))
+  if (await fs.exists(restoringFile)) await resolveInterruptedRestore(fs, restoreTarget(settings))
   if ((await fs.list(state)).length > 0) return 'this node already has data'
 
   const peers = nodes.filter(peer => !isSameAddress(peer, own))

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { writeFile } from '../../../plugins/backup/files.js'
+import { resolveInterruptedRestore } from '../../../plugins/backup/restore.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { OfflineSegments } from '../../../src/storage/index.js'
@@ -67,7 +68,7 @@ t.test('power loss', async t => {
   )
 
   await t.test(
-    'at any step of a restore leaves nothing, a partial restore that is marked as such, or everything',
+    'at any step of a restore leaves nothing or everything, or a marker that leads to one of them',
     async t => {
       const outcomes = new Set<string>()
       for (let step = 1, hasEnded = false; !hasEnded; step++) {
@@ -79,16 +80,31 @@ t.test('power loss', async t => {
         )
         disk.crash()
         const isMarked = await disk.fs.exists('/control/_restoring')
-        const outcome = isMarked ? 'marked' : disk.fs.paths.length === 0 ? 'nothing' : 'everything'
-        outcomes.add(hasEnded ? `ended with ${outcome}` : outcome)
+        const { fs, target } = await template.restoreOptions('2', disk)
+        if (isMarked) await resolveInterruptedRestore(fs, target)
+        const outcome = disk.fs.paths.length === 0 ? 'nothing' : 'everything'
+        outcomes.add(hasEnded ? `ended with ${outcome}` : isMarked ? `marked, then ${outcome}` : outcome)
         if (outcome !== 'everything') continue
         const restored = await createNodes(t).start('new', disk)
         t.same(await streamOf(restored.eventStore.get(CONTEXT)), saved)
       }
       outcomes.delete('everything')
-      t.same([...outcomes], ['nothing', 'marked', 'ended with everything'])
+      t.same(
+        [...outcomes],
+        ['nothing', 'marked, then nothing', 'marked, then everything', 'ended with everything']
+      )
     }
   )
+
+  await t.test('a restore does not replace an event file that appears while it runs', async t => {
+    const disk = new MemoryDisk()
+    const path = `/events/${CONTEXT}/00000000000000000000.events`
+    const store = disk.store.attach()
+    t.capture(disk.store, 'attach', () => store)
+    t.capture(store, 'close', () => writeFile(disk.fs, path, [Buffer.from('copied')]))
+    await t.rejects(template.restore('2', 'new', disk), /Move it elsewhere/)
+    t.equal(disk.fs.contentOf(path).toString(), 'copied')
+  })
 
   await t.test(
     'at any step of a restore into a cluster leaves no partial store, and the restore can be retried',
