@@ -9,10 +9,11 @@ import { ServerProcess } from '../support/server-process.js'
 
 const programs = join(repository, 'test', 'hostile', 'api-fuzz')
 const [cases, seed] = process.env.CI_FULL === '1' ? [50, Date.now()] : [4, 1]
+const deadlineMs = 600_000 + 50_000 * cases
 
 t.test(
   `every operation responds to fuzzed requests as documented, and never with 500 (seed ${seed})`,
-  { skip: missingProgram('python3') ?? false, timeout: 850_000 },
+  { skip: missingProgram('python3') ?? false, timeout: deadlineMs + 50_000 },
   async t => {
     const python = await pythonFor(programs)
     const server = await ServerProcess.start()
@@ -26,7 +27,7 @@ t.test(
     const { paths } = (await call(`${server.url}/v3/api-docs`)).body as { paths: Record<string, object> }
     const finished = await run([python, join(programs, 'fuzz.py'), server.url, `${cases}`, `${seed}`], {
       cwd: server.directory,
-      deadlineMs: 800_000
+      deadlineMs
     })
     reportChecks(t, finished, Object.values(paths).flatMap(Object.keys).length)
     await t.resolves(events.append('kept', 3, 1, 10), 'the aggregate continues at its next sequence number')
