@@ -70,9 +70,11 @@ for (const { kind, project, version, events } of CASES)
           'shop',
           '--follow'
         )
+      // Each run verifies the copy from its start. In a DCB context that takes a call per event, so late kills would cost hours.
+      const killsBeforeToken = isDcb ? Math.min(events, 100_000) : events
       for (let kill = 1; kill <= KILLS; kill++) {
         const command = startImport()
-        const goal = Math.max(await copy.head(), (events * (kill - 0.5)) / KILLS)
+        const goal = Math.max(await copy.head(), (killsBeforeToken * (kill - 0.5)) / KILLS)
         await command.until('the copy has advanced', async () => (await copy.head()) > goal, DEADLINE_MS)
         await delay(Math.random() * 20)
         t.ok((command.peakBytes() ?? 0) < MEMORY_BYTES_MAX)
