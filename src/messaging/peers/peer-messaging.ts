@@ -1,13 +1,13 @@
+import { batched, Mutex } from '../../kernel/index.js'
 import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import { activityMethods } from '../activity/cluster-activity.js'
 import type { MessagingComponents } from '../components.js'
 import { countClients, type LeaderlessContext, NODE_LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
-import type { RemoteProcessors } from '../processor/event-processors.js'
+import type { RemoteProcessors, RemoteReports } from '../processor/event-processors.js'
 import {
   fromReportJson,
-  type ProcessorReport,
   type ProcessorReports,
   type ReportJson,
   toReportJson
@@ -91,9 +91,12 @@ export class PeerMessaging implements NodeService {
 
 /** Collects event processor reports from clients on other nodes, and sends instructions to those clients. */
 class RemoteClients implements RemoteProcessors {
+  /** Callers share the next broadcast. Otherwise one tenant's requests could make the other nodes too slow to respond to anyone. */
+  readonly reports = batched<void, RemoteReports>(new Mutex(), () => this.#collectReports())
+
   constructor(private readonly deps: PeerMessagingDeps & { readonly rpc: RpcClient }) {}
 
-  async reports(): Promise<{ reports: ProcessorReport[]; silent: readonly string[] }> {
+  async #collectReports(): Promise<RemoteReports> {
     const { responses, failed } = await this.deps.rpc.broadcast(
       this.deps.served.otherNodes,
       ClientsRpc.processors,

@@ -13,10 +13,16 @@ import {
 } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
 
+export interface RemoteReports {
+  readonly reports: readonly ProcessorReport[]
+  /** The nodes that did not respond. */
+  readonly silent: readonly string[]
+}
+
 /** Provides access to the event processors of clients on other nodes. */
 export interface RemoteProcessors {
-  /** Collects the reports from all other nodes. `silent` lists the nodes that did not respond. */
-  reports(): Promise<{ reports: readonly ProcessorReport[]; silent: readonly string[] }>
+  /** Collects the reports from all other nodes. */
+  reports(): Promise<RemoteReports>
   instruct(
     node: string,
     streamIds: readonly string[],

@@ -1,4 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import { RpcClient } from '../../../src/peers/index.js'
 import { UpdateType } from '../../../src/wire/generated/control.js'
 import { handler } from '../command-fixtures.js'
 import { connect } from '../platform-fixtures.js'
@@ -29,10 +31,22 @@ t.test('event processors', async t => {
     t.same(a.instructions.slice(2), ['releaseSegment 0'])
   })
 
+  t.test('cost other nodes one call for a burst of lists', async t => {
+    const cluster = new TestCluster(['a', 'b'])
+    connectProcessor(cluster.get('a'), 'on a')
+    const calls = t.capture(RpcClient.prototype, 'broadcast', RpcClient.prototype.broadcast)
+    const lists = await cluster.finish(
+      Promise.all(Array.from({ length: 100 }, () => cluster.get('b').processors.list()))
+    )
+    t.equal(lists.flat().length, 100)
+    t.equal(calls().length, 1)
+  })
+
   t.test('reject operations while a node is unresponsive, and the list names that node', async t => {
     const cluster = new TestCluster(['a', 'b'])
     const b = connectProcessor(cluster.get('b'), 'on b')
-    const late = <T>(promise: Promise<T>) => {
+    const late = async <T>(promise: Promise<T>) => {
+      await setImmediate()
       cluster.clock.advance(500)
       return promise
     }
