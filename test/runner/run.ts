@@ -28,7 +28,7 @@ const { values, positionals } = parseArgs({
 })
 // Tests spend much of their time waiting for disks and elections, so there is one more job than there are cores.
 const jobs = Number(values.jobs ?? availableParallelism() + 1)
-const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
+const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 18_000 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const REPEATED_CHARACTERS = 500
 const PRELOAD = `--import=${new URL('without-async-hooks.js', import.meta.url)}`

@@ -24,6 +24,8 @@ export interface FuzzerOptions extends FixtureOptions {
   readonly shares: Readonly<Record<Attack['kind'], number>>
   /** Selects attacks by `TARGET: ATTACK`. */
   readonly only?: RegExp | undefined
+  /** Skips the targets before the one with this name, to resume a run. */
+  readonly from?: string | undefined
   /** Receives one line per attack. */
   readonly log?: (line: string) => void
 }
@@ -107,7 +109,7 @@ class Fuzzer {
 
   async run(): Promise<Report> {
     const { fixture } = this
-    const { random, shares, only, isCluster } = this.options
+    const { random, shares, only, from, isCluster } = this.options
     const all = [
       ...(await httpTargets(fixture)),
       ...grpcTargets(fixture),
@@ -118,9 +120,11 @@ class Fuzzer {
     const targets = isCluster
       ? [...pluginTargets(fixture), ...all.filter(({ attacker }) => attacker !== 'ADMIN')]
       : all
+    const first = from === undefined ? 0 : targets.findIndex(({ name }) => name === from)
+    if (first < 0) throw new Error(`No target is named ${from}`)
     this.#idleBytes = await fixture.chargedBytes()
     await fixture.probe('idle')
-    for (const target of targets) {
+    for (const target of targets.slice(first)) {
       const isSelected = ({ name }: Attack) => only?.test(`${target.name}: ${name}`) ?? true
       const attacks = target.attacks.filter(
         attack => random.chance(shares[attack.kind]) && isSelected(attack)

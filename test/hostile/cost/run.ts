@@ -7,6 +7,7 @@ import { fuzzCosts } from './fuzzer.js'
 const { values } = parseArgs({
   options: {
     only: { type: 'string' },
+    from: { type: 'string' },
     kind: { type: 'string', multiple: true, default: ['cheap', 'request', 'flood'] },
     'memory-mb': { type: 'string', default: '400' },
     exhaustive: { type: 'boolean', default: false },
@@ -23,6 +24,7 @@ const { attacks, findings } = await fuzzCosts({
   random: Random.seeded(),
   shares: { cheap: share('cheap'), request: share('request'), flood: share('flood') },
   only: values.only === undefined ? undefined : new RegExp(values.only),
+  from: values.from,
   log: line => process.stdout.write(`${line}\n`)
 })
 process.stdout.write([`\n${attacks} attacks, ${findings.length} findings`, ...findings, ''].join('\n'))
