@@ -19,7 +19,9 @@ export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
         409: { description: 'The name is in use, or another recovery is running' }
       },
       handle({ body }) {
-        recoveries.start(body)
+        // The status and the log repeat the request, and nothing has validated its unknown members.
+        const known = Object.entries(body).filter(([name]) => Object.hasOwn(RecoveryRequest.properties, name))
+        recoveries.start(Object.fromEntries(known) as RecoveryRequest)
         return { status: 202, json: recoveries.status }
       }
     }),
