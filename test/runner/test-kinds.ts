@@ -7,7 +7,9 @@ export function isSlow(file: string): boolean {
 
 /** Whether the file needs two cores to itself, because its clients must respond within the server's timeouts. Such files run last. */
 export function runsAlone(file: string): boolean {
-  return file.endsWith('.alone.test.ts')
+  // At full size, the floods of the cost fuzzer outlast those timeouts on a shared machine.
+  const isFullCostFuzzer = process.env.CI_FULL === '1' && /^test\/hostile\/cost\/.*\.slow\./.test(file)
+  return file.endsWith('.alone.test.ts') || isFullCostFuzzer
 }
 
 /** Whether the file is a long simulation. Running slowly cannot change its result, so it runs at the lowest priority, on idle CPU time. */

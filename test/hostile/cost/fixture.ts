@@ -136,6 +136,10 @@ export class Fixture {
     if (!response.ok) throw new Error(await response.text())
   }
 
+  get hasStuckHandlers(): boolean {
+    return this.#responder!.isStuck
+  }
+
   /** Replaces the attacker's handlers and empties its webhook, which releases the messages that were queued for them. */
   async reconnectHandlers(): Promise<void> {
     this.#responder?.close()

@@ -293,6 +293,8 @@ class Fuzzer {
   async #checkReleased(): Promise<string[]> {
     await this.fixture.reconnectHandlers()
     for (const endMs = Date.now() + RELEASE_TIMEOUT_MS; ; await pause(50)) {
+      // Commands that were still waiting for their receipts reach the new handlers, and can exhaust them too.
+      if (this.fixture.hasStuckHandlers) await this.fixture.reconnectHandlers()
       const excessBytes = (await this.fixture.chargedBytes()) - this.#idleBytes
       if (excessBytes <= IDLE_TOLERANCE_BYTES) return []
       if (Date.now() > endMs) return [`${excessBytes} bytes are still charged after the attack`]

@@ -42,6 +42,10 @@ export class LargeResponder {
     return responder
   }
 
+  get isStuck(): boolean {
+    return this.bytesLeft <= 0
+  }
+
   close(): void {
     this.bytesLeft = 0
     for (const stream of this.#streams) stream.cancel()
@@ -83,7 +87,7 @@ export class LargeResponder {
     // Otherwise, each attack that instructs the processor would wait for the node's timeout.
     stream.on('data', (bytes: Buffer) => {
       const { instructionId } = decodeMessage(PlatformOutboundInstruction, bytes)
-      if (instructionId === '' || this.bytesLeft <= 0) return
+      if (instructionId === '' || this.isStuck) return
       for (const kind of ['ack', 'result'])
         stream.write(this.encode(method, JSON.stringify({ [kind]: { instructionId, success: true } })))
     })
