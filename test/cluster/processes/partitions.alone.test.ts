@@ -35,11 +35,15 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
     await java.printed(response, ++printed[response], 60_000)
   }
   let count = 0
+  const streamIds: string[] = []
 
   /** Returns the node of the Java application, after giving it the role. */
   async function choose(role: 'leader' | 'follower') {
     await heal({ processes })
     await processes.serving()
+    // Their clients have been closed, so they would become findings.
+    for (const id of streamIds.splice(0))
+      await nodes[0]!.admin.change('DELETE', `/v1/persistent-streams/${id}`)
     await until(
       'all nodes are healthy',
       async () => (await Promise.all(nodes.map(findings))).flat().length === 0
@@ -69,9 +73,9 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
     void (async () => {
       for await (const { id } of client.events.stream({ from })) streamed.add(id)
     })()
-    void client.events.subscribe(`s${count++}`, batch => void batch.map(({ id }) => subscribed.add(id)), {
-      from
-    })
+    const streamId = `s${count++}`
+    streamIds.push(streamId)
+    void client.events.subscribe(streamId, batch => void batch.map(({ id }) => subscribed.add(id)), { from })
     const work = async () => {
       const aggregate = { type: 'Note', id: `note-${count++}`, sequence: 0 }
       const [id] = (await client.events.append([{ type: 'Noted', aggregate }])).ids

@@ -60,7 +60,7 @@ export class TcpProxy {
 
   /** Resets all open connections. */
   reset(): void {
-    for (const pipe of this.#pipes) pipe.source.resetAndDestroy()
+    for (const pipe of this.#pipes) resetSocket(pipe.source)
   }
 
   async close(): Promise<void> {
@@ -94,11 +94,17 @@ export class TcpProxy {
     source.once('close', () => {
       this.#pipes.delete(pipe)
       pipe.stop()
-      sink.resetAndDestroy()
+      resetSocket(sink)
     })
     // An error closes the source, which in turn resets the sink.
     source.on('error', () => {})
   }
+}
+
+/** Node.js never closes a socket that is reset while it is ending, and then spins forever when the process exits. */
+function resetSocket(socket: Socket): void {
+  if (socket.writableEnded && !socket.writableFinished) socket.destroy()
+  else socket.resetAndDestroy()
 }
 
 /** Forwards one direction of one connection, in order. */
