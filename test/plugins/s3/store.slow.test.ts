@@ -146,6 +146,20 @@ t.test('the S3 store', { skip: missingProgram('weed') ?? false }, async t => {
     )
   })
 
+  await t.test('takes the region from either variable, or uses a default', async t => {
+    const echo = await listen(t, ({ headers }, response) => response.end(headers.authorization))
+    const signatureWith = async (env: Record<string, string>) => {
+      const store = open({ ...keys, AWS_ENDPOINT_URL: echo, ...env })
+      return new TextDecoder().decode(await store.get(OBJECT, 1000, signal))
+    }
+    t.match(await signatureWith({}), '/us-east-1/s3/')
+    t.match(await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1' }), '/eu-west-1/s3/')
+    t.match(
+      await signatureWith({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: 'eu-west-2' }),
+      '/eu-west-2/s3/'
+    )
+  })
+
   await t.test('uses a private CA and a proxy', async t => {
     const authority = new TestAuthority(directory)
     const { certificate: cert, key } = authority.issue({ hosts: ['s3.test'] })
