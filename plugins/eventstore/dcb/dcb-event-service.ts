@@ -99,14 +99,18 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       },
       open: call => new TransactionCall(call, new TaggedTransaction(store(call), call, options))
     },
-    withHistory(eventStore, decodeSelection, sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source)),
+    withHistory(
+      eventStore,
+      validateSelection,
+      sourceMethod(`${SERVICE}/Source`, READ.sequencedEvent, source)
+    ),
     sourceMethod(`${PACKAGE}.SnapshottedDcbEventStore/Source`, READ.snapshottedSource, sourceFromSnapshot, {
       ...reading,
       snapshotsIn: 'firstBatch'
     }),
     withHistory(
       eventStore,
-      decodeSelection,
+      validateSelection,
       withReadHooks(options.interception, READ.sequencedEvent, {
         path: `${SERVICE}/Stream`,
         operation: 'LIST_EVENTS',
@@ -206,8 +210,8 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
   }
 }
 
-function decodeSelection(request: Buffer, store: ContextStore) {
-  return store.feature(dcbFeature).reads.decodeSelection(request)
+function validateSelection(request: Buffer, store: ContextStore): void {
+  store.feature(dcbFeature).reads.validateSelection(request)
 }
 
 /** Returns the encoder of position reports, if the request asks for them. */

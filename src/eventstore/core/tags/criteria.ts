@@ -78,9 +78,14 @@ export function readEventQuery(message: Buffer, termsMax = Number.POSITIVE_INFIN
 
 /** Like `readEventQuery`, for a message from a client. It is validated first, so that unknown and repeated fields cost little. */
 export function readClientQuery(message: Buffer, schema: MessageSchema, termsMax: number): EventQuery {
+  validateClientQuery(message, schema, termsMax)
+  return readEventQuery(message, termsMax)
+}
+
+/** Throws if a query is malformed, or has more fields than `termsMax` terms need. */
+export function validateClientQuery(message: Buffer, schema: MessageSchema, termsMax: number): void {
   // Each term is an entry, and may have a criterion of its own.
   validateMessageWithLists(message, schema, { entriesMax: 2 * termsMax, error: () => tooManyTerms(termsMax) })
-  return readEventQuery(message, termsMax)
 }
 
 /** Like `readClientQuery`, for each `StateQuery` of a `LoadStatesRequest`. They share `termsMax`, as they do in the append's condition. */

@@ -9,7 +9,8 @@ import {
   type Criteria,
   type EventQuery,
   readClientQuery,
-  readStateQueries
+  readStateQueries,
+  validateClientQuery
 } from '../../core/tags/criteria.js'
 import { encodeTerm } from '../../core/tags/terms.js'
 import type { DcbState } from './dcb-state.js'
@@ -90,6 +91,12 @@ export class DcbReads {
   decodeSelection(request: Buffer, kind: keyof typeof REQUESTS = 'fromSequence'): EventQuery {
     this.state.current.requireActive()
     return readClientQuery(request, REQUESTS[kind], this.options.criteriaTermsMax)
+  }
+
+  /** Checks that the fields of a read request can be scanned. Unlike `decodeSelection`, it does not hash long terms, which is expensive. */
+  validateSelection(request: Buffer): void {
+    this.state.current.requireActive()
+    validateClientQuery(request, REQUESTS.fromSequence, this.options.criteriaTermsMax)
   }
 
   /** See `readStateQueries`. */
