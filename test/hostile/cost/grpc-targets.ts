@@ -396,12 +396,16 @@ class GrpcTarget implements Target {
     await sent
     const batch = Math.ceil((64 * 1024) / (create(0).length + 5))
     const batches = Math.min(count / batch, size.bytes / (64 * 1024))
+    let writing: Promise<unknown> = sent
     await this.#repeat(size, 1, batches, async (_, index) => {
       if (client.outcomes.size > 0) return
       const messages = Array.from({ length: batch }, (_, i) => grpcMessage(create(index * batch + i)))
-      await client.connections[0]!.writeAll(id, Buffer.concat(messages))
+      writing = client.connections[0]!.writeAll(id, Buffer.concat(messages))
+      await writing
     })
-    if (this.#method.methodKind === 'client_streaming') client.connections[0]!.end(id)
+    // The time may have run out in the middle of a message.
+    if (this.#method.methodKind === 'client_streaming')
+      void writing.then(() => client.connections[0]!.end(id))
     return client
   }
 
