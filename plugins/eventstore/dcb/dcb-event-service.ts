@@ -81,6 +81,8 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       `${SERVICE}/${name}`,
       'CHANGE_TAGS',
       async (request, call) => {
+        // Otherwise a change in a new context would get no time, and a point-in-time recovery could not undo it.
+        await store(call).awaitFirstFeatureVersion()
         await change(request, call)
         return EMPTY
       },

@@ -42,6 +42,7 @@ export class ContextStore implements ApiServices {
   readonly #streams = new AbortController()
   readonly #state: ReplaceableState<ContextState>
   #corruption: string | undefined
+  #firstFeatureVersion: Promise<void> | undefined
   #appendRefusedMs = Number.NEGATIVE_INFINITY
 
   constructor(
@@ -271,6 +272,11 @@ export class ContextStore implements ApiServices {
         )
       await sleep(this.options.clock, FEATURE_VERSION_POLL_MS)
     }
+  }
+
+  awaitFirstFeatureVersion(): Promise<void> {
+    this.#firstFeatureVersion ??= this.requireFeatureVersion(2, 'Any feature').catch(() => {})
+    return this.#firstFeatureVersion
   }
 
   async #startWhenCurrent(tracker: EventTracker): Promise<void> {

@@ -183,6 +183,11 @@ export interface ApiServices {
   /** Waits up to 5 s for the group to adopt a feature version, then rejects with AXONIQ-2311. The error message starts with `subject`. */
   requireFeatureVersion(version: number, subject: string): Promise<void>
   /**
+   * A new context has feature version 1 until all its members have reported theirs. Waits for that, for up to 5 s from the first call, and
+   * never rejects. For writes that an older version accepts too, but records less about.
+   */
+  awaitFirstFeatureVersion(): Promise<void>
+  /**
    * The read barrier. Resolves once this node has applied every write that was acknowledged, by any node, before the call. The next read is
    * then linearizable. A backup node without a leader skips the barrier and reads from its own replica.
    */

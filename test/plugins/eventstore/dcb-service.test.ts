@@ -21,6 +21,7 @@ import {
   wrapMessage
 } from '../../../src/wire/index.js'
 import { append, dcbDisk, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { runPendingWork } from '../../eventstore/streams/stream-fixture.js'
 import { Member } from '../../eventstore/transfer-fixture.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
 import { appendRequest, sourceRequest, taggedEvent, tagsRequest } from '../../support/dcb-messages.js'
@@ -37,9 +38,10 @@ const addSnapshot = (sequence: number) =>
 
 t.test('rejects invalid input with a clear error and changes nothing', async t => {
   const tags = { eventTagsMax: 2, transactionTagsMax: 5, tagBytesMax: 10, criteriaTermsMax: 3 }
-  const { eventStore, store } = await Member.open(
+  const { eventStore, store, machine } = await Member.open(
     dcbDisk(undefined, { tags, limits: { eventsMax: 4, transactionBytesMax: 2000 } })
   )
+  machine.useFeatureVersion!(machine.featureVersionMax!)
   const port = new DcbPort(dcbServiceOf(eventStore, { messageBytesMax: 1000 }))
   await port.call('/Append', appendRequest([ONE]))
   const wide = { from: 0, criteria: [{ tags: ONE.tags }, { names: ['A', 'B'] }] }
@@ -78,7 +80,9 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
 })
 
 t.test('DCB calls in a classic context fail with an error that names the command to run', async t => {
-  const service = dcbServiceOf((await Member.open({ ...dcbDisk(), dcb: false })).eventStore)
+  const { eventStore, machine } = await Member.open({ ...dcbDisk(), dcb: false })
+  machine.useFeatureVersion!(machine.featureVersionMax!)
+  const service = dcbServiceOf(eventStore)
   const status = GrpcStatus.FAILED_PRECONDITION
   for (const { path } of service.methods)
     await t.rejects(
@@ -227,3 +231,26 @@ t.test('counts all events of an append that is read in slices', async t => {
   await new DcbPort(dcbServiceOf(eventStore)).call('/Append', appendRequest(Array(8000).fill(ONE)))
   t.equal(store.stats.appends.rate.count, 8000)
 })
+
+for (const haveAllReported of [true, false])
+  t.test(
+    `the first tag change waits ${haveAllReported ? 'for a feature version' : 'at most 5 s'}`,
+    async t => {
+      const { eventStore, store, machine, clock } = await Member.open(dcbDisk())
+      const port = new DcbPort(dcbServiceOf(eventStore))
+      const changesAfter = async (durationMs: number) => {
+        for (let ms = 0; ms <= durationMs; ms += 50) {
+          await runPendingWork()
+          clock.advance(50)
+        }
+        return store.state.stateOf(dcbFeature).position.tagChanges
+      }
+      await port.call('/Append', appendRequest([ONE]))
+      const adding = port.call('/AddTags', tagsRequest(0, ['c=1']))
+      t.equal(await changesAfter(1000), 0)
+      if (haveAllReported) machine.useFeatureVersion!(machine.featureVersionMax!)
+      t.equal(await changesAfter(haveAllReported ? 200 : 4200), 1)
+      await adding
+      await t.resolves(port.call('/RemoveTags', tagsRequest(0, ['c=1'])), 'the next one does not wait')
+    }
+  )

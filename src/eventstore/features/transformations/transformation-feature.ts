@@ -98,9 +98,8 @@ export class TransformationApi {
 
   /** Returns whether erasures are recorded. In a new context, waits up to 5 s for the members to report their feature versions. */
   async isRecording(): Promise<boolean> {
-    const { store } = this
-    if (store.featureVersion === 1) await store.requireFeatureVersion(2, 'Erasure records').catch(() => {})
-    return store.featureVersion >= ERASURE_FEATURE_VERSION
+    await this.store.awaitFirstFeatureVersion()
+    return this.store.featureVersion >= ERASURE_FEATURE_VERSION
   }
 
   /**
