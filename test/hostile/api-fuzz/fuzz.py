@@ -20,6 +20,11 @@ def send(case):
     # Otherwise the server would connect to whatever host the fuzzed body names.
     if isinstance(case.body, dict) and isinstance(case.body.get("internalHostName"), str):
         case.body.update(internalHostName="127.0.0.1", internalGrpcPort=1)
+    # A valid wait may last an hour.
+    if case.operation.path.endswith("/wait"):
+        timeout_ms = str((case.query or {}).get("timeoutMs", 30_000))
+        if timeout_ms.isdecimal() and 100 < int(timeout_ms) <= 3_600_000:
+            case.query = {**(case.query or {}), "timeoutMs": 100}
     request = case.as_transport_kwargs(base_url=url)
     try:
         response = session.request(**request, stream=True, allow_redirects=False, timeout=60)
