@@ -11,7 +11,7 @@ const AGGREGATES = ['a', 'b']
 const EVENTS_PER_AGGREGATE = 60
 const EVENTS_PER_APPEND = 10
 const SNAPSHOTS = [50, 20]
-const YEAR_3000_MS = Date.UTC(3000, 0)
+export const YEAR_3000_MS = Date.UTC(3000, 0)
 
 const appends = Array.from({ length: EVENTS_PER_AGGREGATE / EVENTS_PER_APPEND }).flatMap((_, round) =>
   AGGREGATES.map(aggregate => ({ aggregate, first: round * EVENTS_PER_APPEND }))

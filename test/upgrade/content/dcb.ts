@@ -107,6 +107,11 @@ export async function sourceEventIds(
     .flatMap(result => (result?.$case === 'event' ? [result.value.event!.identifier] : []))
 }
 
-function callDcb(server: ServerProcess, context: string, method: string, request: Buffer): Promise<Buffer[]> {
+export function callDcb(
+  server: ServerProcess,
+  context: string,
+  method: string,
+  request: Buffer
+): Promise<Buffer[]> {
   return call(server, context, `${EVENT_API}.dcb.${method}`, request)
 }

@@ -15,11 +15,15 @@ import {
 } from './administration.js'
 import { aggregates, convertedContext, futureSchedules } from './aggregates.js'
 import { dcbContext } from './dcb.js'
-import { encryption } from './encryption.js'
+import { encryption, rotatedSecret } from './encryption.js'
+import { erasureByTag } from './erasures.js'
 import type { Feature } from './feature.js'
 import { importedContext } from './import.js'
+import { receipts } from './receipts.js'
+import { recoveredCopy } from './recovery.js'
 import { deletionByAge, secondary, tombstones } from './retention.js'
-import { persistentStreams } from './streams.js'
+import { keyedSchedules } from './schedules.js'
+import { parkedAndPaused, persistentStreams } from './streams.js'
 import { transformations } from './transformations.js'
 
 /** Features that wait for a checkpoint come first, so that on a killed node the remaining ones exist only in the journal. */
@@ -30,6 +34,9 @@ const FEATURES: readonly Feature[] = [
   tombstones,
   transformations,
   encryption,
+  rotatedSecret,
+  erasureByTag,
+  recoveredCopy,
   roles,
   pinnedLeader,
   preservedStore,
@@ -38,7 +45,10 @@ const FEATURES: readonly Feature[] = [
   loadBalancing,
   convertedContext,
   futureSchedules,
+  keyedSchedules,
+  receipts,
   persistentStreams,
+  parkedAndPaused,
   dcbContext,
   aggregates,
   importedContext,
