@@ -24,6 +24,11 @@ export class InputPacer {
     private readonly meters: LimitMeters
   ) {
     server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', socket => this.#pace(socket))
+    // The timeouts of Node.js keep running while input waits here. Status 408 would blame the client for that, and could be taken for the
+    // response to an earlier request that is still running. So the connection is closed, as in an eviction.
+    server.prependListener('clientError', ({ code }: NodeJS.ErrnoException, socket) => {
+      if (code === 'ERR_HTTP_REQUEST_TIMEOUT' && socket.readableLength > 0) socket.destroy()
+    })
   }
 
   /** Sets who is charged for the connection's input while it waits. Until then, it counts as unauthenticated. */

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
+import { Scheduler } from '../../../src/kernel/index.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
 import { until } from '../../support/cluster-processes.js'
 import { listener, textRoute } from './fixtures.js'
@@ -69,4 +70,21 @@ t.test('a burst of small requests is not evicted while it waits', async t => {
   for (const socket of light) socket.write(`${HEAD}0\r\n\r\n`)
   for (const response of await Promise.all(light.map(text))) t.match(response, /done$/)
   for (const socket of heavy) socket.destroy()
+})
+
+t.test('status 408 is only for a client that is late, and not for input that waits for its turn', async t => {
+  async function exchange(scheduler: Scheduler, request: string) {
+    const http = listener(t, { scheduler, headersTimeoutMs: 200 })
+    await http.listen([textRoute('/upload', 'done', { method: 'POST' })])
+    const socket = connect(http.port, '127.0.0.1')
+    socket.write(request)
+    return text(socket)
+  }
+  let nowMs = 0
+  const idle = new Scheduler({ monotonicMs: () => 0, defer() {} })
+  const overloaded = new Scheduler({ monotonicMs: () => nowMs, defer() {} })
+  t.notOk(overloaded.isSpent, 'the first check starts the budget')
+  nowMs += 1000
+  t.match(await exchange(idle, 'POST /upload HTTP/1.1\r\n'), /^HTTP\/1.1 408/)
+  t.equal(await exchange(overloaded, `${HEAD}0\r\n\r\n`), '')
 })
