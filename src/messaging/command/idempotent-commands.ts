@@ -86,17 +86,15 @@ export class IdempotentCommands {
     const { name, messageIdentifier: id } = readCommand(command)
     const rule = idempotencyRuleFor(rules, name)
     if (rule === undefined) return undefined
-    // Axon Framework 4 sends a UUID as a binary value.
-    const metaData = scanRequestMetaData(command, 'latin1')
+    const { key, ancestors } = readMetaData(command, rule)
     // Commands without an id are not retries of each other.
     const idDigest = digest(id || this.deps.randomId())
-    const key = rule.key && metaData.get(rule.key)
     const lookup = {
       scope: digest(JSON.stringify([rights.identity.id, name])),
       key: key ? digest(key) : idDigest,
       id: idDigest,
       payload: digest(new LastFields(received).bytes(PAYLOAD_TAG)),
-      ancestors: ORIGIN_KEYS.flatMap(origin => markOf(metaData.get(origin)) ?? [])
+      ancestors
     }
     const bytes = REQUEST_BYTES + 2 * command.length
     if (!call.memory.fits(bytes)) throw overloadError(call.memory, bytes)
@@ -187,6 +185,16 @@ export class IdempotentCommands {
   #fail({ context, name, id }: Request, failure: MessageFailure): Buffer {
     this.deps.commands.stats.failed(context, 'command', name, failure)
     return encodeErrorResponse(this.deps.randomId(), id, failure)
+  }
+}
+
+/** Decoded metadata can be many times larger than the command. Inside `dispatch`, closures would retain it until the response. */
+function readMetaData(command: Buffer, rule: IdempotencyRule) {
+  // Axon Framework 4 sends a UUID as a binary value.
+  const metaData = scanRequestMetaData(command, 'latin1')
+  return {
+    key: rule.key && metaData.get(rule.key),
+    ancestors: ORIGIN_KEYS.flatMap(origin => markOf(metaData.get(origin)) ?? [])
   }
 }
 
