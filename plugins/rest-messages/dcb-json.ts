@@ -63,7 +63,7 @@ export function checkExpandedSize(
 ): void {
   let length = 0
   for (const { labels = {} } of labelled)
-    for (const [key, values] of Object.entries(labels)) length += key.length * [values].flat().length
+    for (const key of Object.keys(labels)) length += key.length * listOf(labels[key]!).length
   if (length > LABEL_KEYS_LENGTH_MAX)
     throw new BadRequest(
       `The keys of the labels have more than ${LABEL_KEYS_LENGTH_MAX} characters, counted once per value. Use shorter keys`,
@@ -173,10 +173,17 @@ export function labelsJson(response: Buffer): Infer<typeof Labels> {
 }
 
 function toTags(labels: Infer<typeof Labels> = {}) {
-  return Object.entries(labels).flatMap(([name, values]) => {
+  const tags: { key: Buffer; value: Buffer }[] = []
+  for (const name of Object.keys(labels)) {
     const key = Buffer.from(name)
-    return [values].flat().map(value => ({ key, value: Buffer.from(value) }))
-  })
+    for (const value of listOf(labels[name]!)) tags.push({ key, value: Buffer.from(value) })
+  }
+  return tags
+}
+
+/** A request can have 15,000 labels, for which `flat` and `Object.entries` would hold the main thread several times as long. */
+function listOf(values: string | readonly string[]): readonly string[] {
+  return typeof values === 'string' ? [values] : values
 }
 
 /** Returns undefined for anything but Base64. `Buffer.from` alone would silently skip other characters. */

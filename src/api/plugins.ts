@@ -3,7 +3,12 @@ import type { Infer } from './infer.js'
 import * as Type from './type.js'
 
 export const PluginName = Type.String({ description: 'Plugin name', examples: ['webhook'] })
-export const PluginVersion = Type.String({ description: 'A version, or a semver range', examples: ['1.0.0'] })
+/** The `semver` package has this limit for a version, but none for a range, which is slow to parse. */
+export const PluginVersion = Type.String({
+  description: 'A version, or a semver range',
+  maxLength: 256,
+  examples: ['1.0.0']
+})
 
 /** One version of a plugin. The members up to `contextInfoList` are those of Axon Server. */
 export const PluginJson = Type.Object({
