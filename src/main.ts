@@ -13,6 +13,7 @@ import {
   optimizeEarly,
   PidFile,
   printChunks,
+  releaseSparePages,
   restrictFilePermissions,
   runCommandLine,
   type StartRequest,
@@ -112,6 +113,7 @@ async function run({ argv, explain, loopback }: StartRequest, stop: StopRequest)
   const kernel = await Kernel.prepare({ argv, defaults, ...processInputs(), cancel: stop.signal })
   limitYoungGeneration()
   limitOldGeneration()
+  releaseSparePages()
   exitOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)

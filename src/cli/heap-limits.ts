@@ -1,5 +1,6 @@
 // Sizes V8's heap from inside the process, so that it needs no flags (ADR 68). Once a flag has changed, V8 rejects all cached code,
 // including that of Node's own modules. So call these functions only after most code has been loaded.
+import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const INTERVAL_MS = 100
@@ -36,15 +37,47 @@ const SEMI_SPACE_BYTES = 10 * 1024 * 1024
 export function limitYoungGeneration(): void {
   if (hasNodeOption(/semi.space/)) return
   adjustFlag('semi-space-growth-factor', 2, () => {
-    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
+    const young = heapSpace('new_space')
     const bytes = young === undefined ? 0 : young.space_used_size + young.space_available_size
     return bytes < SEMI_SPACE_BYTES ? 2 : 1
   })
 }
 
+/** The old generation must have shrunk by this much, and to this share of its peak. Under a steady load, it keeps at least half. */
+const SPARE_BYTES_MIN = 64 * 1024 * 1024
+const REMAINING_SHARE_MAX = 0.4
+
+/**
+ * After a flood, makes the next full collection return the heap's spare pages to the system. Node.js 24 otherwise keeps them until the
+ * node is idle. Buffers cannot use them, so a flood of buffers would come on top of an earlier flood of objects.
+ */
+export function releaseSparePages(): void {
+  if (hasNodeOption(/optimize.for.size/)) return
+  // V8 reads the flag when it starts to mark. If it stayed on, full collections would be several times as frequent.
+  const observer = new PerformanceObserver(list => {
+    const kinds = list.getEntries().map(entry => (entry.toJSON().detail as NodeGCPerformanceDetail).kind)
+    if (!kinds.includes(constants.NODE_PERFORMANCE_GC_INCREMENTAL)) return
+    observer.disconnect()
+    setFlagsFromString('--no-optimize-for-size')
+  })
+  let peakBytes = 0
+  setInterval(() => {
+    const bytes = heapSpace('old_space')?.space_size ?? 0
+    peakBytes = Math.max(peakBytes, bytes)
+    if (peakBytes - bytes < SPARE_BYTES_MIN || bytes > REMAINING_SHARE_MAX * peakBytes) return
+    peakBytes = bytes
+    setFlagsFromString('--optimize-for-size')
+    observer.observe({ type: 'gc' })
+  }, INTERVAL_MS).unref()
+}
+
 /** Returns whether the operator has passed a matching option to Node.js. */
 export function hasNodeOption(pattern: RegExp): boolean {
   return pattern.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)
+}
+
+function heapSpace(name: string) {
+  return getHeapSpaceStatistics().find(({ space_name }) => space_name === name)
 }
 
 function adjustFlag(name: string, defaultValue: number, choose: () => number): void {

@@ -17,7 +17,7 @@ export type {
   DemoRequest,
   StartRequest
 } from './environment.js'
-export { limitOldGeneration, limitYoungGeneration } from './heap-limits.js'
+export { limitOldGeneration, limitYoungGeneration, releaseSparePages } from './heap-limits.js'
 export { type ParsedArguments, parseTimeOrAge, UsageError } from './options.js'
 export { printChunks, StatusLine } from './output.js'
 export { PidFile } from './pid-file.js'

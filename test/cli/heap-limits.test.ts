@@ -1,10 +1,12 @@
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
 
+const MODULE = new URL('../../src/cli/heap-limits.js', import.meta.url)
+
 /** Allocates objects that survive, and runs the timer between steps. Prints the peak size of the young generation in MiB. */
 const PROGRAM = `
   import { getHeapSpaceStatistics } from 'node:v8'
-  import { limitYoungGeneration } from '${new URL('../../src/cli/heap-limits.js', import.meta.url)}'
+  import { limitYoungGeneration } from '${MODULE}'
   let tick
   globalThis.setInterval = callback => ({ unref: () => (tick = callback) })
   limitYoungGeneration()
@@ -30,3 +32,40 @@ t.test('the young generation stays small, unless the operator has chosen its siz
   t.ok(youngMegabytes(['--max-semi-space-size=32']) > 42)
   t.ok(youngMegabytes([], '--max_semi_space_size=32') > 42)
 })
+
+/** Frees 400 MB of objects, and then allocates buffers. Prints the flags that were set, and the MiB that the process has returned. */
+const FLOODS = `
+  import { syncBuiltinESMExports } from 'node:module'
+  import { setImmediate } from 'node:timers/promises'
+  import v8 from 'node:v8'
+  import { releaseSparePages } from '${MODULE}'
+  const flags = []
+  const { setFlagsFromString } = v8
+  v8.setFlagsFromString = flag => flags.push(flag) && setFlagsFromString(flag)
+  syncBuiltinESMExports()
+  let tick
+  globalThis.setInterval = callback => ({ unref: () => (tick = callback) })
+  releaseSparePages()
+  const kept = Array.from({ length: 5000 }, () => Array(10_000).fill(0))
+  tick()
+  const peakBytes = process.memoryUsage.rss()
+  kept.length = 0
+  gc()
+  gc()
+  for (let step = 0; step < 500; step++) {
+    tick()
+    kept[step % 100] = Buffer.allocUnsafe(2 ** 20)
+    await setImmediate()
+  }
+  process.stdout.write(JSON.stringify({ flags, megabytes: (peakBytes - process.memoryUsage.rss()) / 2 ** 20 }))`
+
+t.test(
+  'a busy process returns the pages that a flood of objects has left behind',
+  { skip: process.platform !== 'linux' && 'other systems reclaim pages lazily' },
+  async t => {
+    const options = ['--expose-gc', '--input-type=module', '-e', FLOODS]
+    const { flags, megabytes } = JSON.parse(`${execFileSync(process.execPath, options, { env: {} })}`)
+    t.ok(megabytes > 200, `${megabytes} MiB were returned`)
+    t.same(flags, ['--optimize-for-size', '--no-optimize-for-size'], 'V8 favours size only once')
+  }
+)
