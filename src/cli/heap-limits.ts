@@ -48,17 +48,20 @@ const SPARE_BYTES_MIN = 64 * 1024 * 1024
 const REMAINING_SHARE_MAX = 0.4
 
 /**
- * After a flood, makes the next full collection return the heap's spare pages to the system. Node.js 24 otherwise keeps them until the
- * node is idle. Buffers cannot use them, so a flood of buffers would come on top of an earlier flood of objects.
+ * After a flood, makes the next full collection return the heap's spare pages to the system. Node.js 22 and later otherwise keep them
+ * until the node is idle. Buffers cannot use them, so a flood of buffers would come on top of an earlier flood of objects. Does nothing
+ * if the operator has set one of the two flags.
  */
 export function releaseSparePages(): void {
-  if (hasNodeOption(/optimize.for.size/)) return
+  if (hasNodeOption(/optimize.for.size|semi.space/)) return
   // V8 reads the flag when it starts to mark. If it stayed on, full collections would be several times as frequent.
   const observer = new PerformanceObserver(list => {
     const kinds = list.getEntries().map(entry => (entry.toJSON().detail as NodeGCPerformanceDetail).kind)
     if (!kinds.includes(constants.NODE_PERFORMANCE_GC_INCREMENTAL)) return
     observer.disconnect()
     setFlagsFromString('--no-optimize-for-size')
+    // Before Node.js 24, the flag also sets this one, which would shrink the young generation of every later worker.
+    setFlagsFromString('--max-semi-space-size=0')
   })
   let peakBytes = 0
   setInterval(() => {

@@ -33,12 +33,17 @@ t.test('the young generation stays small, unless the operator has chosen its siz
   t.ok(youngMegabytes([], '--max_semi_space_size=32') > 42)
 })
 
-/** Frees 400 MB of objects, and then allocates buffers. Prints the flags that were set, and the MiB that the process has returned. */
+/** Frees 400 MB of objects, and then allocates buffers. Prints the flags, the MiB that were returned, and the heap limits of new workers. */
 const FLOODS = `
+  import { once } from 'node:events'
   import { syncBuiltinESMExports } from 'node:module'
   import { setImmediate } from 'node:timers/promises'
   import v8 from 'node:v8'
+  import { Worker } from 'node:worker_threads'
   import { releaseSparePages } from '${MODULE}'
+  const report = 'require("worker_threads").parentPort.postMessage(require("v8").getHeapStatistics().heap_size_limit)'
+  const workerLimit = () => once(new Worker(report, { eval: true, execArgv: [] }), 'message')
+  const before = await workerLimit()
   const flags = []
   const { setFlagsFromString } = v8
   v8.setFlagsFromString = flag => flags.push(flag) && setFlagsFromString(flag)
@@ -57,15 +62,23 @@ const FLOODS = `
     kept[step % 100] = Buffer.allocUnsafe(2 ** 20)
     await setImmediate()
   }
-  process.stdout.write(JSON.stringify({ flags, megabytes: (peakBytes - process.memoryUsage.rss()) / 2 ** 20 }))`
+  const megabytes = (peakBytes - process.memoryUsage.rss()) / 2 ** 20
+  process.stdout.write(JSON.stringify({ flags, megabytes, before, after: await workerLimit() }))`
 
 t.test(
   'a busy process returns the pages that a flood of objects has left behind',
   { skip: process.platform !== 'linux' && 'other systems reclaim pages lazily' },
   async t => {
     const options = ['--expose-gc', '--input-type=module', '-e', FLOODS]
-    const { flags, megabytes } = JSON.parse(`${execFileSync(process.execPath, options, { env: {} })}`)
+    const { flags, megabytes, before, after } = JSON.parse(
+      `${execFileSync(process.execPath, options, { env: {} })}`
+    )
     t.ok(megabytes > 200, `${megabytes} MiB were returned`)
-    t.same(flags, ['--optimize-for-size', '--no-optimize-for-size'], 'V8 favours size only once')
+    t.same(
+      flags,
+      ['--optimize-for-size', '--no-optimize-for-size', '--max-semi-space-size=0'],
+      'V8 favours size only once'
+    )
+    t.same(after, before, 'later workers are not affected')
   }
 )
