@@ -4,6 +4,8 @@ export interface TaskFile {
   readonly path: string
   /** Fills `target` with the bytes at `position`, or fails. Returns a promise if it has to wait. */
   read(target: Buffer, position: number): void | Promise<void>
+  /** Like `read`, into a new buffer that is allocated only when it is this read's turn. Absent in a worker, whose reads are small. */
+  readLarge?(bytes: number, position: number): Promise<Buffer>
   /** Creates the error for bytes that fail verification. */
   corruptionAt(position: number, detail: string): Error
 }

@@ -320,6 +320,35 @@ t.test('a flood of reads in one context does not delay the reads of another', as
   t.equal(limits.readSlots.waiting, 0)
 })
 
+t.test('a context reads two large events at a time, and small ones overtake those that wait', async t => {
+  const disk = newDisk()
+  const shared = createReadResources()
+  const limits = { ...shared, segmentBytesMax: 8 * MIB, tailBytesMax: 0 }
+  const model = new Model()
+  const segments = await openEmpty(disk, limits)
+  for (const bytes of [100, MIB, MIB, 100]) model.append(segments, [bytes])
+  const at = await checkpoint(segments)
+  await segments.close()
+  const reopened = await reopen(disk, at, limits)
+  t.teardown(() => reopened.close())
+  const readEvent = (token: number) => reopened.eventsAt(0, framePositions(model, token), 0, 1)
+  const read = shared.openFiles.read.bind(shared.openFiles)
+  let isStalled = true
+  const stalled: (() => void)[] = []
+  shared.openFiles.read = async (segment, target, position) => {
+    if (isStalled && target.length > MIB) await new Promise<void>(resolve => stalled.push(resolve))
+    return read(segment, target, position)
+  }
+  const large = Array.from({ length: 6 }, () => readEvent(1))
+  t.equal(firstDifference(await readEvent(0), model.events.slice(0, 1)), -1)
+  await setImmediate()
+  t.equal(stalled.length, 2)
+  isStalled = false
+  for (const resume of stalled) resume()
+  for (const events of await Promise.all(large))
+    t.equal(firstDifference(events, model.events.slice(1, 2)), -1)
+})
+
 t.test('a point read reads nothing beyond its size limit', async t => {
   const disk = newDisk()
   const model = new Model()

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { type Limiter, Semaphore } from '../../../kernel/index.js'
+import { BufferCollector, type Limiter, Semaphore } from '../../../kernel/index.js'
 import { cacheKey } from '../../cache/read-cache.js'
 import type { Cacheable, JobFile } from '../../read-task.js'
 import type { BlockIndex } from '../format/block-index.js'
@@ -12,6 +12,7 @@ import type { ReadResources } from './read-resources.js'
 import { type BlockExtent, SegmentBlock } from './segment-block.js'
 
 export const READ_AHEAD_BLOCKS = 2
+const LARGE_READS_MAX = 2
 const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
 
 /**
@@ -23,6 +24,8 @@ export class BlockReader {
   readonly closing = new AbortController()
   /** Each context has its own queue for disk reads, so that a flood of reads in one context does not starve the others. */
   readonly #diskReads: Limiter
+  readonly #largeReads = new Semaphore(LARGE_READS_MAX)
+  readonly #collector = new BufferCollector()
 
   constructor(
     private readonly shared: Pick<ReadResources, 'cache' | 'openFiles' | 'readSlots'>,
@@ -81,6 +84,21 @@ export class BlockReader {
   async readFully(segment: Segment, target: Buffer, position: number): Promise<void> {
     const count = await this.#read(segment, target, position)
     if (count < target.length) throw truncatedError(segment, position + count)
+  }
+
+  /**
+   * Like `readFully`, into a new buffer. A context has only a few such reads from disk at a time, so that their buffers die young. Buffers
+   * that wait in a queue are freed only by a full collection, and their garbage grows to several times the memory that is charged.
+   */
+  readLarge(segment: Segment, bytes: number, position: number): Promise<Buffer> {
+    const read = async () => {
+      // The caller copies the event into a batch.
+      this.#collector.count(2 * bytes)
+      const target = Buffer.allocUnsafe(bytes)
+      await this.readFully(segment, target, position)
+      return target
+    }
+    return segment.isOffloaded ? read() : this.#largeReads.run(() => this.limiterFor(segment).run(read))
   }
 
   /** Rejects unless another node can supply this offloaded segment right now. It bypasses the cache, whose loads may wait for a node. */
@@ -166,6 +184,10 @@ class SegmentFile implements JobFile {
   read(target: Buffer, position: number): Promise<void> {
     const { blocks, segment } = this
     return blocks.limiterFor(segment).run(() => blocks.readFully(segment, target, position))
+  }
+
+  readLarge(bytes: number, position: number): Promise<Buffer> {
+    return this.blocks.readLarge(this.segment, bytes, position)
   }
 
   corruptionAt(position: number, detail: string): Error {

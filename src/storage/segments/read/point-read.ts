@@ -4,6 +4,7 @@ import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames
 /** Events that are at most this far apart are fetched in a single read. */
 const GAP_BYTES_MAX = 16 * 1024
 const SPAN_BYTES_MAX = 256 * 1024
+const LARGE_READ_BYTES = 512 * 1024
 /** The default and the maximum of `PointPlan.guessBytes`. */
 export const GUESS_BYTES = 4 * 1024
 
@@ -89,14 +90,24 @@ class PointRead {
   }
 
   async #read(span: Span, target: Buffer): Promise<void> {
-    for (let bytes: Buffer | undefined = target; bytes !== undefined; bytes = this.#take(span, bytes)) {
-      const reading = this.files[span.file]!.read(bytes, span.start)
-      if (reading !== undefined) await reading
+    const file = this.files[span.file]!
+    let bytes = target
+    for (
+      let length: number | undefined = bytes.length;
+      length !== undefined;
+      length = this.#take(span, bytes)
+    ) {
+      if (length > LARGE_READ_BYTES && file.readLarge) bytes = await file.readLarge(length, span.start)
+      else {
+        if (length > bytes.length) bytes = Buffer.allocUnsafe(length)
+        const reading = file.read(bytes, span.start)
+        if (reading !== undefined) await reading
+      }
     }
   }
 
-  /** Extracts the events of a span. If the last one is longer than guessed, returns a larger buffer for rereading the span. */
-  #take(span: Span, bytes: Buffer): Buffer | undefined {
+  /** Extracts the events of a span. If the last one is longer than guessed, returns the length with which to reread the span. */
+  #take(span: Span, bytes: Buffer): number | undefined {
     const file = this.files[span.file]!
     for (let i = span.from; i < span.to; i++) {
       const position = this.plan.positions[i]!
@@ -106,7 +117,7 @@ class PointRead {
       if (end > bytes.length && i + 1 === span.to) {
         if (end - bytes.length > this.#spareBytes) return undefined
         this.#spareBytes -= end - bytes.length
-        return Buffer.allocUnsafe(end)
+        return end
       }
       if (!verifyFrame(bytes, offset)) throw noEventError(file, position)
       this.events[i] = bytes.subarray(offset + FRAME_HEADER_BYTES, end)
