@@ -1,7 +1,9 @@
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { EventSegments, type OffloadedRead } from '../../../src/storage/index.js'
+import { createReadResources } from '../../../src/storage/segments/read/read-resources.js'
 import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
-import { checkpoint, fileOf, openEmpty, reopen } from './stores.js'
+import { checkpoint, fileOf, framePositions, MIB, openEmpty, reopen } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
 /** Creates three sealed segments of two events each, and a reader that serves remote copies of them. */
@@ -99,4 +101,33 @@ t.test('a segment can be offloaded from a completely full disk', async t => {
   t.equal(await disk.freeBytes(), full[0]!.fileLength - 44)
   disk.crash()
   t.equal(firstDifference(await readFrom(await reopen(disk, at, { readOffloaded }), 0), model.events), -1)
+})
+
+t.test('large reads whose segment is offloaded while they wait hold no permit for the disk', async t => {
+  const disk = new FaultyFileSystem({ seed: 1 })
+  const model = new Model()
+  const written = await openEmpty(disk)
+  for (const bytes of [MIB, MIB, 100]) model.append(written, [bytes])
+  const at = await checkpoint(written)
+  await written.close()
+  const copy = Buffer.from(disk.contentOf(fileOf(0)))
+  const stalled: (() => void)[] = []
+  const stall = () => new Promise<void>(resolve => stalled.push(resolve))
+  const shared = createReadResources()
+  const readOffloaded = ({ target, position }: OffloadedRead) =>
+    stall().then(() => void copy.copy(target, 0, position))
+  const segments = await reopen(disk, at, { ...shared, readOffloaded })
+  const read = shared.openFiles.read.bind(shared.openFiles)
+  shared.openFiles.read = (segment, target, position) =>
+    read(segment, target, position).finally(() => target.length > MIB && stall())
+  const reads = Array.from({ length: 6 }, () => segments.eventsAt(0, framePositions(model, 0), 0, 1))
+  await segments.retention.offload(segments.retention.storedBefore(1)[0]!, ATTESTED, () => true)
+  t.equal(stalled.length, 2, 'two reads are on the disk')
+  for (const resume of stalled.splice(0)) resume()
+  await setImmediate()
+  t.equal(stalled.length, 4, 'the others all wait for the other node')
+  t.equal(shared.readSlots.available, shared.readSlots.permits)
+  for (const resume of stalled) resume()
+  for (const events of await Promise.all(reads))
+    t.equal(firstDifference(events, model.events.slice(0, 1)), -1)
 })

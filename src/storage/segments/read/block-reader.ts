@@ -90,7 +90,7 @@ export class BlockReader {
    * Like `readFully`, into a new buffer. A context has only a few such reads from disk at a time, so that their buffers die young. Buffers
    * that wait in a queue are freed only by a full collection, and their garbage grows to several times the memory that is charged.
    */
-  readLarge(segment: Segment, bytes: number, position: number): Promise<Buffer> {
+  async readLarge(segment: Segment, bytes: number, position: number): Promise<Buffer> {
     const read = async () => {
       // The caller copies the event into a batch.
       this.#collector.count(2 * bytes)
@@ -98,7 +98,10 @@ export class BlockReader {
       await this.readFully(segment, target, position)
       return target
     }
-    return segment.isOffloaded ? read() : this.#largeReads.run(() => this.limiterFor(segment).run(read))
+    if (segment.isOffloaded) return read()
+    // The segment may be offloaded during the wait, and a remote read must not hold the permits.
+    const readIfLocal = async () => (segment.isOffloaded ? undefined : read())
+    return (await this.#largeReads.run(() => this.#diskReads.run(readIfLocal))) ?? read()
   }
 
   /** Rejects unless another node can supply this offloaded segment right now. It bypasses the cache, whose loads may wait for a node. */
