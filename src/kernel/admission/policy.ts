@@ -29,6 +29,10 @@ const RESERVE_FRACTION = 1 / 16
 const LIGHT_CLIENT_FRACTION = 1 / 64
 /** An owner yields to another only if it uses this many times as much, so that owners of similar weight never evict each other. */
 const RIVAL_FACTOR = 4
+/** Eviction leaves this fraction of an account's share to its lightest owners. */
+const SPARED_FRACTION = 1 / 4
+/** Half of the default message size. If loans were much smaller than what the reads load, those could exceed the limit several times over. */
+const LARGE_LOAN_BYTES = 2 * 1024 * 1024
 
 /**
  * Decides how much of a resource each account may use. An account's limit is its share of what everyone else leaves free, so something is
@@ -38,12 +42,15 @@ const RIVAL_FACTOR = 4
 export class SharingPolicy {
   readonly #guaranteed: number
   readonly reserve: number
+  /** The size of a loan is an estimate for the worst case, which must not starve reads on a node with little memory or huge messages. */
+  readonly loanMax: number
   readonly heavy: HeavyAccounts
 
   constructor(private readonly options: ResourceOptions) {
     const isMemory = options.unit === 'bytes'
     this.#guaranteed = isMemory ? Math.min(GUARANTEED_BYTES, options.max * LIGHT_CLIENT_FRACTION) : 0
     this.reserve = isMemory ? options.max * RESERVE_FRACTION : 0
+    this.loanMax = Math.floor(Math.max(this.reserve / 8, Math.min(this.reserve / 2, LARGE_LOAN_BYTES)))
     const amountMin = isMemory ? options.max * LIGHT_CLIENT_FRACTION : Number.POSITIVE_INFINITY
     this.heavy = { amountMin, accounts: new Set() }
   }
@@ -72,6 +79,15 @@ export class SharingPolicy {
   /** Returns the usage above which an account is evicted from. Only unconditional charges, guarantees and `outranks` take it that high. */
   ceilingOf(share: number): number {
     return this.reserve === 0 ? Number.POSITIVE_INFINITY : share * this.options.max + 2 * this.reserve
+  }
+
+  /**
+   * Returns the usage at which eviction from an account stops. That is well below its ceiling, so that the search for victims is not repeated
+   * for every charge. Memory that cannot be evicted may make that impossible, and must not cost the owners beside it all that they hold.
+   */
+  evictionTargetOf(account: Account): number {
+    const spared = account.level === 'client' ? 0 : SPARED_FRACTION * account.share * this.options.max
+    return Math.max(account.ceiling - this.reserve, account.used - account.evictableAmount() + spared)
   }
 
   /** Returns the current limit of an account. Below the node, it is at least 1, so that the last free slot can be used. */

@@ -24,6 +24,8 @@ export class SharedResource implements Ledger, Lender {
   #releasedAmount = 0
   #createsUntilPrune = PRUNE_INTERVAL_MIN
   #isEvictionScheduled = false
+  /** Positive after an eviction that left an account above its ceiling. The next search for victims waits until this much has been charged. */
+  #amountUntilEviction = 0
 
   constructor(
     readonly options: ResourceOptions,
@@ -70,7 +72,7 @@ export class SharedResource implements Ledger, Lender {
   change(client: Account, amount: number): void {
     const isAboveCeiling = client.add(amount)
     if (amount < 0) this.#onReleased(-amount)
-    else if (isAboveCeiling) this.#scheduleEviction()
+    else if (isAboveCeiling) this.#scheduleEviction(amount)
   }
 
   refuse(client: Account, amount: number, isLoan = false): string {
@@ -89,8 +91,7 @@ export class SharedResource implements Ledger, Lender {
   }
 
   lend(client: Account, bytes: number, onGranted: () => void, onTimeout: (reason: string) => void): Loan {
-    // The size of a loan is an estimate for the worst case, which must not starve reads on a node with little memory or huge messages.
-    const amount = Math.min(bytes, Math.floor(this.#policy.reserve / 8))
+    const amount = Math.min(bytes, this.#policy.loanMax)
     const loan = new Loan(this.#loans, client, amount, onGranted, () =>
       onTimeout(this.refuse(client, amount, true))
     )
@@ -127,26 +128,30 @@ export class SharedResource implements Ledger, Lender {
   }
 
   /** Evicts asynchronously, because a service may be in the middle of a write and does not expect its calls to end. */
-  #scheduleEviction(): void {
-    if (this.#isEvictionScheduled) return
+  #scheduleEviction(chargedAmount: number): void {
+    this.#amountUntilEviction -= chargedAmount
+    if (this.#isEvictionScheduled || this.#amountUntilEviction > 0) return
     this.#isEvictionScheduled = true
     queueMicrotask(() => {
       try {
         for (const root of [this.#callers, this.node])
-          for (const account of accountsAboveCeiling(root)) this.#evictFrom(account)
+          for (const account of accountsAboveCeiling(root)) {
+            this.#evictFrom(account)
+            if (account.used > account.ceiling) this.#amountUntilEviction = this.#policy.reserve / 4
+          }
       } finally {
         this.#isEvictionScheduled = false
       }
     })
   }
 
-  /** Evicts until the account is well below its ceiling, so that the search for victims is not repeated for every charge. */
   #evictFrom(account: Account): void {
+    const target = this.#policy.evictionTargetOf(account)
     const reason = `${this.#describe(account)} The server has ended this call. Read responses faster, or open fewer calls.`
     // A caller that is spread over many contexts may be heavier than any of them.
     const totals = account === this.node ? this.#callers.children.values() : []
     for (const victim of evictionOrder(account, totals)) {
-      if (account.used <= account.ceiling - this.#policy.reserve) return
+      if (account.used <= target) return
       this.onOverload('evicted', victim.owner.context, reason)
       victim.evict(reason)
     }

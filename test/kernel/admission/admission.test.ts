@@ -8,7 +8,7 @@ import {
   UNAUTHENTICATED
 } from '../../../src/kernel/index.js'
 import { Random } from '../../hostile/support/random.js'
-import { exhaust, identifiedOwner, MIB, testOwner } from '../../support/admission.js'
+import { exhaust, identifiedOwner, MIB, smallAdmission, testOwner } from '../../support/admission.js'
 
 const owner = (context: string, caller: string, client: string): Owner => ({ context, caller, client })
 
@@ -164,6 +164,50 @@ t.test('eviction takes the largest amounts of the heaviest owner, and stops belo
   t.same(evicted, [], 'not while a service may be writing')
   await Promise.resolve()
   t.same([evicted, memory.used / MIB, metric('evicted', 'shop')], [['heavy 300'], 871, 1])
+})
+
+const NEIGHBOURS: Record<string, Owner> = {
+  'another context': identifiedOwner('light', 'shop'),
+  'another caller in its context': identifiedOwner('light', 'bank'),
+  'another connection of its caller': identifiedOwner('heavy', 'bank', 'other')
+}
+for (const [name, neighbour] of Object.entries(NEIGHBOURS))
+  t.test(`memory that cannot be evicted costs its owner's calls, but not those of ${name}`, async t => {
+    const { memory } = setUp()
+    const heavy = identifiedOwner('heavy', 'bank')
+    const calls = [...flood(memory, () => heavy, MIB, 1), ...flood(memory, () => neighbour, 60 * MIB, 1)]
+    memory.reserve(heavy).charge(2000 * MIB)
+    await Promise.resolve()
+    t.same(
+      calls.map(({ isClosed }) => isClosed),
+      [true, false]
+    )
+  })
+
+t.test('the owners that eviction spares hold at most a quarter of the limit', async t => {
+  const { memory } = setUp()
+  memory.reserve(identifiedOwner('heavy', 'bank')).charge(2000 * MIB)
+  let mostBytes = 0
+  for (let i = 0; i < 1000; i++) {
+    const response = memory.reserve(identifiedOwner(`app ${i}`, `context ${i}`))
+    response.onEvict(() => {})
+    response.charge(MIB)
+    await Promise.resolve()
+    mostBytes = Math.max(mostBytes, memory.used)
+  }
+  t.equal(
+    mostBytes / MIB,
+    2000 + 256 + 15,
+    'and less than a 64th that is charged between two searches for victims'
+  )
+})
+
+t.test('a loan covers half of a default message, unless the node is too small for that', async t => {
+  const loanMebibytes = (limitMebibytes: number) =>
+    smallAdmission(limitMebibytes * MIB)
+      .memory.reserve(testOwner())
+      .borrow(100 * MIB, () => {}).amount / MIB
+  t.same([16, 64, 256, 1024].map(loanMebibytes), [0.5, 2, 2, 8])
 })
 
 t.test('loans leave half of a share to other work, and are granted round-robin between clients', async t => {
