@@ -7,6 +7,7 @@ import {
   isTagged,
   passCost,
   pluginFeature,
+  SNAPSHOT_SCAN_BYTES,
   STORED_EVENT,
   STORED_FORMAT,
   scheduleFeature,
@@ -42,8 +43,7 @@ export function exportService(eventStore: EventStore, options: EventServiceOptio
       flowControlledMethod(
         `${SERVICE}/ListEncryptedFields`,
         'LIST_SNAPSHOTS',
-        // The scan holds its current item while it waits for the client.
-        { ...options, snapshotsIn: 'everyBatch', heldBytes: () => options.messageBytesMax },
+        { ...options, snapshotsIn: 'everyBatch', heldBytes: () => SNAPSHOT_SCAN_BYTES },
         (_request, call) => listEncryptedFields(eventStore.get(call.context), call)
       )
     ]
@@ -119,7 +119,7 @@ async function* listEncryptedFields(store: ContextStore, call: ServerCall): Asyn
   }
   for await (const found of store.feature(scheduleFeature).list('', undefined))
     while (found.length > 0) yield describe(found.pop()!.event)
-  for await (const snapshot of store.feature(snapshotFeature).all(1)) yield describe(snapshot)
+  for await (const found of store.feature(snapshotFeature).all()) yield describe(found.pop()!)
 }
 
 /** Returns undefined if the context lacks the plugin `encryption`. Nothing is decrypted then, so the node need not load a JSON parser. */

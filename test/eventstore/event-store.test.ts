@@ -187,6 +187,23 @@ t.test(
   }
 )
 
+t.test('a scan yields the snapshots of all aggregates one at a time, newest first', async t => {
+  const node = await StoreFixture.open(disk(t))
+  const snapshots = node.store.feature(snapshotFeature)
+  const aggregates = [...'abcdefghijklmnopq'].map(id => [event(id, 0), event(id, 1)])
+  for (const events of aggregates) {
+    await node.store.feature(aggregateFeature).append(events)
+    for (const snapshot of events) await snapshots.append(snapshot)
+  }
+  const batches: string[][] = []
+  for await (const batch of snapshots.all()) batches.push(texts(batch.splice(0)))
+  t.same(
+    batches,
+    aggregates.flatMap(events => texts(events).reverse()).map(text => [text])
+  )
+  await node.eventStore.close()
+})
+
 t.test('a scheduled event is published once when it is due, stamped with its publication time', async t => {
   const options = disk(t)
   const node = await StoreFixture.open(options)

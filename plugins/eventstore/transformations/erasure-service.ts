@@ -6,6 +6,7 @@ import {
   type EventStore,
   isTagged,
   keyedSnapshotFeature,
+  SNAPSHOT_SCAN_BYTES,
   scheduleFeature,
   snapshotFeature,
   stagedEnvelope,
@@ -37,26 +38,28 @@ const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY,
 const HASH_BYTES = 32
 const SLICE_MS = 2
 
-type Item = Pick<StoredItem, 'content'> & Partial<StoredItem>
-
 /** Creates the gRPC service `myelin.Erasure` (erasure.proto). */
 export function erasureService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
   const { clock, interception, messageBytesMax } = options
-  const reading = (name: string, read: (store: ContextStore, request: Buffer) => AsyncIterable<Item>) =>
+  const reading = (
+    name: string,
+    read: (store: ContextStore, request: Buffer) => AsyncIterable<Buffer[]>,
+    heldBytes = 0
+  ) =>
     withReadHooks(
       interception,
       READ.storedItem,
       flowControlledMethod(
         `${SERVICE}/${name}`,
         'APPLY_TRANSFORMATION',
-        { ...options, snapshotsIn: 'everyBatch' },
+        { ...options, snapshotsIn: 'everyBatch', heldBytes: () => heldBytes },
         async function* (request, call) {
           call.rights.forOperation('LIST_EVENTS').check(call.context)
           const store = eventStore.get(call.context)
           await store.caughtUp()
           let resumedMs = clock.monotonicMs()
-          for await (const item of read(store, request)) {
-            yield [encodeMessage(StoredItem, { ...DEFAULTS, ...item })]
+          for await (const batch of read(store, request)) {
+            if (batch.length > 0) yield batch
             // Cached items arrive without a turn of the event loop.
             if (clock.monotonicMs() - resumedMs < SLICE_MS) continue
             await yieldToEventLoop(clock)
@@ -103,35 +106,44 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
   return {
     methods: [
       reading('ReadEvents', readEvents),
-      reading('ListCopies', listCopies),
+      reading('ListCopies', listCopies, SNAPSHOT_SCAN_BYTES),
       writing('UpdateScheduledEvent', updateScheduledEvent),
       writing('DeleteDcbSnapshots', deleteDcbSnapshots)
     ]
   }
 }
 
-async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator<Item> {
-  for (const { token } of decodeReadEventsRequest(request).token) {
+async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
+  const read = async (token: number) => {
     const stored = await store.feature(transformationFeature).eventAt(token)
-    if (stored !== undefined) yield { ...eventItem(stored, token), token }
+    return stored === undefined ? [] : [encodeEvent(stored, { token })]
   }
+  for (const { token } of decodeReadEventsRequest(request).token) yield read(token)
 }
 
-async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator<Item> {
+/** Empties each batch that it converts; see `FlowControlledStream`. */
+async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { withSnapshots, withDcbSnapshots } = decodeListCopiesRequest(request)
   for await (const found of store.feature(scheduleFeature).list('', ''))
-    for (const { token, event } of found) {
+    yield found.splice(0).map(({ token, event }) => {
       const tag = isTagged(event) ? [...readEventContent(event).tags] : []
-      yield { ...eventItem(event, 0), scheduleToken: token, scheduleDigest: digestOf(event), tag }
-    }
+      return encodeEvent(event, { scheduleToken: token, scheduleDigest: digestOf(event), tag })
+    })
   if (withSnapshots)
-    for await (const value of store.feature(snapshotFeature).all())
-      yield { content: { $case: 'snapshot', value } }
+    for await (const found of store.feature(snapshotFeature).all())
+      yield found.splice(0).map(value => encodeItem({ $case: 'snapshot', value }))
   if (withDcbSnapshots)
-    for await (const { keyHash, snapshot } of store.feature(keyedSnapshotFeature).all())
-      yield { content: { $case: 'dcbSnapshot', value: snapshot }, keyHash }
+    for await (const found of store.feature(keyedSnapshotFeature).all())
+      yield found
+        .splice(0)
+        .map(({ keyHash, snapshot }) => encodeItem({ $case: 'dcbSnapshot', value: snapshot }, { keyHash }))
 }
 
-function eventItem(stored: Buffer, token: number): Item {
-  return { content: { $case: 'event', value: asClassicEvent(stored, token) }, isTagged: isTagged(stored) }
+function encodeEvent(stored: Buffer, fields: Partial<StoredItem>): Buffer {
+  const value = asClassicEvent(stored, fields.token ?? 0)
+  return encodeItem({ $case: 'event', value }, { ...fields, isTagged: isTagged(stored) })
+}
+
+function encodeItem(content: StoredItem['content'], fields: Partial<StoredItem> = {}): Buffer {
+  return encodeMessage(StoredItem, { ...DEFAULTS, ...fields, content })
 }

@@ -52,6 +52,29 @@ t.test('a key has no last snapshot once all of its snapshots are deleted', async
   t.equal(await snapshots.last(key), undefined)
 })
 
+t.test('a scan yields each snapshot once, even if its key is deleted meanwhile', async t => {
+  const member = await Member.open(dcbDisk())
+  const snapshots = member.store.feature(keyedSnapshotFeature)
+  const sequences = [[5n], [-(2n ** 63n), 0n, 7n], [1n, 2n]]
+  for (const [key, ofKey] of sequences.entries()) {
+    for (const [i, sequence] of ofKey.entries())
+      await snapshots.add(Buffer.of(key), { sequence, snapshot: Buffer.of(32, 10 * key + i) }, false)
+    if (key === 1) await member.checkpoint()
+  }
+  const scan = async (visit?: (keyHash: Buffer) => Promise<void>) => {
+    const found: number[] = []
+    for await (const batch of snapshots.all()) {
+      const { keyHash, snapshot } = batch.pop()!
+      found.push(snapshot[1]!)
+      await visit?.(keyHash)
+    }
+    return found.sort((a, b) => a - b)
+  }
+  t.same(await scan(), [0, 10, 11, 12, 20, 21])
+  t.same(await scan(keyHash => snapshots.deleteAll(keyHash)), [0, 12, 21], 'the newest come first')
+  t.same(await scan(), [])
+})
+
 t.test('a request that fails after its first entry is not reported as refused', async t => {
   const { store } = await Member.open(dcbDisk())
   const snapshots = store.feature(keyedSnapshotFeature)

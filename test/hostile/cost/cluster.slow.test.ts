@@ -11,6 +11,7 @@ const SHORT_FORM = [
   'GET /internal/dashboard/(state|events): unread requests',
   'event.EventStore/AppendEvent: unread padded calls',
   'event.EventStore/ListAggregateEvents: partly read calls',
+  'myelin.Erasure/(ReadEvents|ListCopies|ListCopies on DCB): partly read calls',
   'query.QueryService/Query with a rule: unread calls',
   'command.CommandService/Dispatch: unread padded calls'
 ]

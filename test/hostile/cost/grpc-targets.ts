@@ -47,6 +47,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'event.EventStore/ListAggregateSnapshots': '{"aggregateId":"g","maxSequence":99,"maxResults":99}',
   'event.EventStore/ListEvents': '{"numberOfPermits":1000}',
   'event.EventStore/QueryEvents': '{"query":"select(payloadData)","numberOfPermits":1000}',
+  'myelin.Erasure/ListCopies': '{"withSnapshots":true}',
   'myelin.Schedules/SetMode': '{}',
   'grpc.reflection.v1.ServerReflection/ServerReflectionInfo': '{"fileByFilename":"admin.proto"}'
 }
@@ -62,6 +63,7 @@ const VARIANTS: Readonly<Record<string, { name: string; context: string; json: s
     context: DCB_CONTEXT,
     json: '{"toToken":1000,"withTags":true}'
   },
+  'myelin.Erasure/ListCopies': { name: 'on DCB', context: DCB_CONTEXT, json: '{"withDcbSnapshots":true}' },
   'command.CommandService/Dispatch': {
     name: 'with a rule',
     context: CLASSIC_CONTEXT,
@@ -217,6 +219,7 @@ class GrpcTarget implements Target {
     const flood = (name: string, count: Count, encode: (request: Buffer) => Buffer): Attack => ({
       name,
       kind: 'flood',
+      launchOne: () => this.#send(encode(this.#withDistinctIds(this.request)(0))),
       launch: size => this.#floodCalls(size, count(size), encode)
     })
     yield flood('unread calls', ({ calls }) => calls, grpcMessage)
@@ -361,14 +364,15 @@ class GrpcTarget implements Target {
     }
   }
 
-  async #call(messages: readonly Buffer[]): Promise<Launched> {
+  #call(messages: readonly Buffer[]): Promise<Launched> {
+    return this.#send(Buffer.concat(messages.map(grpcMessage)))
+  }
+
+  /** Makes one call with these bytes, and waits for its outcome. */
+  async #send(body: Buffer): Promise<Launched> {
     const client = await this.#connect(1, WINDOW_BYTES_MAX)
     const { methodKind } = this.#method
-    const { sent, ended } = client.call(
-      0,
-      Buffer.concat(messages.map(grpcMessage)),
-      methodKind !== 'bidi_streaming'
-    )
+    const { sent, ended } = client.call(0, body, methodKind !== 'bidi_streaming')
     await waitAtMost(RESPONSE_TIMEOUT_MS, sent)
     const hasOneResponse = methodKind === 'unary' || methodKind === 'client_streaming'
     await waitAtMost(hasOneResponse ? RESPONSE_TIMEOUT_MS : STREAM_TIMEOUT_MS, ended)

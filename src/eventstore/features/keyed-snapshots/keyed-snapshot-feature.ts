@@ -10,14 +10,12 @@ import {
   type KeyedSnapshot,
   KeyedSnapshotEntry,
   KeyedSnapshotKeyKind,
-  KeyedSnapshotState
+  KeyedSnapshotState,
+  type SnapshotPosition
 } from './keyed-snapshot-state.js'
 
 const SNAPSHOT = messageSchema('event.dcb.Snapshot')
-const SEQUENCE_MIN = -(2n ** 63n)
 const SEQUENCE_MAX = 2n ** 63n - 1n
-/** Small, because any snapshot may be large. */
-const PAGE_SIZE = 8
 
 export interface KeyedSnapshotDeps {
   readonly dcb: { requireActive(): void }
@@ -59,25 +57,19 @@ export class KeyedSnapshotApi {
     return this.#delete(keyHash, SEQUENCE_MAX)
   }
 
-  /** Yields every snapshot with the hash of its key, without a read barrier. */
-  async *all(): AsyncGenerator<{ readonly keyHash: Buffer; readonly snapshot: Buffer }> {
-    const pageAfter = (id: Buffer) => this.state.read(state => state.page(id, PAGE_SIZE))
-    for (
-      let page = await pageAfter(Buffer.alloc(0));
-      page.length > 0;
-      page = await pageAfter(page.at(-1)!.id)
-    ) {
-      for (const { id, hasOlder, ...newest } of page) {
-        const before = (to: bigint) =>
-          this.state.read(state => state.older(id, { from: SEQUENCE_MIN, to, limit: 1 }))
-        for (
-          let next: KeyedSnapshot | undefined = newest;
-          next !== undefined;
-          [next] = hasOlder ? await before(next.sequence) : []
-        )
-          yield { keyHash: id, snapshot: next.snapshot }
-      }
+  /**
+   * Yields every snapshot with the hash of its key, without a read barrier. Each is in an array of its own, which the caller may empty, so
+   * that the suspended generator retains none.
+   */
+  async *all(): AsyncGenerator<{ readonly keyHash: Buffer; readonly snapshot: Buffer }[]> {
+    let position: SnapshotPosition | undefined
+    const readNext = async () => {
+      const found = await this.state.read(state => state.after(position))
+      if (found === undefined) return []
+      position = found.position
+      return [{ keyHash: position.id, snapshot: found.snapshot }]
     }
+    for (let batch = await readNext(); batch.length > 0; batch = await readNext()) yield batch
   }
 
   /** Returns the snapshot with the highest sequence (GetLast). */

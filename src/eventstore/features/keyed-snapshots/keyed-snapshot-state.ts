@@ -66,6 +66,15 @@ interface NewestSnapshot extends KeyedSnapshot {
   readonly hasOlder: boolean
 }
 
+/** Where a scan of all snapshots stands. */
+export interface SnapshotPosition {
+  readonly id: Buffer
+  readonly sequence: bigint
+  /** Whether the key has more than one snapshot. */
+  readonly hasOlder: boolean
+}
+
+const SEQUENCE_MIN = -(2n ** 63n)
 /** Maximum number of older snapshots that one entry deletes. `apply` depends on it, so it must be the same on every replica. */
 const DELETIONS_MAX = 1000
 const EMPTY = Buffer.alloc(0)
@@ -87,11 +96,19 @@ export class KeyedSnapshotState implements FeatureState {
     return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKeyKind.newest), id))
   }
 
-  /** Returns the newest snapshots of up to `limit` keys whose ids sort after `after`. */
-  async page(after: Buffer, limit: number): Promise<(NewestSnapshot & { readonly id: Buffer })[]> {
-    const range = { gte: Buffer.concat([after, Buffer.of(0)]), limit }
-    const items = await this.overlay.range(this.#bucket(KeyedSnapshotKeyKind.newest), range)
-    return items.map(({ suffix, value }) => ({ ...decodeNewest(value)!, id: suffix }))
+  /** Returns the snapshot that follows a position, or the first one. They are ordered by id, and then by descending sequence. */
+  async after(
+    position?: SnapshotPosition
+  ): Promise<{ position: SnapshotPosition; snapshot: Buffer } | undefined> {
+    if (position?.hasOlder) {
+      const [older] = await this.older(position.id, { from: SEQUENCE_MIN, to: position.sequence, limit: 1 })
+      if (older) return { position: { ...position, sequence: older.sequence }, snapshot: older.snapshot }
+    }
+    const range = { gte: Buffer.concat([position?.id ?? EMPTY, Buffer.of(0)]), limit: 1 }
+    const [item] = await this.overlay.range(this.#bucket(KeyedSnapshotKeyKind.newest), range)
+    if (item === undefined) return undefined
+    const { sequence, hasOlder, snapshot } = decodeNewest(item.value)!
+    return { position: { id: item.suffix, sequence, hasOlder }, snapshot }
   }
 
   /** Returns the snapshots other than the newest with `from` ≤ sequence < `to`, in descending order. */

@@ -8,6 +8,7 @@ import {
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
+import { AGGREGATE_ID_BYTES_MAX } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { cutSnapshots } from './snapshot-cut.js'
 import {
@@ -22,9 +23,10 @@ import {
   type StoredSnapshot
 } from './snapshot-state.js'
 
-const IDS_PER_PAGE = 256
-/** Small, because any snapshot may be large. */
-const SNAPSHOTS_PER_PAGE = 8
+/** Small, because any id may be long. */
+const IDS_PER_PAGE = 8
+/** The most memory that `SnapshotApi.all` retains between two snapshots: a page of ids, in UTF-16. */
+export const SNAPSHOT_SCAN_BYTES = IDS_PER_PAGE * 2 * AGGREGATE_ID_BYTES_MAX
 
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
@@ -109,15 +111,20 @@ export class SnapshotApi {
     return this.state.read(({ stored }) => stored.aggregates(after, limit))
   }
 
-  /** Yields every snapshot that is not blank, in stored form, without a read barrier. */
-  async *all(snapshotsPerPage = SNAPSHOTS_PER_PAGE): AsyncGenerator<Buffer> {
+  /**
+   * Yields every snapshot that is not blank, in stored form, without a read barrier. Each is in an array of its own, which the caller may
+   * empty, so that the suspended generator retains none.
+   */
+  async *all(): AsyncGenerator<Buffer[]> {
     const idsAfter = (id?: string) => this.aggregateIds(id, IDS_PER_PAGE)
     for (let ids = await idsAfter(); ids.length > 0; ids = await idsAfter(ids.at(-1))) {
       for (const id of ids) {
         for (let to = Number.MAX_SAFE_INTEGER; to >= 0; ) {
-          const page = await this.range(id, { from: 0, to, limit: snapshotsPerPage })
-          yield* page.map(({ event }) => event).filter(event => !isBlankSnapshot(event))
-          to = page.length < snapshotsPerPage ? -1 : page.at(-1)!.sequenceNumber - 1
+          const batch = await this.range(id, { from: 0, to, limit: 1 }).then(([found]) => {
+            to = (found?.sequenceNumber ?? 0) - 1
+            return found === undefined || isBlankSnapshot(found.event) ? [] : [found.event]
+          })
+          if (batch.length > 0) yield batch
         }
       }
     }
