@@ -7,7 +7,6 @@ import {
   isTagged,
   passCost,
   pluginFeature,
-  SNAPSHOT_SCAN_BYTES,
   STORED_EVENT,
   STORED_FORMAT,
   scheduleFeature,
@@ -43,7 +42,7 @@ export function exportService(eventStore: EventStore, options: EventServiceOptio
       flowControlledMethod(
         `${SERVICE}/ListEncryptedFields`,
         'LIST_SNAPSHOTS',
-        { ...options, snapshotsIn: 'everyBatch', heldBytes: () => SNAPSHOT_SCAN_BYTES },
+        { ...options, snapshotsIn: 'everyBatch' },
         (_request, call) => listEncryptedFields(eventStore.get(call.context), call)
       )
     ]
@@ -119,7 +118,7 @@ async function* listEncryptedFields(store: ContextStore, call: ServerCall): Asyn
   }
   for await (const found of store.feature(scheduleFeature).list('', undefined))
     while (found.length > 0) yield describe(found.pop()!.event)
-  for await (const found of store.feature(snapshotFeature).all()) yield describe(found.pop()!)
+  for await (const found of store.feature(snapshotFeature).all(call.memory)) yield describe(found.pop()!)
 }
 
 /** Returns undefined if the context lacks the plugin `encryption`. Nothing is decrypted then, so the node need not load a JSON parser. */

@@ -67,11 +67,7 @@ export {
 export { digestOf, KEY_PREFIX } from './features/schedules/schedule-entries.js'
 export { isDisarmedCopy, REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
 export { ScheduleClock } from './features/schedules/scheduler.js'
-export {
-  isBlankSnapshot,
-  SNAPSHOT_SCAN_BYTES,
-  snapshotFeature
-} from './features/snapshots/snapshot-feature.js'
+export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'
 export { checkExplicitOptions } from './features/streams/explicit-options.js'
 export type { StreamStatus } from './features/streams/stream-feature.js'

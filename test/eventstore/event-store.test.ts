@@ -16,6 +16,7 @@ import {
 import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
+import { smallAdmission, testOwner } from '../support/admission.js'
 import { until } from '../support/cluster-processes.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
@@ -190,13 +191,19 @@ t.test(
 t.test('a scan yields the snapshots of all aggregates one at a time, newest first', async t => {
   const node = await StoreFixture.open(disk(t))
   const snapshots = node.store.feature(snapshotFeature)
-  const aggregates = [...'abcdefghijklmnopq'].map(id => [event(id, 0), event(id, 1)])
+  const aggregates = Array.from({ length: 40 }, (_, i) => [event(`${10 + i}`, 0), event(`${10 + i}`, 1)])
   for (const events of aggregates) {
     await node.store.feature(aggregateFeature).append(events)
     for (const snapshot of events) await snapshots.append(snapshot)
   }
   const batches: string[][] = []
-  for await (const batch of snapshots.all()) batches.push(texts(batch.splice(0)))
+  const memory = smallAdmission().memory.reserve(testOwner())
+  const charges = new Set<number>()
+  for await (const batch of snapshots.all(memory)) {
+    batches.push(texts(batch.splice(0)))
+    charges.add(memory.amount)
+  }
+  t.same([...charges, memory.amount], [32 * 4, 8 * 4, 0], 'each page of ids is charged while it is held')
   t.same(
     batches,
     aggregates.flatMap(events => texts(events).reverse()).map(text => [text])

@@ -6,7 +6,6 @@ import {
   type EventStore,
   isTagged,
   keyedSnapshotFeature,
-  SNAPSHOT_SCAN_BYTES,
   scheduleFeature,
   snapshotFeature,
   stagedEnvelope,
@@ -43,8 +42,7 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
   const { clock, interception, messageBytesMax } = options
   const reading = (
     name: string,
-    read: (store: ContextStore, request: Buffer) => AsyncIterable<Buffer[]>,
-    heldBytes = 0
+    read: (store: ContextStore, request: Buffer, call: ServerCall) => AsyncIterable<Buffer[]>
   ) =>
     withReadHooks(
       interception,
@@ -52,13 +50,13 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
       flowControlledMethod(
         `${SERVICE}/${name}`,
         'APPLY_TRANSFORMATION',
-        { ...options, snapshotsIn: 'everyBatch', heldBytes: () => heldBytes },
+        { ...options, snapshotsIn: 'everyBatch' },
         async function* (request, call) {
           call.rights.forOperation('LIST_EVENTS').check(call.context)
           const store = eventStore.get(call.context)
           await store.caughtUp()
           let resumedMs = clock.monotonicMs()
-          for await (const batch of read(store, request)) {
+          for await (const batch of read(store, request, call)) {
             if (batch.length > 0) yield batch
             // Cached items arrive without a turn of the event loop.
             if (clock.monotonicMs() - resumedMs < SLICE_MS) continue
@@ -106,7 +104,7 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
   return {
     methods: [
       reading('ReadEvents', readEvents),
-      reading('ListCopies', listCopies, SNAPSHOT_SCAN_BYTES),
+      reading('ListCopies', listCopies),
       writing('UpdateScheduledEvent', updateScheduledEvent),
       writing('DeleteDcbSnapshots', deleteDcbSnapshots)
     ]
@@ -122,7 +120,7 @@ async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator
 }
 
 /** Empties each batch that it converts; see `FlowControlledStream`. */
-async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
+async function* listCopies(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
   const { withSnapshots, withDcbSnapshots } = decodeListCopiesRequest(request)
   for await (const found of store.feature(scheduleFeature).list('', ''))
     yield found.splice(0).map(({ token, event }) => {
@@ -130,7 +128,7 @@ async function* listCopies(store: ContextStore, request: Buffer): AsyncGenerator
       return encodeEvent(event, { scheduleToken: token, scheduleDigest: digestOf(event), tag })
     })
   if (withSnapshots)
-    for await (const found of store.feature(snapshotFeature).all())
+    for await (const found of store.feature(snapshotFeature).all(call.memory))
       yield found.splice(0).map(value => encodeItem({ $case: 'snapshot', value }))
   if (withDcbSnapshots)
     for await (const found of store.feature(keyedSnapshotFeature).all())

@@ -83,12 +83,9 @@ export function transformationService(eventStore: EventStore, options: Transform
         options,
         async function* (_, call) {
           const transformations = calls(call)
-          for (
-            let page = await transformations.list();
-            page.length > 0;
-            page = await transformations.list(page.at(-1))
-          )
-            yield page.map(each =>
+          for (let page = await transformations.list(); page.length > 0; ) {
+            const { number } = page.at(-1)!
+            yield page.splice(0).map(each =>
               encodeMessage(Transformation, {
                 ...each,
                 transformationId: { id: each.id },
@@ -97,6 +94,8 @@ export function transformationService(eventStore: EventStore, options: Transform
                 appliedAt: each.appliedAtMs
               })
             )
+            page = await transformations.list({ number })
+          }
         }
       ),
       leaderMethod(`${SERVICE}/StartTransformation`, 'PREPARE_TRANSFORMATION', async (request, call) => {

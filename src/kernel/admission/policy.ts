@@ -103,7 +103,9 @@ export class SharingPolicy {
   findExceeded(client: Account, node: Account, amount: number, isLoan = false): Account | undefined {
     const clientAmount = client.used + amount
     if (clientAmount <= this.#guaranteed) return undefined
-    const reserve = clientAmount <= this.options.max * LIGHT_CLIENT_FRACTION ? this.reserve : 0
+    // On a small node, a single loan may be more than a light client holds.
+    const isLight = (isLoan ? client.used : clientAmount) <= this.options.max * LIGHT_CLIENT_FRACTION
+    const reserve = isLight ? this.reserve : 0
     let exceeded: Account | undefined
     for (let account: Account | undefined = client; account !== undefined; account = account.parent) {
       const { total } = account

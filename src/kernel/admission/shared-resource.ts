@@ -199,13 +199,14 @@ function* accountsAboveCeiling(account: Account): Generator<Account> {
 
 /**
  * Yields the evictable amounts below an account in the order in which to evict them: the heaviest context first, within it the heaviest
- * caller, then the heaviest client, and then its largest amount. Only what can be evicted counts as weight. `others` compete with the children.
+ * caller, then the heaviest client, and then its largest amount. Only what can be evicted counts as weight, but an account that is still
+ * above its ceiling comes before all others. `others` compete with the children.
  */
 function* evictionOrder(account: Account, others: Iterable<Account> = []): Generator<Evictable> {
   yield* [...account.evictables].sort((a, b) => b.amount - a.amount)
   const children = [...account.children.values(), ...others].map(child => ({
     child,
-    weight: child.evictableAmount()
+    weight: child.evictableAmount() + (child.used > child.ceiling ? account.used : 0)
   }))
   for (const { child } of children.sort((a, b) => b.weight - a.weight)) yield* evictionOrder(child)
 }

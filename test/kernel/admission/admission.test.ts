@@ -184,6 +184,23 @@ for (const [name, neighbour] of Object.entries(NEIGHBOURS))
     )
   })
 
+t.test('an owner above its ceiling loses all its calls before a neighbour loses one', async t => {
+  const { memory } = setUp()
+  const [own] = flood(memory, () => identifiedOwner('heavy', 'bank', 'other'), 130 * MIB, 1)
+  const [neighbour] = flood(memory, () => identifiedOwner('light', 'shop'), 140 * MIB, 1)
+  memory.reserve(identifiedOwner('heavy', 'bank')).charge(2000 * MIB)
+  await Promise.resolve()
+  t.same([own!.isClosed, neighbour!.isClosed], [true, false])
+})
+
+t.test('on a small node, an idle connection can read beside stuck ones of its caller', async t => {
+  const { memory } = smallAdmission(32 * MIB, new ManualClock())
+  const connection = (i: number) => memory.reserve(identifiedOwner('app', 'shop', `${i}`))
+  for (let i = 1; i <= 12; i++) t.ok(connection(i).tryCharge(1.55 * MIB))
+  const idle = connection(0)
+  t.same([idle.borrow(4 * MIB, () => {}).isGranted, idle.borrow(4 * MIB, () => {}).isGranted], [true, false])
+})
+
 t.test('the owners that eviction spares hold at most a quarter of the limit', async t => {
   const { memory } = setUp()
   memory.reserve(identifiedOwner('heavy', 'bank')).charge(2000 * MIB)

@@ -89,12 +89,15 @@ t.test(
     const { path, open } = service.methods.find(({ path }) =>
       path.endsWith('/Transformations')
     ) as StreamMethod
+    const reads = t.capture(transformations, 'list', transformations.list)
     const caller = new Caller(path, open)
     caller.isReading = false
     caller.send('')
     await pollUntil(() => caller.messages.length > 0)
     for (let tick = 0; tick < 20; tick++) await new Promise(setImmediate)
     t.equal(caller.messages.length, 64)
+    const pages = await Promise.all(reads().map(read => 'returned' in read && read.returned))
+    t.same(pages, [[]], 'the call does not retain the page while it waits')
     caller.drain()
     await pollUntil(() => caller.isOver)
     t.same(

@@ -1,3 +1,4 @@
+import type { Reservation } from '../../../kernel/index.js'
 import { readEventContent, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregate,
@@ -8,7 +9,6 @@ import {
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature, throwIfServerError } from '../../core/feature.js'
 import type { Cancellable } from '../../core/pacing/time-slicer.js'
-import { AGGREGATE_ID_BYTES_MAX } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { cutSnapshots } from './snapshot-cut.js'
 import {
@@ -24,9 +24,7 @@ import {
 } from './snapshot-state.js'
 
 /** Small, because any id may be long. */
-const IDS_PER_PAGE = 8
-/** The most memory that `SnapshotApi.all` retains between two snapshots: a page of ids, in UTF-16. */
-export const SNAPSHOT_SCAN_BYTES = IDS_PER_PAGE * 2 * AGGREGATE_ID_BYTES_MAX
+const IDS_PER_PAGE = 32
 
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
@@ -113,11 +111,13 @@ export class SnapshotApi {
 
   /**
    * Yields every snapshot that is not blank, in stored form, without a read barrier. Each is in an array of its own, which the caller may
-   * empty, so that the suspended generator retains none.
+   * empty, so that the suspended generator retains none. The aggregate ids that it does retain are charged to `memory`.
    */
-  async *all(): AsyncGenerator<Buffer[]> {
+  async *all(memory: Reservation): AsyncGenerator<Buffer[]> {
     const idsAfter = (id?: string) => this.aggregateIds(id, IDS_PER_PAGE)
     for (let ids = await idsAfter(); ids.length > 0; ids = await idsAfter(ids.at(-1))) {
+      const idBytes = ids.reduce((sum, { length }) => sum + 2 * length, 0)
+      memory.charge(idBytes)
       for (const id of ids) {
         for (let to = Number.MAX_SAFE_INTEGER; to >= 0; ) {
           const batch = await this.range(id, { from: 0, to, limit: 1 }).then(([found]) => {
@@ -127,6 +127,7 @@ export class SnapshotApi {
           if (batch.length > 0) yield batch
         }
       }
+      memory.release(idBytes)
     }
   }
 

@@ -84,7 +84,7 @@ export class TransformationApi {
   }
 
   /** Returns a page of up to 64 transformations, newest first. For the next page, pass the last one. The page after the oldest is empty. */
-  async list(previous?: Transformation): Promise<Transformation[]> {
+  async list(previous?: Pick<Transformation, 'number'>): Promise<Transformation[]> {
     if (previous !== undefined)
       return this.state.read(({ stored }) => stored.before(previous.number, LIST_PAGE_SIZE))
     await this.store.caughtUp()
