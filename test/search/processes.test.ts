@@ -101,15 +101,16 @@ t.test('filters that wait for validation are charged to their caller, and can be
     const selection = { filter: ' '.repeat(30_000), paths: [] }
     selector.check({ selection, context, caller: 'ann', memory: call }).catch(error => errors.push(error))
     call.close()
+    return call.owner
   }
-  for (const context of [...'aaaaaaaaaab']) validate(context)
+  const owners = [...'aaaaaaaaaab'].map(validate)
   await new Promise(setImmediate)
   t.equal(errors.length, 2, 'the other context is not refused')
   t.match(errors[0], { code: 'AXONIQ-1900', message: /myelin.admission.memory-max/ })
-  const flood = memory.reserve(searchOf('c').owner)
-  flood.charge(2 ** 21)
+  const floods = owners.map(owner => memory.reserve(owner))
+  for (const flood of floods) flood.charge(2 ** 21)
   await new Promise(setImmediate)
-  flood.close()
+  for (const flood of floods) flood.close()
   t.equal(memory.used, 0)
   t.match(errors.at(-1), { code: 'AXONIQ-1900', message: /has ended this call/ })
 })
