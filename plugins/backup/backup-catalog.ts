@@ -1,4 +1,4 @@
-import { relative } from 'node:path'
+import { basename, relative } from 'node:path'
 import type { BackupEntry, BackupList } from '../../src/api/index.js'
 import type { CopyListing } from '../../src/erasures/index.js'
 import { type ErasureTrace, erasureTraceOf } from '../../src/eventstore/index.js'
@@ -67,7 +67,11 @@ export class BackupCatalog {
       copies: backups.flatMap(({ folder, takenAtMs: atMs, traces = [undefined] }) =>
         traces.map(trace => ({ kind: 'backup' as const, directory: folder, ...(atMs && { atMs }), trace }))
       ),
-      problems: isTruncated ? [`${location} has too many entries to search them all`] : []
+      problems: isTruncated
+        ? [
+            `${location} has too many entries to search them all. Give backups a directory of their own (axoniq.axonserver.controldb-backup-location)`
+          ]
+        : []
     }
   }
 
@@ -117,6 +121,8 @@ export class BackupCatalog {
     const backups: (BackupEntry & Summary)[] = []
     const visit = async (folder: string) => {
       if (own.includes(folder) || (await repository.hasLink?.(folder))) return
+      // Packages would use up the search, and some have a file that is named like a manifest.
+      if (!repository.isRemote && basename(folder) === 'node_modules') return
       // Listing fails for a file, and for a directory such as lost+found that the node may not read.
       const names = (await repository.list(folder).catch(skipUnreadable)) ?? []
       if (hasManifest(names) || names.includes(INCOMPLETE_FILE)) {

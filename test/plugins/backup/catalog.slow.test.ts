@@ -13,6 +13,7 @@ t.test('the catalog finds backups that cannot be restored, and bounds its search
     'writing/incomplete',
     'corrupt/manifest',
     'events/x/manifest',
+    'node_modules/tool/manifest/index.js',
     'notes.txt',
     '../outside/manifest'
   ]
