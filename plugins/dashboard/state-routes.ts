@@ -99,9 +99,10 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   }
 
   /** Produces a state only when the connection can accept one. A slow reader therefore misses some states instead of building a backlog. */
-  async *#states(request: StateRequest): AsyncGenerator<string> {
+  async *#states(request: StateRequest): AsyncGenerator<Buffer> {
     for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
-      yield `data:${JSON.stringify(await this.#state(request))}\n\n`
+      // A string that waits for the socket would be held twice, and freed only by a full collection.
+      yield Buffer.from(`data:${JSON.stringify(await this.#state(request))}\n\n`)
       await this.collector.roundExpired()
     }
   }
