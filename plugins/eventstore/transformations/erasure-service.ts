@@ -119,7 +119,7 @@ async function* readEvents(store: ContextStore, request: Buffer): AsyncGenerator
   for (const { token } of decodeReadEventsRequest(request).token) yield read(token)
 }
 
-/** Empties each batch that it converts; see `FlowControlledStream`. */
+/** Yields the scheduled events, and then the snapshots. It empties each array that it reads, so as to retain nothing while it is suspended. */
 async function* listCopies(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
   const { withSnapshots, withDcbSnapshots } = decodeListCopiesRequest(request)
   for await (const found of store.feature(scheduleFeature).list('', ''))

@@ -29,9 +29,9 @@ const RESERVE_FRACTION = 1 / 16
 const LIGHT_CLIENT_FRACTION = 1 / 64
 /** An owner yields to another only if it uses this many times as much, so that owners of similar weight never evict each other. */
 const RIVAL_FACTOR = 4
-/** Eviction leaves this fraction of an account's share to its lightest owners. */
+/** Eviction stops once the evictable memory in an account is down to this fraction of its share. That spares the smallest consumers. */
 const SPARED_FRACTION = 1 / 4
-/** Half of the default message size. If loans were much smaller than what the reads load, those could exceed the limit several times over. */
+/** What a read of a large message borrows on a small node: half of the default message size. Smaller loans would admit too many reads. */
 const LARGE_LOAN_BYTES = 2 * 1024 * 1024
 
 /**
@@ -42,7 +42,7 @@ const LARGE_LOAN_BYTES = 2 * 1024 * 1024
 export class SharingPolicy {
   readonly #guaranteed: number
   readonly reserve: number
-  /** The size of a loan is an estimate for the worst case, which must not starve reads on a node with little memory or huge messages. */
+  /** Caps a loan. Readers ask for their worst case, which a node with little memory or huge messages could never grant. */
   readonly loanMax: number
   readonly heavy: HeavyAccounts
 
@@ -103,7 +103,7 @@ export class SharingPolicy {
   findExceeded(client: Account, node: Account, amount: number, isLoan = false): Account | undefined {
     const clientAmount = client.used + amount
     if (clientAmount <= this.#guaranteed) return undefined
-    // On a small node, a single loan may be more than a light client holds.
+    // A loan does not count here. On a small node it exceeds the threshold by itself, so an idle client would never qualify.
     const isLight = (isLoan ? client.used : clientAmount) <= this.options.max * LIGHT_CLIENT_FRACTION
     const reserve = isLight ? this.reserve : 0
     let exceeded: Account | undefined

@@ -66,7 +66,7 @@ interface NewestSnapshot extends KeyedSnapshot {
   readonly hasOlder: boolean
 }
 
-/** Where a scan of all snapshots stands. */
+/** The cursor of a scan of all snapshots. It identifies the last one returned. */
 export interface SnapshotPosition {
   readonly id: Buffer
   readonly sequence: bigint
