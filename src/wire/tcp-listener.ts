@@ -21,6 +21,11 @@ export interface TcpListenerOptions {
 
 /** Idle time before TCP keepalive starts. The operating system then sends ten probes, one per second. */
 const PROBE_AFTER_MS = 60_000
+/**
+ * How many connections may wait to be accepted, unless the system allows fewer (`net.core.somaxconn`). Node's default is 511. After a
+ * failover, more clients than that arrive at once, and TCP would make the rest retry with exponential backoff.
+ */
+const BACKLOG = 65_535
 
 /** A listening socket and all connections that it has accepted. */
 export class TcpListener {
@@ -73,7 +78,7 @@ export class TcpListener {
       const onError = (error: NodeJS.ErrnoException) =>
         reject(new Error(describeListenError(error, this.options), { cause: error }))
       this.#server.once('error', onError)
-      this.#server.listen({ port, host }, () => {
+      this.#server.listen({ port, host, backlog: BACKLOG }, () => {
         this.#server.off('error', onError)
         resolve()
       })

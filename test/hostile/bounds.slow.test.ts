@@ -1,7 +1,9 @@
+import { connect } from 'node:net'
 import t from 'tap'
 import { CommandProviderOutbound, CommandResponse } from '../../src/wire/generated/command.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
+import { until } from '../peers/call-recorder.js'
 import { BytesClient } from '../support/bytes-client.js'
 import { testEvent } from '../support/event-client.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './support/raw-connection.js'
@@ -66,6 +68,20 @@ t.test('connections over the limit are refused, and existing ones keep working',
   await siege.assertOthersServed(t)
   for (const connection of connections) connection.close()
   await siege.assertRecovered(t)
+})
+
+t.test('a thousand clients can connect at once to a node that is too busy to accept them', async t => {
+  const { server } = await Siege.start(t)
+  server.signal('SIGSTOP')
+  const sockets = Array.from({ length: 1_000 }, () => connect(server.grpcPort, '127.0.0.1'))
+  try {
+    const connected = () => sockets.filter(socket => !socket.connecting).length
+    await until('all are connected', () => connected() === sockets.length)
+    t.pass('none has to retry')
+  } finally {
+    for (const socket of sockets) socket.destroy()
+    server.signal('SIGCONT')
+  }
 })
 
 t.test('a client that does not read uses no more memory than its stream buffer allows', async t => {

@@ -53,9 +53,13 @@ export class ServerMonitor {
     return this.#until(name, seen => seen <= value, deadlineMs)
   }
 
-  /** Waits until a metric has risen to `value` or the timeout expires, and returns the last reading. */
-  reached(name: string, value: number, deadlineMs?: number): Promise<number> {
-    return this.#until(name, seen => seen >= value, deadlineMs)
+  /** Waits until a metric has risen to `value` or has stopped rising, and returns the last reading. How fast it rises does not matter. */
+  async reached(name: string, value: number): Promise<number> {
+    for (let highest = 0; ; ) {
+      const seen = await this.#until(name, seen => seen > highest)
+      if (seen >= value || seen <= highest) return seen
+      highest = seen
+    }
   }
 
   async #until(name: string, holds: (seen: number) => boolean, deadlineMs = 15_000): Promise<number> {
