@@ -15,6 +15,7 @@ import {
   optional,
   parseBindAddress,
   provide,
+  SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
 import {
@@ -40,14 +41,15 @@ export default definePlugin({
   services: [
     provide(
       PeerNetwork,
-      { provider: optional(Tls), settings: Settings, clock: Clock, log: Logger },
-      ({ provider, settings, clock, log }) => {
+      { provider: optional(Tls), settings: Settings, clock: Clock, scheduler: SchedulerToken, log: Logger },
+      ({ provider, settings, clock, scheduler, log }) => {
         const tls = resolvePortTls(provider, settings, 'internal')
         return new PeerNetwork({
           ...readOptions(settings),
           tls,
           openSocket: tls && ((address: PeerAddress) => provider!.connect(address)),
           clock,
+          scheduler,
           log: log.child({ logger: 'io.axoniq.axonserver.cluster.transport' })
         })
       }

@@ -5,6 +5,7 @@ import {
   type Logger,
   lruCache,
   reasonOf,
+  type Scheduler,
   type Timer
 } from '../../src/kernel/index.js'
 import {
@@ -34,6 +35,8 @@ export interface PeerNetworkOptions {
   /** Port to listen on, or 0 for any free port. */
   readonly port: number
   readonly clock: Clock
+  /** Gives forwarded calls their turns. Defaults to the scheduler of this thread. */
+  readonly scheduler?: Scheduler
   readonly log: Logger
   readonly keepAliveMs?: number
   readonly keepAliveTimeoutMs?: number

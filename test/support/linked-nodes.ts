@@ -1,4 +1,4 @@
-import { type Clock, silentLogger, systemClock } from '../../src/kernel/index.js'
+import { type Clock, type Scheduler, silentLogger, systemClock } from '../../src/kernel/index.js'
 import {
   type CallCounters,
   type CallLimits,
@@ -26,7 +26,7 @@ export class LinkedNodes {
 
   constructor(
     names: readonly string[],
-    private readonly limits: Partial<CallLimits> = {},
+    private readonly limits: Partial<CallLimits> & { scheduler?: Scheduler } = {},
     private readonly clock: Clock = systemClock
   ) {
     for (const name of names) this.add(name)
@@ -157,7 +157,7 @@ export class MemoryPipe {
     from: string,
     to: string,
     methods: ServedMethods,
-    limits: Partial<CallLimits> & { clock: Clock }
+    limits: Partial<CallLimits> & { clock: Clock; scheduler?: Scheduler }
   ) {
     const log = silentLogger
     const there = this.#reader(() => this.served)

@@ -77,7 +77,7 @@ export class Scheduler {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
       const onAbort = () => {
-        this.#cancel(owner, task)
+        this.cancel(owner, task)
         reject(signal?.reason)
       }
       const task = () => {
@@ -105,6 +105,13 @@ export class Scheduler {
     if (!tasks.has(task)) this.#waiting++
     queue.callers.set(callerOf(owner), tasks.add(task))
     this.#queues.set(name, queue)
+  }
+
+  /** Removes a task from the queue, if it is waiting. */
+  cancel(owner: TaskOwner, task: Task): void {
+    const tasks = this.#tasksOf(owner)
+    if (tasks?.delete(task)) this.#waiting--
+    if (tasks?.size === 0) this.#queues.get(this.#queueOf(owner))!.callers.delete(callerOf(owner))
   }
 
   /** Like `run`, for a task that has a result or may throw. By default, it belongs to work that serves all contexts. */
@@ -276,12 +283,6 @@ export class Scheduler {
     this.#waiting--
     this.#hasOverrun = false
     task()
-  }
-
-  #cancel(owner: TaskOwner, task: Task): void {
-    const tasks = this.#tasksOf(owner)
-    if (tasks?.delete(task)) this.#waiting--
-    if (tasks?.size === 0) this.#queues.get(this.#queueOf(owner))!.callers.delete(callerOf(owner))
   }
 
   #tasksOf(owner: TaskOwner): Set<Task> | undefined {

@@ -50,6 +50,8 @@ export interface CallChannelOptions extends Partial<CallLimits> {
 export interface ChannelCall {
   readonly sender: MessageSender
   readonly receiver: MessageReceiver
+  /** Called before a message or the end of the peer's messages is passed on, so that the call can pause its receiver. */
+  beforeInput?(): void
   /** Called when the peer has sent its last message. */
   onRemoteEnd(): void
   /** Called when the peer has failed or cancelled the call. */
@@ -138,6 +140,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     const call = this.calls.get(id)
     // The peer sent this frame before it learned that the call had ended on this node.
     if (call === undefined) return
+    if (kind === FrameKind.callMessage || kind === FrameKind.callEnd) call.beforeInput?.()
     if (kind === FrameKind.callMessage) {
       const flags = body.u8()
       call.receiver.take(body.bytes(body.remaining), (flags & IS_MORE) !== 0)

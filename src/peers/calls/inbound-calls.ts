@@ -1,4 +1,9 @@
-import { type Reservation, unlimitedReservation } from '../../kernel/index.js'
+import {
+  type Reservation,
+  type Scheduler,
+  systemScheduler,
+  unlimitedReservation
+} from '../../kernel/index.js'
 import {
   type CallHost,
   type CallListener,
@@ -19,6 +24,8 @@ import { MessageSender } from './message-sender.js'
 
 export interface InboundCallsOptions extends CallChannelOptions {
   readonly methods: ServedMethods
+  /** Gives forwarded calls their turns. Defaults to the scheduler of this thread. */
+  readonly scheduler?: Scheduler
 }
 
 const ID_BYTES_MAX = 10
@@ -29,12 +36,14 @@ const UNREPORTED = new MethodCounters()
 
 /** Serves the calls that a peer makes on one connection. */
 export class InboundCalls extends CallChannel<InboundCall> {
+  readonly scheduler: Scheduler
   readonly #methods: ServedMethods
   readonly #host: CallHost
   #lastId = 0
 
   constructor(link: FrameSink, options: InboundCallsOptions) {
     super(link, options, true)
+    this.scheduler = options.scheduler ?? systemScheduler
     this.#methods = options.methods
     // The peer is trusted. If it calls on behalf of a client, it has authorized the call already.
     this.#host = { log: options.log, authorize() {} }
@@ -105,6 +114,9 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   #isEnded = false
   /** The size of a unary request that counts towards the connection's limit, until its half-close arrives. */
   #requestBytes = 0
+  /** The receiver is paused while the service asks for that, and while the call is waiting for its turn. */
+  #isPaused = false
+  #isWaitingForTurn = false
 
   constructor(
     private readonly channel: InboundCalls,
@@ -134,11 +146,29 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   }
 
   pause(): void {
+    this.#isPaused = true
     this.receiver.pause()
   }
 
   resume(): void {
-    this.receiver.resume()
+    this.#isPaused = false
+    if (!this.#isWaitingForTurn) this.receiver.resume()
+  }
+
+  /**
+   * Makes a forwarded call share the main thread like a direct one (ADR 52). A connection carries the calls of all tenants, so it is the call
+   * that waits. Its turn delivers all that has arrived by then, which flow control bounds.
+   */
+  beforeInput(): void {
+    if (this.accepted.memory === undefined || this.#isWaitingForTurn) return
+    this.#isWaitingForTurn = true
+    this.receiver.pause()
+    this.channel.scheduler.run(this.memory.owner, this.#takeTurn)
+  }
+
+  readonly #takeTurn = () => {
+    this.#isWaitingForTurn = false
+    if (!this.#isPaused) this.receiver.resume()
   }
 
   write(message: Buffer): boolean {
@@ -154,7 +184,9 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   evict(reason: string): void {
     const { method } = this.accepted
     // AXONIQ-1900 tells the caller that nothing was executed. A unary call may already have run, and so may a write that has arrived whole.
-    const mayHaveRun = isWrite(method) ? this.#listener?.mayHaveWritten !== false : method.kind === 'unary'
+    const mayHaveRun = isWrite(method)
+      ? this.#listener?.mayHaveWritten !== false
+      : method.kind === 'unary' && !this.#isWaitingForTurn
     this.#dropResponses(new ServerError(mayHaveRun ? 'AXONIQ-1500' : 'AXONIQ-1900', reason))
   }
 
@@ -237,6 +269,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   }
 
   #forget(): void {
+    if (this.#isWaitingForTurn) this.channel.scheduler.cancel(this.memory.owner, this.#takeTurn)
     this.channel.forget(this.id)
     this.memory.close()
   }

@@ -1,4 +1,4 @@
-import type { Reservation } from '../../kernel/index.js'
+import { type Reservation, retainableSlice } from '../../kernel/index.js'
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-sender.js'
 
 /** What a receiver needs from its `CallChannel`. */
@@ -65,7 +65,7 @@ export class MessageReceiver {
     this.#owedBytes += cost
     if (message === undefined) return
     this.#held ??= []
-    this.#held.push(message)
+    this.#held.push(this.memory === undefined ? message : retainableSlice(message))
     this.chargeBufferedBytes(message.length)
   }
 

@@ -4,7 +4,7 @@ import { isFullRun } from '../support/server-monitor.js'
 import { MIB } from './attack.js'
 import { fuzzCosts } from './fuzzer.js'
 
-/** One flood for each way in which a cluster or a plugin holds memory. Examples are sent to these targets only. */
+/** One flood for each way in which a cluster or a plugin holds memory or takes time. Examples are sent to these targets only. */
 const SHORT_FORM = [
   'plugin webhook: a backlog of empty objects',
   'plugin encryption: a backlog of escaped characters',
@@ -13,7 +13,8 @@ const SHORT_FORM = [
   'event.EventStore/ListAggregateEvents: partly read calls',
   'myelin.Erasure/(ReadEvents|ListCopies|ListCopies on DCB): partly read calls',
   'query.QueryService/Query with a rule: unread calls',
-  'command.CommandService/Dispatch: unread padded calls'
+  'command.CommandService/Dispatch: unread padded calls',
+  'event.dcb.DcbEventScheduler/ScheduleEvent: unread calls with dense event.metadata'
 ]
 
 await t.test(
