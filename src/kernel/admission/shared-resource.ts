@@ -149,8 +149,8 @@ export class SharedResource implements Ledger, Lender {
     const target = this.#policy.evictionTargetOf(account)
     const reason = `${this.#describe(account)} The server has ended this call. Read responses faster, or open fewer calls.`
     // A caller that is spread over many contexts may be heavier than any of them.
-    const totals = account === this.node ? this.#callers.children.values() : []
-    for (const victim of evictionOrder(account, totals)) {
+    const totals = account === this.node ? [...this.#callers.children.values()] : []
+    for (const victim of victimsOf(account, totals)) {
       if (account.used <= target) return
       this.onOverload('evicted', victim.owner.context, reason)
       victim.evict(reason)
@@ -197,16 +197,23 @@ function* accountsAboveCeiling(account: Account): Generator<Account> {
   if (account.used > account.ceiling) yield account
 }
 
+/** Yields what the callers that are above their ceiling still have, and then everything else in `evictionOrder`. */
+function* victimsOf(account: Account, others: readonly Account[]): Generator<Evictable> {
+  for (const root of [...others, account])
+    for (const offender of accountsAboveCeiling(root))
+      if (offender.level === 'caller') yield* evictionOrder(offender)
+  yield* evictionOrder(account, others)
+}
+
 /**
  * Yields the evictable amounts below an account in the order in which to evict them: the heaviest context first, within it the heaviest
- * caller, then the heaviest client, and then its largest amount. Only what can be evicted counts as weight, but an account that is still
- * above its ceiling comes before all others. `others` compete with the children.
+ * caller, then the heaviest client, and then its largest amount. Only what can be evicted counts as weight. `others` compete with the children.
  */
 function* evictionOrder(account: Account, others: Iterable<Account> = []): Generator<Evictable> {
   yield* [...account.evictables].sort((a, b) => b.amount - a.amount)
   const children = [...account.children.values(), ...others].map(child => ({
     child,
-    weight: child.evictableAmount() + (child.used > child.ceiling ? account.used : 0)
+    weight: child.evictableAmount()
   }))
   for (const { child } of children.sort((a, b) => b.weight - a.weight)) yield* evictionOrder(child)
 }

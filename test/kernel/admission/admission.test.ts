@@ -193,6 +193,18 @@ t.test('an owner above its ceiling loses all its calls before a neighbour loses 
   t.same([own!.isClosed, neighbour!.isClosed], [true, false])
 })
 
+t.test(
+  'the light callers in the context of an offender are not evicted before a heavy neighbour',
+  async t => {
+    const { memory } = setUp()
+    const light = flood(memory, () => identifiedOwner('light', 'bank'), 10_000, 1)
+    const neighbour = flood(memory, () => identifiedOwner('neighbour', 'shop'), 100 * MIB, 4)
+    memory.reserve(identifiedOwner('heavy', 'bank')).charge(2000 * MIB)
+    await Promise.resolve()
+    t.same([light[0]!.isClosed, neighbour.some(({ isClosed }) => isClosed)], [false, true])
+  }
+)
+
 t.test('on a small node, an idle connection can read beside stuck ones of its caller', async t => {
   const { memory } = smallAdmission(32 * MIB, new ManualClock())
   const connection = (i: number) => memory.reserve(identifiedOwner('app', 'shop', `${i}`))

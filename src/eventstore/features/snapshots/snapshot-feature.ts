@@ -23,7 +23,7 @@ import {
   type StoredSnapshot
 } from './snapshot-state.js'
 
-/** Small, because any id may be long. */
+/** An id may have 64 KiB, so a page takes up to 4 MiB in UTF-16. */
 const IDS_PER_PAGE = 32
 
 export interface SnapshotDeps {
