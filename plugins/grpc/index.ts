@@ -53,6 +53,7 @@ const OPENING = {
   forwarded: optional(ClientMethods),
   local: optional(LocalTransportToken),
   admission: Admission,
+  scheduler: SchedulerToken,
   settings: Settings,
   clock: Clock,
   log: Logger
@@ -96,12 +97,19 @@ export default definePlugin({
 })
 
 async function open(deps: Resolved<typeof OPENING>): Promise<void> {
-  const { services, checks, access, gate, routes, calls, local, admission, settings, clock } = deps
+  const { services, checks, access, gate, routes, calls, local, admission, settings, clock, scheduler } = deps
   warnAboutDescriptorLimit(settings, deps.log)
   const forwarding =
     routes &&
     calls &&
-    new CallForwarder({ routes, calls, clock, admission, waitForLeaderMs: waitForLeaderMs(settings) })
+    new CallForwarder({
+      routes,
+      calls,
+      clock,
+      scheduler,
+      admission,
+      waitForLeaderMs: waitForLeaderMs(settings)
+    })
   await deps.port.open({
     services,
     checks,

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { type GrpcMethod, unaryMethod } from '../../src/wire/grpc/index.js'
-import { MIB, smallAdmission } from '../support/admission.js'
+import { MIB, smallAdmission, testOwner } from '../support/admission.js'
 import { LinkedNodes } from '../support/linked-nodes.js'
 import { manualScheduler } from '../support/scheduler.js'
 import { CallRecorder, path, ServiceRecorder, until } from './call-recorder.js'
 
 const NODE_PATH = '/test.Nodes/Method'
 const STREAM_PATH = '/test.Service/Stream'
-/** More than the scheduler's budget for one iteration. */
+/** More than the scheduler's budget for one iteration, and than the grace that follows it. */
 const HANDLER_MS = 50
 
 /** Links a follower to a leader, each of whose unary handlers uses up the time of an iteration. */
@@ -35,45 +35,50 @@ function costlyLeader(memoryBytesMax = 16 * MIB) {
     opened.call.end()
     return opened
   }
+  /** Uses up the budget and the grace of this iteration. */
+  const saturate = () => {
+    for (let i = 0; i < 2; i++) scheduler.runInput('<others>', () => clock.advance(HANDLER_MS))
+  }
   const waiting = (count: number) => until(`${count} calls are waiting`, () => scheduler.waiting === count)
-  return { scheduler, iterate, memory, streams, handled, open, send, waiting }
+  const pipe = nodes.pipeOf('follower', 'leader')
+  return { scheduler, clock, iterate, memory, streams, handled, open, send, saturate, waiting, pipe }
 }
 
 t.test('forwarded calls that arrive together wait for their turns, in order within a context', async t => {
   const { iterate, handled, send, waiting } = costlyLeader()
-  const calls = [...['a1', 'a2', 'a3', 'a4'].map(request => send(request, 'a')), send('b1', 'b')]
+  const calls = [...['a1', 'a2', 'a3', 'a4', 'a5'].map(request => send(request, 'a')), send('b1', 'b')]
   await waiting(4)
-  t.same(handled, ['a1'])
+  t.same(handled, ['a1', 'a2'], 'one runs within the budget, and one within the grace')
   while (handled.length < calls.length) t.ok((await iterate()) <= HANDLER_MS, 'at most one in an iteration')
-  t.same(handled, ['a1', 'a2', 'b1', 'a3', 'a4'])
+  t.same(handled, ['a1', 'a2', 'a3', 'b1', 'a4', 'a5'])
   await until('all have ended', () => calls.every(({ received }) => received.ended))
 })
 
 t.test("a node's own calls do not wait", async t => {
-  const { handled, send, waiting } = costlyLeader()
-  send('first')
-  send('second')
+  const { handled, send, saturate, waiting } = costlyLeader()
+  saturate()
+  send('forwarded')
   await waiting(1)
   const { received } = send('own', 'default', NODE_PATH)
   await until('it has ended', () => received.ended)
-  t.same(handled, ['first', 'own'])
+  t.same(handled, ['own'])
 })
 
 t.test('a cancelled call leaves the queue, and releases its memory', async t => {
-  const { iterate, memory, handled, send, waiting } = costlyLeader()
-  send('first')
+  const { iterate, memory, handled, send, saturate, waiting } = costlyLeader()
+  saturate()
   const { call } = send('cancelled')
   await waiting(1)
   t.ok(memory.used > 0)
   call.cancel()
   await waiting(0)
   await iterate()
-  t.same([handled, memory.used], [['first'], 0])
+  t.same([handled, memory.used], [[], 0])
 })
 
 t.test('waiting calls are bounded by admission control, and those that it ends have not run', async t => {
-  const { scheduler, memory, handled, send } = costlyLeader(MIB)
-  send('first')
+  const { scheduler, memory, handled, send, saturate } = costlyLeader(MIB)
+  saturate()
   const calls = Array.from({ length: 100 }, () => send('x'.repeat(200_000)))
   const failed = () => calls.flatMap(({ received }) => received.failure ?? [])
   await until(
@@ -82,12 +87,12 @@ t.test('waiting calls are bounded by admission control, and those that it ends h
   )
   t.ok(memory.used < MIB)
   t.same(new Set(failed().map(({ error }) => error.code)), new Set(['AXONIQ-1900']))
-  t.same(handled, ['first'])
+  t.same(handled, [])
 })
 
 t.test('a call that is evicted while it waits is reported as not executed', async t => {
-  const { memory, send, waiting } = costlyLeader()
-  send('first')
+  const { memory, send, saturate, waiting } = costlyLeader()
+  saturate()
   const { received } = send('evicted')
   await waiting(1)
   const client = memory.accountOf({ context: 'default', caller: 'node follower', client: 'node follower' })
@@ -97,8 +102,8 @@ t.test('a call that is evicted while it waits is reported as not executed', asyn
 })
 
 t.test('a stream gets its messages only if it has its turn and its service has not paused it', async t => {
-  const { iterate, streams, open, send, waiting } = costlyLeader()
-  send('first')
+  const { iterate, streams, open, saturate, waiting } = costlyLeader()
+  saturate()
   const { call } = open(STREAM_PATH)
   call.write(Buffer.from('one'))
   call.write(Buffer.from('two'))
@@ -114,4 +119,51 @@ t.test('a stream gets its messages only if it has its turn and its service has n
   t.same(served.messages, [], 'the turn does not end the pause')
   served.call.resume()
   t.same([served.messages.map(String), served.halfClosed], [['one', 'two'], true])
+})
+
+t.test(
+  'without access control, the clients of a peer do not queue behind every direct connection',
+  async t => {
+    const { scheduler, clock, iterate, handled, send, saturate, waiting } = costlyLeader()
+    saturate()
+    for (let i = 0; i < 20; i++) scheduler.enqueue(testOwner(`direct ${i}`), () => clock.advance(HANDLER_MS))
+    send('forwarded')
+    await waiting(21)
+    while (handled.length === 0) await iterate()
+    t.equal(scheduler.waiting, 19)
+  }
+)
+
+t.test('empty messages that wait are charged too', async t => {
+  const { memory, open, saturate } = costlyLeader()
+  saturate()
+  const { call } = open(STREAM_PATH)
+  for (let i = 0; i < 8_000; i++) call.write(Buffer.alloc(0))
+  await t.resolves(until('each is charged 100 bytes', () => memory.used > 8_000 * 100))
+})
+
+t.test('the cancellation of a bidirectional stream does not overtake its messages', async t => {
+  const { iterate, memory, streams, open, saturate, waiting } = costlyLeader()
+  saturate()
+  const { call } = open(STREAM_PATH)
+  call.write(Buffer.from('acknowledgment'))
+  await waiting(1)
+  call.cancel()
+  await waiting(2)
+  await iterate()
+  const served = streams.calls[0]!
+  t.same([served.messages.map(String), served.cancelled, memory.used], [['acknowledgment'], true, 0])
+})
+
+t.test('a stopping node reports its waiting calls as unprocessed, and never runs them', async t => {
+  const { iterate, handled, send, saturate, waiting, pipe } = costlyLeader()
+  saturate()
+  const { received } = send('late')
+  await waiting(1)
+  pipe.served.goodbye()
+  t.equal(pipe.served.waitingBytes, 0, 'the refusal is written before the last frame')
+  await iterate()
+  await until('it has failed', () => received.isOver)
+  t.match(received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
+  t.same(handled, [])
 })

@@ -11,6 +11,7 @@ import type {
 import { ServerError } from '../../src/wire/index.js'
 import { MIB, smallAdmission, testOwner } from '../support/admission.js'
 import { type LinkedNodes, linkNodes } from '../support/linked-nodes.js'
+import { unhurriedScheduler } from '../support/scheduler.js'
 import { Caller } from './caller.js'
 
 export const WAIT_MS = 2500
@@ -84,6 +85,7 @@ export class StoreNode {
       routes: this.routes,
       calls: nodes.links.callsOf(name),
       clock: nodes.clock,
+      scheduler: unhurriedScheduler(),
       waitForLeaderMs: WAIT_MS,
       ...options
     })

@@ -2,6 +2,7 @@ import t from 'tap'
 import type { UnaryCall } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { MIB, testOwner } from '../support/admission.js'
+import { manualScheduler } from '../support/scheduler.js'
 import { APPEND, APPLY, LIST, READ, type StoreNode, StoreNodes, TRACK, WAIT_MS } from './forwarding-nodes.js'
 
 const MiB = 1024 * 1024
@@ -352,6 +353,20 @@ t.test('a proxied stream propagates backpressure in both directions', async t =>
   await nodes.settle()
   t.equal(served.received.at(-1), '(half-close)')
   t.equal(caller.outcome, 'OK')
+})
+
+t.test('a proxied stream forwards its backlog only in its turn', async t => {
+  const { scheduler, clock, iterate } = manualScheduler()
+  const nodes = new StoreNodes({ scheduler })
+  const caller = nodes.c.open(TRACK)
+  caller.send('from 0')
+  await nodes.settle()
+  for (let sent = 0; !caller.isPaused && sent < 1000; sent++) caller.send(Buffer.alloc(10_000))
+  scheduler.run('<others>', () => clock.advance(50))
+  await nodes.settle()
+  t.same([caller.isPaused, scheduler.waiting], [true, 1])
+  await iterate()
+  t.notOk(caller.isPaused)
 })
 
 t.test('a stream from the leader ends when another node becomes the leader', async t => {

@@ -95,6 +95,13 @@ export class Scheduler {
     else task()
   }
 
+  /** Like `run`, for input that has just arrived. It gets the grace of `inputAllowanceMs`. */
+  runInput(owner: TaskOwner, task: Task): void {
+    const isLate = () => this.isSpent && this.inputAllowanceMs(this.clock.monotonicMs()) === 0
+    if (this.#tasksOf(owner)?.size || isLate()) this.enqueue(owner, task)
+    else task()
+  }
+
   /** Like `run`, but never runs the task before returning. A task that is waiting already keeps its position, and runs once. */
   enqueue(owner: TaskOwner, task: Task): void {
     this.#begin(this.clock.monotonicMs())

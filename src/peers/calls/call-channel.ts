@@ -89,7 +89,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
   writes = 0
   protected isClosed = false
   readonly #drainWaiters = new Set<MessageSender>()
-  readonly #flushLater = () => this.#flush()
+  readonly #flushLater = () => this.flush()
   #isScheduled = false
   #isBackpressured: boolean
 
@@ -152,7 +152,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
   /** Reports that the connection is established or writable again. */
   onDrain(): void {
     this.#isBackpressured = false
-    this.#flush()
+    this.flush()
     if (this.#isBackpressured || this.#drainWaiters.size === 0) return
     const waiters = [...this.#drainWaiters]
     this.#drainWaiters.clear()
@@ -229,7 +229,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.clock.defer(this.#flushLater)
   }
 
-  #flush(): void {
+  protected flush(): void {
     this.#isScheduled = false
     if (this.#isBackpressured || this.isClosed || this.batch.bytes === 0) return
     this.writes++

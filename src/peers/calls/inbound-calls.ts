@@ -2,6 +2,7 @@ import {
   type Reservation,
   type Scheduler,
   systemScheduler,
+  type TaskOwner,
   unlimitedReservation
 } from '../../kernel/index.js'
 import {
@@ -54,8 +55,17 @@ export class InboundCalls extends CallChannel<InboundCall> {
     this.sendFail(id, { error, isUnprocessed })
   }
 
-  /** Encodes the goodbye frame that a node sends at shutdown, with the ID of the last call received. Do not call `onFrame` after it. */
+  /**
+   * Refuses the calls that are still waiting for their turn, so that the peer can retry them elsewhere. Returns the goodbye frame that a node
+   * sends at shutdown, with the ID of the last call received. Do not call `onFrame` after it.
+   */
   goodbye(): Buffer {
+    for (const [id, call] of this.calls) {
+      if (!call.isUnprocessed) continue
+      this.failCall(id, new ServerError('AXONIQ-1500', 'The node that serves this call is stopping'), true)
+      call.onBroken()
+    }
+    this.flush()
     const writer = beginFrame(FrameKind.goodbye, ID_BYTES_MAX)
     writer.varint(this.#lastId)
     return writer.finish()
@@ -139,6 +149,18 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     return this.channel.waitingBytes
   }
 
+  /** Whether the call takes effect at its half-close, and is still waiting for the turn that would deliver that. */
+  get isUnprocessed(): boolean {
+    const { kind } = this.accepted.method
+    return this.#isWaitingForTurn && (kind === 'unary' || kind === 'clientStream')
+  }
+
+  /** Without access control, one caller stands for all clients of the peer. It waits with the jobs, so that it is not one connection among many. */
+  get #taskOwner(): TaskOwner {
+    const { owner } = this.memory
+    return owner.isIdentified ? owner : { context: owner.context, caller: owner.caller }
+  }
+
   start(listener: CallListener): void {
     this.#listener = listener
     // Replaces the default, which would queue the error behind the unread responses, and report it as a client expects it.
@@ -156,14 +178,14 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   }
 
   /**
-   * Makes a forwarded call share the main thread like a direct one (ADR 52). A connection carries the calls of all tenants, so it is the call
-   * that waits. Its turn delivers all that has arrived by then, which flow control bounds.
+   * Makes a forwarded call wait for its turn on a busy main thread (ADR 52). A connection carries the calls of all tenants, so it cannot be
+   * paused itself. The turn delivers all that has arrived by then, which flow control bounds.
    */
   beforeInput(): void {
     if (this.accepted.memory === undefined || this.#isWaitingForTurn) return
     this.#isWaitingForTurn = true
     this.receiver.pause()
-    this.channel.scheduler.run(this.memory.owner, this.#takeTurn)
+    this.channel.scheduler.runInput(this.#taskOwner, this.#takeTurn)
   }
 
   readonly #takeTurn = () => {
@@ -186,7 +208,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     // AXONIQ-1900 tells the caller that nothing was executed. A unary call may already have run, and so may a write that has arrived whole.
     const mayHaveRun = isWrite(method)
       ? this.#listener?.mayHaveWritten !== false
-      : method.kind === 'unary' && !this.#isWaitingForTurn
+      : method.kind === 'unary' && !this.isUnprocessed
     this.#dropResponses(new ServerError(mayHaveRun ? 'AXONIQ-1500' : 'AXONIQ-1900', reason))
   }
 
@@ -219,8 +241,11 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     })
   }
 
+  /** Each message of a bidirectional stream counts by itself, so the cancellation must not overtake one, such as a last acknowledgment. */
   onRemoteFail(): void {
-    this.onBroken()
+    if (this.#isWaitingForTurn && this.accepted.method.kind === 'bidiStream')
+      this.channel.scheduler.enqueue(this.#taskOwner, () => this.onBroken())
+    else this.onBroken()
   }
 
   onBroken(): void {
@@ -269,7 +294,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   }
 
   #forget(): void {
-    if (this.#isWaitingForTurn) this.channel.scheduler.cancel(this.memory.owner, this.#takeTurn)
+    if (this.#isWaitingForTurn) this.channel.scheduler.cancel(this.#taskOwner, this.#takeTurn)
     this.channel.forget(this.id)
     this.memory.close()
   }

@@ -17,6 +17,8 @@ export interface ReceiverListener {
 
 /** Credit is returned in steps of this size, so that short calls need no credit frame at all. */
 const CREDIT_STEP_BYTES = WINDOW_BYTES / 2
+/** The memory of a buffered message besides its content. A window holds thousands of empty ones. */
+const HELD_OVERHEAD_BYTES = 128
 
 /** The receiving side of a call. While it is paused, messages are buffered and the sender gets no more credit. */
 export class MessageReceiver {
@@ -66,7 +68,7 @@ export class MessageReceiver {
     if (message === undefined) return
     this.#held ??= []
     this.#held.push(this.memory === undefined ? message : retainableSlice(message))
-    this.chargeBufferedBytes(message.length)
+    this.chargeBufferedBytes(message.length + HELD_OVERHEAD_BYTES)
   }
 
   /** Charges buffered bytes to the client, or else to the connection's limit. A negative value releases them. */
@@ -123,7 +125,7 @@ export class MessageReceiver {
         const held = this.#held
         const message = held.shift() as Buffer
         if (held.length === 0) this.#held = undefined
-        this.chargeBufferedBytes(-message.length)
+        this.chargeBufferedBytes(-message.length - HELD_OVERHEAD_BYTES)
         this.owner.onMessage(message)
         if (this.#isClosed) return
         this.#settle(message.length + MESSAGE_COST_BYTES)

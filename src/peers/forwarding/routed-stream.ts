@@ -1,3 +1,4 @@
+import { systemScheduler } from '../../kernel/index.js'
 import {
   type CallRoute,
   isWrite,
@@ -167,6 +168,7 @@ class StreamProxy implements StreamListener {
     node: string,
     onFail: NodeCallListener['onFail']
   ) {
+    const { scheduler = systemScheduler } = search.forwarding
     this.#remote = search.forward(call, node, 'data', {
       onMessage: message => {
         this.hasResponded = true
@@ -174,7 +176,8 @@ class StreamProxy implements StreamListener {
       },
       onEnd: () => call.end(),
       onFail,
-      onDrain: () => call.resume()
+      // A connection that drains wakes all its streams at once, and each of them forwards its backlog.
+      onDrain: () => scheduler.run(call.memory.owner, () => call.resume())
     })
   }
 

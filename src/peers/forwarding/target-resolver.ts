@@ -1,4 +1,4 @@
-import type { AdmissionControl, Clock, SharedResource } from '../../kernel/index.js'
+import type { AdmissionControl, Clock, Scheduler, SharedResource } from '../../kernel/index.js'
 import type { CallRoute, RouteResolver, ServerCall } from '../../wire/grpc/index.js'
 import { encodeCaller, overloadError } from '../../wire/index.js'
 import { RejectedCall } from '../calls/outbound-calls.js'
@@ -12,6 +12,8 @@ export interface ForwardingOptions {
   /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
   readonly admission?: AdmissionControl
+  /** Defaults to the scheduler of this thread. */
+  readonly scheduler?: Scheduler
 }
 
 /** State shared by all forwarded calls. */
