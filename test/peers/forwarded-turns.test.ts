@@ -7,6 +7,7 @@ import { CallRecorder, path, ServiceRecorder, until } from './call-recorder.js'
 
 const NODE_PATH = '/test.Nodes/Method'
 const STREAM_PATH = '/test.Service/Stream'
+const UPLOAD_PATH = '/test.Service/Upload'
 /** More than the scheduler's budget for one iteration, and than the grace that follows it. */
 const HANDLER_MS = 50
 
@@ -24,7 +25,10 @@ function costlyLeader(memoryBytesMax = 16 * MIB) {
       return request
     })
   nodes.serve('leader', [costly(NODE_PATH)])
-  nodes.methodsOf('leader').serve([costly(path), streams.method(STREAM_PATH)], undefined, undefined, memory)
+  const upload: GrpcMethod = { ...streams.method(UPLOAD_PATH), kind: 'clientStream' }
+  nodes
+    .methodsOf('leader')
+    .serve([costly(path), streams.method(STREAM_PATH), upload], undefined, undefined, memory)
   const open = (path: string, context = 'default') => {
     const received = new CallRecorder()
     return { received, call: nodes.callsOf('follower').open('leader', { path, context }, received) }
@@ -122,15 +126,17 @@ t.test('a stream gets its messages only if it has its turn and its service has n
 })
 
 t.test(
-  'without access control, the clients of a peer do not queue behind every direct connection',
+  'without access control, the clients of a peer do not share a queue with connections or jobs',
   async t => {
     const { scheduler, clock, iterate, handled, send, saturate, waiting } = costlyLeader()
     saturate()
-    for (let i = 0; i < 20; i++) scheduler.enqueue(testOwner(`direct ${i}`), () => clock.advance(HANDLER_MS))
+    for (let i = 0; i < 10; i++)
+      for (const owner of [testOwner(`direct ${i}`), { context: 'default', caller: `hook ${i}` }])
+        scheduler.enqueue(owner, () => clock.advance(HANDLER_MS))
     send('forwarded')
     await waiting(21)
     while (handled.length === 0) await iterate()
-    t.equal(scheduler.waiting, 19)
+    t.equal(scheduler.waiting, 18, 'one of each has run first')
   }
 )
 
@@ -143,13 +149,14 @@ t.test('empty messages that wait are charged too', async t => {
 })
 
 t.test('the cancellation of a bidirectional stream does not overtake its messages', async t => {
-  const { iterate, memory, streams, open, saturate, waiting } = costlyLeader()
+  const { iterate, memory, streams, open, saturate, waiting, pipe } = costlyLeader()
   saturate()
   const { call } = open(STREAM_PATH)
   call.write(Buffer.from('acknowledgment'))
   await waiting(1)
   call.cancel()
   await waiting(2)
+  t.equal(pipe.served.openCalls, 0, "it no longer counts towards the connection's limit")
   await iterate()
   const served = streams.calls[0]!
   t.same([served.messages.map(String), served.cancelled, memory.used], [['acknowledgment'], true, 0])
@@ -166,4 +173,16 @@ t.test('a stopping node reports its waiting calls as unprocessed, and never runs
   await until('it has failed', () => received.isOver)
   t.match(received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
   t.same(handled, [])
+})
+
+t.test('a stopping node does not report a call as unprocessed if its service has seen a message', async t => {
+  const { streams, open, saturate, waiting, pipe } = costlyLeader()
+  const { call } = open(UPLOAD_PATH)
+  call.write(Buffer.from('first'))
+  await until('it has arrived', () => streams.calls[0]?.messages.length === 1)
+  saturate()
+  call.end()
+  await waiting(1)
+  pipe.served.goodbye()
+  t.equal(pipe.served.openCalls, 1)
 })

@@ -127,6 +127,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   /** The receiver is paused while the service asks for that, and while the call is waiting for its turn. */
   #isPaused = false
   #isWaitingForTurn = false
+  #hasDelivered = false
 
   constructor(
     private readonly channel: InboundCalls,
@@ -149,16 +150,17 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     return this.channel.waitingBytes
   }
 
-  /** Whether the call takes effect at its half-close, and is still waiting for the turn that would deliver that. */
+  /** Whether the call has a single response, and is still waiting for the turn that would deliver its first message. */
   get isUnprocessed(): boolean {
+    if (!this.#isWaitingForTurn || this.#hasDelivered || this.#isEnded) return false
     const { kind } = this.accepted.method
-    return this.#isWaitingForTurn && (kind === 'unary' || kind === 'clientStream')
+    return kind === 'unary' || kind === 'clientStream'
   }
 
-  /** Without access control, one caller stands for all clients of the peer. It waits with the jobs, so that it is not one connection among many. */
+  /** Without access control, one caller stands for all clients of the peer. It gets a separate queue, or it would be one connection among many. */
   get #taskOwner(): TaskOwner {
     const { owner } = this.memory
-    return owner.isIdentified ? owner : { context: owner.context, caller: owner.caller }
+    return owner.isIdentified ? owner : { ...owner, context: `<forwarded to ${owner.context}>` }
   }
 
   start(listener: CallListener): void {
@@ -225,6 +227,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
       this.#requestBytes = message.length
       this.receiver.chargeBufferedBytes(message.length)
     }
+    this.#hasDelivered = true
     if (!this.#isEnded) this.#listener?.onMessage(message)
   }
 
@@ -243,9 +246,11 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
 
   /** Each message of a bidirectional stream counts by itself, so the cancellation must not overtake one, such as a last acknowledgment. */
   onRemoteFail(): void {
-    if (this.#isWaitingForTurn && this.accepted.method.kind === 'bidiStream')
+    if (this.#isWaitingForTurn && this.accepted.method.kind === 'bidiStream') {
+      // The peer no longer counts the call towards the connection's limit.
+      this.channel.forget(this.id)
       this.channel.scheduler.enqueue(this.#taskOwner, () => this.onBroken())
-    else this.onBroken()
+    } else this.onBroken()
   }
 
   onBroken(): void {
