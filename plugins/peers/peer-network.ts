@@ -35,7 +35,7 @@ export interface PeerNetworkOptions {
   /** Port to listen on, or 0 for any free port. */
   readonly port: number
   readonly clock: Clock
-  /** Gives forwarded calls their turns. Defaults to the scheduler of this thread. */
+  /** Schedules the input of forwarded calls. Defaults to `systemScheduler`. */
   readonly scheduler?: Scheduler
   readonly log: Logger
   readonly keepAliveMs?: number

@@ -197,7 +197,7 @@ function* accountsAboveCeiling(account: Account): Generator<Account> {
   if (account.used > account.ceiling) yield account
 }
 
-/** Yields what the callers that are above their ceiling still have, and then everything else in `evictionOrder`. */
+/** Yields the reservations to evict: first those of callers that are above their ceiling, then the rest in `evictionOrder`. */
 function* victimsOf(account: Account, others: readonly Account[]): Generator<Evictable> {
   for (const root of [...others, account])
     for (const offender of accountsAboveCeiling(root))

@@ -95,7 +95,7 @@ export class Scheduler {
     else task()
   }
 
-  /** Like `run`, for input that has just arrived. It gets the grace of `inputAllowanceMs`. */
+  /** Like `run`, for input that has just arrived. It may still run for `GRACE_MS` after the budget is spent. */
   runInput(owner: TaskOwner, task: Task): void {
     const isLate = () => this.isSpent && this.inputAllowanceMs(this.clock.monotonicMs()) === 0
     if (this.#tasksOf(owner)?.size || isLate()) this.enqueue(owner, task)

@@ -25,7 +25,7 @@ import { MessageSender } from './message-sender.js'
 
 export interface InboundCallsOptions extends CallChannelOptions {
   readonly methods: ServedMethods
-  /** Gives forwarded calls their turns. Defaults to the scheduler of this thread. */
+  /** Schedules the input of forwarded calls. Defaults to `systemScheduler`. */
   readonly scheduler?: Scheduler
 }
 
@@ -157,7 +157,10 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
     return kind === 'unary' || kind === 'clientStream'
   }
 
-  /** Without access control, one caller stands for all clients of the peer. It gets a separate queue, or it would be one connection among many. */
+  /**
+   * Without access control, all clients of the peer count as one caller. They are queued apart from the context's direct connections, among
+   * which they would together get the share of a single connection.
+   */
   get #taskOwner(): TaskOwner {
     const { owner } = this.memory
     return owner.isIdentified ? owner : { ...owner, context: `<forwarded to ${owner.context}>` }
@@ -247,7 +250,7 @@ class InboundCall implements TransportCall, ChannelCall, CallMetadata {
   /** Each message of a bidirectional stream counts by itself, so the cancellation must not overtake one, such as a last acknowledgment. */
   onRemoteFail(): void {
     if (this.#isWaitingForTurn && this.accepted.method.kind === 'bidiStream') {
-      // The peer no longer counts the call towards the connection's limit.
+      // The peer may open another call at once, so this one must stop counting towards `callsMax` now.
       this.channel.forget(this.id)
       this.channel.scheduler.enqueue(this.#taskOwner, () => this.onBroken())
     } else this.onBroken()

@@ -12,7 +12,7 @@ export interface ForwardingOptions {
   /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
   readonly admission?: AdmissionControl
-  /** Defaults to the scheduler of this thread. */
+  /** Resumes proxied streams after backpressure. Defaults to `systemScheduler`. */
   readonly scheduler?: Scheduler
 }
 
