@@ -58,8 +58,7 @@ export async function readPage(
       : store.feature(aggregateFeature).events({
           aggregateId: aggregate,
           initialSequence: from,
-          maxSequence: Math.max(1, to),
-          allowSnapshots: false
+          maxSequence: Math.max(1, to)
         })
   for await (const batch of batches) {
     for (const bytes of await reader.edit('read', STORED_EVENT, batch)) {

@@ -152,7 +152,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
 }
 
 function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Messages> {
-  const events = store.feature(aggregateFeature).batches(decodeGetAggregateEventsRequest(request), call)
+  const events = store.feature(snapshotFeature).readAggregate(decodeGetAggregateEventsRequest(request), call)
   return store.stats.aggregateReads.measureStream(events)
 }
 

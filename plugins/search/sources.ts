@@ -70,7 +70,7 @@ async function* byToken(
 async function* ofAggregate(store: ContextStore, aggregateId: string): SearchSource {
   for (let next = await store.feature(aggregateFeature).firstRemainingSequence(aggregateId); ; ) {
     const seenToken = store.lastToken()
-    const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId, initialSequence: next, maxSequence: 0 }
     for await (const events of store.feature(aggregateFeature).events(request)) {
       yield* batchesOf(events, next)
       if (events.length > 0) next = scanEvent(events.at(-1)!).sequenceNumber + 1

@@ -1,21 +1,23 @@
 import type { CoreOptions, EventStoreDeps } from './core/event-store-options.js'
 import { type ConfiguredFeature, configureFeature, FeatureSet } from './core/feature-set.js'
 import type { PortableCheckpoint } from './core/state-schema.js'
-import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
-import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
+import { aggregateFeature } from './features/aggregates/aggregate-feature.js'
+import { conversionFeature } from './features/conversion/conversion-feature.js'
+import { dcbFeature } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
-import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapshots/keyed-snapshot-feature.js'
-import { pluginFeature as plugins } from './features/plugins/plugin-feature.js'
-import { receiptFeature as receipts } from './features/receipts/receipt-feature.js'
-import { retentionFeature as retention } from './features/retention/retention-feature.js'
-import { asDisarmedCopy, scheduleFeature as schedules } from './features/schedules/schedule-feature.js'
+import { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
+import { pluginFeature } from './features/plugins/plugin-feature.js'
+import { receiptFeature } from './features/receipts/receipt-feature.js'
+import { deletionFeature } from './features/retention/deletion-feature.js'
+import { retentionFeature } from './features/retention/retention-feature.js'
+import { asDisarmedCopy, scheduleFeature } from './features/schedules/schedule-feature.js'
 import type { ScheduleClock } from './features/schedules/scheduler.js'
-import { snapshotFeature as snapshots } from './features/snapshots/snapshot-feature.js'
+import { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
-import { streamFeature as streams } from './features/streams/stream-feature.js'
+import { streamFeature } from './features/streams/stream-feature.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
 import { withFormerName } from './features/transformations/erasure-trace.js'
-import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
+import { transformationFeature } from './features/transformations/transformation-feature.js'
 import { EventStore } from './replica/event-store.js'
 
 export interface FeatureOptions extends SnapshotOptions {
@@ -27,25 +29,46 @@ export interface FeatureOptions extends SnapshotOptions {
 /** Options of the core and of all built-in features. */
 export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
 
-/** Returns the built-in features, wired to their dependencies, in the order in which they are opened. This is the only such list. */
-export function builtInFeatures(options: FeatureOptions): ConfiguredFeature[] {
-  return [
-    configureFeature(aggregates, { snapshots, dcb, retention }),
-    configureFeature(snapshots, { aggregates, dcb, options }),
-    configureFeature(schedules, { aggregates, dcb, options }),
-    configureFeature(streams, { plugins, options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
-    configureFeature(transformations, { dcb, streams }),
-    configureFeature(dcb, { aggregates, transformations, retention, options: options.tags }),
-    configureFeature(retention, { transformations, dcb }),
-    configureFeature(keyedSnapshots, { dcb }),
-    configureFeature(plugins, { transformations }),
-    configureFeature(receipts, {})
-  ]
+/**
+ * Returns the built-in features, wired to their dependencies. This is the only such list. A feature can use only those above it, because
+ * the compiler rejects a constant that is used before its declaration (ADR 11).
+ */
+export function builtInFeatures(options: FeatureOptions) {
+  const conversion = configureFeature(conversionFeature, {})
+  const transformations = configureFeature(transformationFeature, {})
+  const retention = configureFeature(retentionFeature, {})
+  const receipts = configureFeature(receiptFeature, {})
+  const plugins = configureFeature(pluginFeature, { transformations })
+  const dcb = configureFeature(dcbFeature, { conversion, transformations, retention, options: options.tags })
+  const streams = configureFeature(streamFeature, {
+    plugins,
+    options: options.streams ?? DEFAULT_STREAM_OPTIONS
+  })
+  const deletion = configureFeature(deletionFeature, { transformations, retention, dcb })
+  const keyedSnapshots = configureFeature(keyedSnapshotFeature, { dcb })
+  const aggregates = configureFeature(aggregateFeature, { conversion, retention, dcb })
+  const snapshots = configureFeature(snapshotFeature, { dcb, aggregates, options })
+  const schedules = configureFeature(scheduleFeature, { dcb, aggregates, options })
+  // Checkpoints, manifests and recovered copies store the features in this order. Add a new one at the end.
+  return {
+    conversion,
+    aggregates,
+    snapshots,
+    schedules,
+    streams,
+    transformations,
+    dcb,
+    retention,
+    deletion,
+    keyedSnapshots,
+    plugins,
+    receipts
+  }
 }
 
 /** Describes what the built-in features store, for tools that run without an event store. No feature is opened. */
 export function builtInSchema(): Pick<FeatureSet, 'all' | 'keyKinds' | 'featureVersionMax'> {
-  return new FeatureSet(builtInFeatures({} as FeatureOptions))
+  return new FeatureSet(Object.values(builtInFeatures({} as FeatureOptions)))
 }
 
 /** Adapts a checkpoint to the name under which it is restored. Under a new name, it may run beside its source, and is disarmed (ADR 70). */
@@ -61,7 +84,7 @@ export function renameCheckpoint(
 export function assembleEventStore(
   options: EventStoreOptions,
   deps: EventStoreDeps,
-  features = builtInFeatures(options)
+  features: readonly ConfiguredFeature[] = Object.values(builtInFeatures(options))
 ): EventStore {
   return new EventStore(options, deps, new FeatureSet(features))
 }

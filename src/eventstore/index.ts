@@ -58,6 +58,7 @@ export {
   type KeyedAppendResult,
   receiptFeature
 } from './features/receipts/receipt-feature.js'
+export { deletionFeature } from './features/retention/deletion-feature.js'
 export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {
   firstTokenOfCheckpoint,

@@ -19,6 +19,7 @@ import { openMember, pollUntil, transform } from '../eventstore/transformations/
 import { tagsRequest } from '../support/dcb-messages.js'
 import { DcbPort, dcbServiceOf } from '../support/dcb-port.js'
 import { interceptionWith } from '../support/interception.js'
+import { deleteStep } from '../support/store-calls.js'
 import { gate, range } from './support/helpers.js'
 
 const { Load, SaveSnapshot } = rpcs.States
@@ -261,7 +262,7 @@ const CHANGES: Record<string, (fixture: Awaited<ReturnType<typeof setUp>>) => un
     const retention = store.feature(retentionFeature)
     await retention.ignoreDeleted(true)
     await retention.sealSegment()
-    await retention.delete(await retention.prepareDeletion(1))
+    await deleteStep(store, 1)
   },
   async 'a state transfer'({ history, member }) {
     const other = await openMember(dcbDisk(history))
@@ -292,7 +293,7 @@ t.test('a snapshot of the remaining events does not hide that others were delete
   const fixture = await setUp(t)
   const retention = fixture.store.feature(retentionFeature)
   await retention.sealSegment()
-  await retention.delete(await retention.prepareDeletion(1))
+  await deleteStep(fixture.store, 1)
   await retention.ignoreDeleted(true)
   await fixture.add(3, 'a')
   await fixture.load()

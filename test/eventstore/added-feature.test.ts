@@ -47,7 +47,9 @@ const bookmarkFeature = defineFeature({
   })
 })
 
-const features = [configureFeature(bookmarkFeature, { aggregates: aggregateFeature })]
+const builtIn = builtInFeatures({ tags: TAG_LIMITS, checkSnapshotSequence: true })
+const { aggregates } = builtIn
+const features = [configureFeature(bookmarkFeature, { aggregates })]
 
 async function leaderWithBookmarks() {
   const history = new GroupHistory()
@@ -104,11 +106,10 @@ t.test('deleting a context deletes the keys of an added feature', async t => {
 })
 
 t.test('rejects a feature list that is ambiguous or incomplete', async t => {
-  const builtIn = builtInFeatures({ tags: TAG_LIMITS, checkSnapshotSequence: true })
   const adding = (changes: Partial<typeof bookmarkFeature>) => () =>
     new FeatureSet([
-      ...builtIn,
-      configureFeature({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })
+      ...Object.values(builtIn),
+      configureFeature({ ...bookmarkFeature, ...changes }, { aggregates })
     ])
   t.doesNotThrow(adding({}))
   t.throws(adding({ name: 'snapshots' }), /name snapshots is used twice/)
@@ -117,10 +118,31 @@ t.test('rejects a feature list that is ambiguous or incomplete', async t => {
   t.throws(adding({ keyKinds: snapshotFeature.keyKinds! }), /key kind \d+ is used twice/)
   t.throws(
     () => new FeatureSet(features),
-    /aggregates is a dependency of another feature, but is not in the feature list/
+    /aggregateEvents is a dependency of another feature, but is not in the feature list/
   )
   // @ts-expect-error The snapshot API has no `highestSequence`.
-  configureFeature(bookmarkFeature, { aggregates: snapshotFeature })
+  configureFeature(bookmarkFeature, { aggregates: builtIn.snapshots })
+  // @ts-expect-error A provider must have been configured before, which rules out cycles.
+  configureFeature(bookmarkFeature, { aggregates: aggregateFeature })
   // @ts-expect-error A dependency is missing.
   configureFeature(bookmarkFeature, {})
+})
+
+t.test('opens a feature after those that it uses, wherever it is in the list', async t => {
+  const { all, inOpeningOrder } = new FeatureSet([...features, ...Object.values(builtIn)])
+  t.equal(all[0], bookmarkFeature)
+  for (const { feature, uses } of [...features, ...Object.values(builtIn)])
+    for (const used of Object.values(uses))
+      t.ok(inOpeningOrder.indexOf(used.feature) < inOpeningOrder.indexOf(feature), feature.name)
+})
+
+t.test('a checkpoint has the fields of release 0.5, in the same order', async t => {
+  const { leader } = await leaderWithBookmarks()
+  const { aggregateEvents, deletion, bookmarks: _, ...stored } = leader.store.state.save()
+  t.strictSame([aggregateEvents, deletion], [undefined, undefined])
+  t.equal(
+    Object.keys(stored).join(' '),
+    'segments aggregates snapshots schedules streams transformations dcb retention keyedSnapshots plugins receipts keySpace'
+  )
+  await leader.close()
 })

@@ -8,6 +8,7 @@ import {
   aggregateFeature,
   type ContextStore,
   dcbFeature,
+  deletionFeature,
   retentionFeature,
   snapshotFeature
 } from '../../src/eventstore/index.js'
@@ -15,6 +16,7 @@ import { SeededRandom } from '../../src/storage/testing.js'
 import { scanEvent, wrapMessage } from '../../src/wire/index.js'
 import { type PlainSelection, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
 import { becomes } from '../support/retry.js'
+import { aggregateEvents, deleteStep } from '../support/store-calls.js'
 import { sourceEvents, streamEvents } from './batches.js'
 import { append, dcbDisk, idOf, source } from './dcb/dcb-fixture.js'
 import { ReferenceStore } from './dcb/reference-store.js'
@@ -38,14 +40,14 @@ async function deleteBefore(store: ContextStore, token?: number): Promise<number
   const retention = store.feature(retentionFeature)
   const before = token ?? (await retention.sealSegment())
   let steps = 0
-  for (; store.firstToken() < before; steps++) await retention.delete(await retention.prepareDeletion(before))
+  for (; store.firstToken() < before; steps++) await deleteStep(store, before)
   return steps
 }
 
 async function numbers(store: ContextStore, aggregateId: string, more = {}): Promise<number[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const found: number[] = []
-  for await (const batch of store.feature(aggregateFeature).events(request))
+  for await (const batch of aggregateEvents(store, request))
     found.push(...batch.map(bytes => scanEvent(bytes).sequenceNumber))
   return found
 }
@@ -273,19 +275,19 @@ t.test('an event that is stored and deleted between the check and apply violates
 
 t.test('a deletion has no effect if its events have changed since their tombstones were derived', async t => {
   const { store } = await open(dcbDisk())
-  const retention = store.feature(retentionFeature)
+  const deletion = store.feature(deletionFeature)
   const dcb = store.feature(dcbFeature)
   await store.feature(aggregateFeature).append([event('a', 0), event('b', 0), event('c', 0)])
-  const retagged = await retention.prepareDeletion(1)
+  const retagged = await deletion.prepareDeletion(1)
   await dcb.tags.add(tagsRequest(0, ['late=1']))
-  t.equal(await retention.delete(retagged), false)
-  const current = await retention.prepareDeletion(1)
+  t.equal(await deletion.delete(retagged), false)
+  const current = await deletion.prepareDeletion(1)
   await dcb.tags.add(tagsRequest(2, ['other=1']))
-  t.same([await retention.delete(current), await retention.delete(current)], [true, false])
+  t.same([await deletion.delete(current), await deletion.delete(current)], [true, false])
   await t.rejects(source(store, withTag('late=1')), DELETED)
-  const transformed = await retention.prepareDeletion(2)
+  const transformed = await deletion.prepareDeletion(2)
   await beginApplying(store, new Map([[1, undefined]]))
-  t.equal(await retention.delete(transformed), false)
+  t.equal(await deletion.delete(transformed), false)
   t.equal(store.firstToken(), 1)
 })
 

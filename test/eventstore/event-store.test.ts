@@ -18,6 +18,7 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../support/admission.js'
 import { until } from '../support/cluster-processes.js'
+import { aggregateEvents } from '../support/store-calls.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
 /** Returns a fresh disk that keeps its data across restarts. */
@@ -295,9 +296,7 @@ t.test('a read fails instead of omitting events if its context is removed while 
   for (let i = 0; i < 20; i++) await store.feature(aggregateFeature).append([event('b', i)])
   await node.eventStore.checkpointer.run()
   const whole = { aggregateId: 'a', initialSequence: 0, maxSequence: 0 }
-  const reads = [true, false].map(allowSnapshots =>
-    store.feature(aggregateFeature).events({ ...whole, allowSnapshots })
-  )
+  const reads = [true, false].map(allowSnapshots => aggregateEvents(store, { ...whole, allowSnapshots }))
   for (const read of reads) t.equal((await read.next()).done, false)
   await node.contexts.deleteContext('default')
   for (const read of reads) await t.rejects(read.next(), { code: 'AXONIQ-6000' })

@@ -119,7 +119,7 @@ class Trial {
   async #read(aggregateId: string): Promise<void> {
     const confirmed = this.#events.get(aggregateId) ?? []
     const initialSequence = this.#random.below(confirmed.length + 1)
-    const request = { aggregateId, initialSequence, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId, initialSequence, maxSequence: 0 }
     const read: Buffer[] = []
     for await (const events of this.member.store.feature(aggregateFeature).events(request))
       read.push(...events)

@@ -93,7 +93,7 @@ t.test(
       await aggregates.append(events.slice(first, first + 1000))
     await store.state.syncEvents()
     const found: Buffer[] = []
-    const request = { aggregateId: 'a', initialSequence: 2, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: 'a', initialSequence: 2, maxSequence: 0 }
     for await (const batch of aggregates.events(request)) found.push(...batch)
     t.ok(Buffer.concat(found).equals(Buffer.concat(events.filter((_, n) => n >= 80 && n % 40 === 0))))
     const { completed } = pool.counts

@@ -1,10 +1,11 @@
 import { type ClusterAdministration, MarkerFiles } from '../../src/cluster/index.js'
-import { aggregateFeature, type ContextStore, type EventStoreOptions } from '../../src/eventstore/index.js'
+import type { ContextStore, EventStoreOptions } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger, systemClock } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
+import { aggregateEvents } from '../support/store-calls.js'
 import { VirtualNode } from '../support/virtual-node.js'
 
 /** Shared by all nodes of a test, so that no two clusters have the same id. */
@@ -87,7 +88,7 @@ export class StoreFixture extends VirtualNode {
     maxSequence = 0
   ): Promise<Buffer[]> {
     const read: Buffer[] = []
-    for await (const events of this.store.feature(aggregateFeature).events({
+    for await (const events of aggregateEvents(this.store, {
       aggregateId,
       initialSequence,
       maxSequence,

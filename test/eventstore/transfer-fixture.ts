@@ -16,13 +16,14 @@ import {
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore, ReadWorkers } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
+import { aggregateEvents } from '../support/store-calls.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
 
 export const GROUP = 7
 const FEATURE_OPTIONS = { tags: TAG_LIMITS, checkSnapshotSequence: true }
 /** The schema of the built-in features. */
-export const SCHEMA: StateSchema = new FeatureSet(builtInFeatures(FEATURE_OPTIONS))
+export const SCHEMA: StateSchema = new FeatureSet(Object.values(builtInFeatures(FEATURE_OPTIONS)))
 const DEFINITION = { name: 'default', contextId: 3, group: GROUP, directory: 'default' }
 export const AGGREGATES = Array.from({ length: 12 }, (_, i) => `aggregate-${i}`)
 const MEMBERSHIP = {
@@ -168,7 +169,10 @@ export class Member {
         readWorkers: options.readWorkers,
         onFatal: error => options.onFatal?.(error)
       },
-      [...builtInFeatures({ ...FEATURE_OPTIONS, ...options.event }), ...(options.features ?? [])]
+      [
+        ...Object.values(builtInFeatures({ ...FEATURE_OPTIONS, ...options.event })),
+        ...(options.features ?? [])
+      ]
     )
   }
 
@@ -296,10 +300,9 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
   for (const id of aggregateIds) {
     const events: string[] = []
     const request = { aggregateId: id, initialSequence: 0, maxSequence: 0 }
-    for await (const run of store.feature(aggregateFeature).events({ ...request, allowSnapshots: false }))
-      events.push(...run.map(text))
+    for await (const run of store.feature(aggregateFeature).events(request)) events.push(...run.map(text))
     const withSnapshot: string[] = []
-    for await (const run of store.feature(aggregateFeature).events({ ...request, allowSnapshots: true }))
+    for await (const run of aggregateEvents(store, { ...request, allowSnapshots: true }))
       withSnapshot.push(...run.map(text))
     const snapshots = await store.feature(snapshotFeature).list(id, 0, Number.MAX_SAFE_INTEGER, 0)
     const highest = await store.feature(aggregateFeature).highestSequence(id)

@@ -1,6 +1,7 @@
 import t from 'tap'
-import { aggregateFeature, retentionFeature, scheduleFeature } from '../../src/eventstore/index.js'
+import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import { ForkedStateError, IncomparableStateError, StorageCorruptionError } from '../../src/storage/index.js'
+import { deleteStep } from '../support/store-calls.js'
 import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, runWorkload, transferState } from './transfer-fixture.js'
@@ -57,8 +58,7 @@ for (const isDeleted of [false, true])
       await append(leader, 'later', 120)
       const { segments } = leader.store.state
       leader.machine.useFeatureVersion!(leader.machine.featureVersionMax!)
-      const retention = leader.store.feature(retentionFeature)
-      if (isDeleted) await retention.delete(await retention.prepareDeletion(segments.activeSegment))
+      if (isDeleted) await deleteStep(leader.store, segments.activeSegment)
       await leader.checkpoint()
       const transferred = transferState(leader, follower, { needsProof: true })
       await (isDeleted ? t.rejects(transferred, IncomparableStateError) : transferred)

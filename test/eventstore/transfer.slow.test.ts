@@ -186,7 +186,7 @@ t.test(
     })
     tracker.start(1000)
     while (got.length < 300) await new Promise(resolve => setImmediate(resolve))
-    const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0 }
     const reading = behind.store.feature(aggregateFeature).events(request)
     const first = await reading.next()
     const moving = transferState(leader, behind)

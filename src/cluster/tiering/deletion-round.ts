@@ -1,4 +1,4 @@
-import { retentionFeature } from '../../eventstore/index.js'
+import { deletionFeature, retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { DELETED_EVENTS_PROPERTY, type RetentionPolicy } from '../metadata/context-properties.js'
@@ -132,13 +132,14 @@ export class DeletionRound {
   /** Deletes a batch of the events before the token `before`. Returns false if the round should stop. */
   async #delete(before: number): Promise<boolean> {
     const { replica } = this.input
-    const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
+    const api = replica.store.feature(deletionFeature)
+    const deletion = await api.prepareDeletion(before).catch((cause: unknown) => {
       throw new Error(
         `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, allow deletion without reading them: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS_PROPERTY}=ignore`,
         { cause }
       )
     })
-    if (!(await replica.confirmCurrent()) || !(await this.#calls.delete(deletion))) return false
+    if (!(await replica.confirmCurrent()) || !(await api.delete(deletion))) return false
     if (deletion.to === before)
       this.options.log.info(
         { context: replica.record.name, firstToken: before },

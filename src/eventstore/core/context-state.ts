@@ -146,6 +146,10 @@ export class ContextState implements StateServices {
     for (const state of this.#opened) state.eventsDeleted?.()
   }
 
+  announceErasure(): void {
+    for (const state of this.#opened) state.contentErased?.()
+  }
+
   tokenAt(instantMs: number): Promise<number> {
     const postdated = this.#opened.flatMap(state => state.firstPostdated?.(instantMs) ?? [])
     return findTokenAtTime(this, instantMs, Math.min(...postdated))
@@ -219,7 +223,7 @@ export class ContextState implements StateServices {
   }
 
   async #openFeatures(saved: FeatureCheckpoints): Promise<void> {
-    for (const feature of this.features.all) {
+    for (const feature of this.features.inOpeningOrder) {
       const state = await feature.open(this, saved[feature.name], this.#states.depsOf(feature))
       this.#states.add(feature, state)
       this.#opened.push(state)

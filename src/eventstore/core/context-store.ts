@@ -56,7 +56,7 @@ export class ContextStore implements ApiServices {
     this.#state = new ReplaceableState(state, error => this.#readFailed(error))
     this.searchScheduler = new SearchScheduler(this)
     this.#apis = state.features.instances()
-    for (const feature of state.features.all) {
+    for (const feature of state.features.inOpeningOrder) {
       const own = new LiveStateView(this.#state, context => context.stateOf(feature))
       this.#apis.add(feature, feature.serve(this, own, this.#apis.depsOf(feature)))
     }

@@ -5,33 +5,38 @@ import { KeyKind } from './state/keys.js'
 import type { FeatureCheckpoints, StateSchema } from './state-schema.js'
 
 /** A feature together with its options and dependencies. */
-export interface ConfiguredFeature {
-  readonly feature: Feature
+export interface ConfiguredFeature<Provider = Feature> {
+  readonly feature: Provider
   readonly options: unknown
   /** The features that `feature` depends on, keyed by their names in its `deps`. */
-  readonly uses: Readonly<Record<string, Feature>>
+  readonly uses: Readonly<Record<string, ConfiguredFeature>>
+  /** The length of its longest chain of dependencies. */
+  readonly depth: number
 }
 
 type StateProviders<Deps> = {
   readonly [Name in keyof Deps]: Name extends 'options'
     ? Deps[Name]
-    : { open(...args: never[]): Deps[Name] | Promise<Deps[Name]> }
+    : ConfiguredFeature<{ open(...args: never[]): Deps[Name] | Promise<Deps[Name]> }>
 }
 
 type ApiProviders<Deps> = {
-  readonly [Name in keyof Deps]: Name extends 'options' ? Deps[Name] : { serve(...args: never[]): Deps[Name] }
+  readonly [Name in keyof Deps]: Name extends 'options'
+    ? Deps[Name]
+    : ConfiguredFeature<{ serve(...args: never[]): Deps[Name] }>
 }
 
 /**
- * Binds each dependency of a feature to a provider. The provider of `options` is a plain value, and every other provider is a feature. The
- * dependent feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
+ * Binds each dependency of a feature to a provider. The provider of `options` is a plain value. Every other provider is the result of an
+ * earlier call, so features cannot depend on each other in a cycle. The dependent feature's state receives the provider's state, and its
+ * API receives the provider's API. The compiler checks both.
  */
 export function configureFeature<State extends FeatureState<Saved>, Api, Saved, StateDeps, ApiDeps>(
   feature: Feature<State, Api, Saved, StateDeps, ApiDeps>,
   providers: NoInfer<StateProviders<StateDeps> & ApiProviders<ApiDeps>>
-): ConfiguredFeature {
-  const { options, ...uses } = providers as Record<string, Feature>
-  return { feature, options, uses }
+): ConfiguredFeature<typeof feature> {
+  const { options, ...uses } = providers as Record<string, ConfiguredFeature>
+  return { feature, options, uses, depth: Math.max(0, ...Object.values(uses).map(({ depth }) => depth + 1)) }
 }
 
 /** Key kinds that are local to this node and are not replicated. */
@@ -46,9 +51,12 @@ const NODE_KEY_KINDS: readonly number[] = [
 /** Fields of checkpoints and transfer manifests that are reserved for the core. */
 const CORE_FIELDS = ['segments', 'keySpace', 'installed', 'format', 'contextId', 'dropped']
 
-/** The features of an event store, in the order in which they are opened. The constructor throws if two share a name or a kind. */
+/** The features of an event store. The constructor throws if two share a name or a kind. */
 export class FeatureSet implements StateSchema {
+  /** In the order of their values in a checkpoint. */
   readonly all: readonly Feature[]
+  /** Each comes after the features that it uses. */
+  readonly inOpeningOrder: readonly Feature[]
   /** The highest feature version that this build supports. */
   readonly featureVersionMax: number
   readonly keyKinds: readonly number[]
@@ -67,12 +75,13 @@ export class FeatureSet implements StateSchema {
       'entry kind',
       all.flatMap(({ entryKinds }) => Object.values(entryKinds))
     )
-    for (const used of wired.flatMap(({ uses }) => Object.values(uses)))
+    for (const { feature: used } of wired.flatMap(({ uses }) => Object.values(uses)))
       assert(
         all.includes(used),
         `the feature ${used.name} is a dependency of another feature, but is not in the feature list`
       )
     this.all = all
+    this.inOpeningOrder = wired.toSorted((a, b) => a.depth - b.depth).map(({ feature }) => feature)
     this.featureVersionMax = Math.max(...all.map(({ featureVersion = 1 }) => featureVersion))
     this.keyKinds = keyKinds.filter(kind => !NODE_KEY_KINDS.includes(kind)).sort((a, b) => a - b)
     this.eventKeyKinds = all.flatMap(({ eventKeyKinds = [] }) => eventKeyKinds)
@@ -101,25 +110,23 @@ export class FeatureSet implements StateSchema {
   }
 }
 
-/** Holds one instance (a state or an API) for each feature of a context. Adding an instance injects it into the features that need it. */
+/** Holds one instance (a state or an API) for each feature of a context. */
 export class FeatureInstances<T> {
   // Keyed by name, because a plugin outside the bundle has its own copy of each feature object.
   readonly #byName = new Map<string, T>()
-  readonly #deps: Record<string, unknown>[]
 
-  constructor(private readonly wired: readonly ConfiguredFeature[]) {
-    this.#deps = wired.map(({ options }) => ({ options }))
-  }
+  constructor(private readonly wired: readonly ConfiguredFeature[]) {}
 
-  /** Returns a feature's `deps` object. It is filled in as instances are added, so features can depend on each other. */
+  /** Returns a feature's `deps` object. The instances of the features that it uses must have been added. */
   depsOf(feature: Feature): unknown {
-    return this.#deps[this.wired.findIndex(one => one.feature === feature)]
+    const { options, uses } = this.wired.find(one => one.feature === feature)!
+    const deps: Record<string, unknown> = { options }
+    for (const [name, used] of Object.entries(uses)) deps[name] = this.get(used.feature)
+    return deps
   }
 
   add(feature: Feature, instance: T): void {
     this.#byName.set(feature.name, instance)
-    for (const [i, { uses }] of this.wired.entries())
-      for (const name in uses) if (uses[name] === feature) this.#deps[i]![name] = instance
   }
 
   get(feature: { readonly name: string }): T {

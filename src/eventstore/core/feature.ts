@@ -30,7 +30,7 @@ import type { ContextCheckpoint } from './state-schema.js'
  * per context. Its `State` is replicated, and a state transfer replaces it. Its `Api` lives as long as the context is open.
  *
  * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateDeps` and `ApiDeps` declare the dependencies of the
- * two objects: their `options`, and the states or APIs of other features. See `configureFeature`.
+ * two objects: their `options`, and the states or APIs of earlier features. See `configureFeature`.
  */
 export interface Feature<
   State = FeatureState<unknown>,
@@ -53,9 +53,9 @@ export interface Feature<
   readonly featureVersion?: number
   /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
-  /** Opens the state as of a checkpoint, at startup or after a transfer. During this call, `deps` has only the features opened earlier. */
+  /** Opens the state as of a checkpoint, at startup or after a transfer. */
   open(context: StateServices, saved: Saved, deps: StateDeps): State | Promise<State>
-  /** Creates the public API that `ContextStore.feature` returns. During this call, `deps` has only the features opened earlier. */
+  /** Creates the public API that `ContextStore.feature` returns. */
   serve(store: ApiServices, state: LiveState<State>, deps: ApiDeps): Api
   /**
    * Gives a recovered copy the feature's keys, and returns its saved value. Neither may refer to anything after the cut. Describe the result
@@ -86,7 +86,7 @@ export function defineFeature<State extends FeatureState<Saved>, Api, Saved, Sta
   return feature
 }
 
-/** The replicated state of a feature. It receives only the entry kinds that the feature owns. The core calls each hook in feature order. */
+/** The replicated state of a feature. It receives only the entry kinds that the feature owns. A hook reaches a feature after those it uses. */
 export interface FeatureState<Saved = undefined> {
   /** Loads the data that `apply` will read. Returns undefined if it is all in memory already. */
   prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined
@@ -98,6 +98,8 @@ export interface FeatureState<Saved = undefined> {
   eventsStored?(record: TransactionRecord, at: RecordLocation): void
   /** Called during `apply` when the first token has advanced. */
   eventsDeleted?(): void
+  /** Called during `apply` when stored content has been replaced or made unreadable. */
+  contentErased?(): void
   /** Called before placeholders replace lost events at or after `fromToken`. Must discard all data that was derived from those events. */
   eventsLost?(fromToken: number): Promise<void>
   /** Called when `options.dcb` has become true. May be called more than once. */
@@ -139,6 +141,8 @@ export interface StateServices {
   sealSegment(): void
   /** Deletes the events before `token`. Call it during `apply`, and return the same token from `Feature.firstToken`. */
   deleteEventsBefore(token: number): void
+  /** Calls `FeatureState.contentErased` on every feature. Call it during `apply`. */
+  announceErasure(): void
   /**
    * Returns the token of the first event whose timestamp is at least `instantMs`, the next token if all events are older, or -1 if the
    * context has never had an event.

@@ -2,7 +2,7 @@ import t from 'tap'
 import { findDependenciesOn } from '../../../src/cluster/health/node-check.js'
 import { findLapses } from '../../../src/cluster/health/protections.js'
 import { FAILURE_TOLERANCE_PROPERTY, type Finding, readTemplate } from '../../../src/cluster/index.js'
-import { retentionFeature } from '../../../src/eventstore/index.js'
+import { deletionFeature } from '../../../src/eventstore/index.js'
 import { SegmentRetention } from '../../../src/storage/segments/lifecycle/segment-retention.js'
 import { createNodes, join, type MemoryNodes, rolesOf, until } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
@@ -292,9 +292,9 @@ type Obstruction = (tiered: TieredNodes) => () => void
 const replaceDelete =
   (result: Promise<boolean>): Obstruction =>
   tiered => {
-    const retention = tiered.store('a').feature(retentionFeature)
-    retention.delete = () => result
-    return () => Reflect.deleteProperty(retention, 'delete')
+    const deletion = tiered.store('a').feature(deletionFeature)
+    deletion.delete = () => result
+    return () => Reflect.deleteProperty(deletion, 'delete')
   }
 const OBSTRUCTIONS: Record<string, Obstruction> = {
   'files stay held': tiered => tiered.store('a').state.segments.retention.hold(),

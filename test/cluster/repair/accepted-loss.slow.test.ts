@@ -93,7 +93,7 @@ t.test(
       0,
       'no event of the deleted context is served'
     )
-    const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0 }
     const { value = [] } = await tiered
       .store('a')
       .feature(aggregateFeature)

@@ -18,7 +18,7 @@ t.test('a file from before an erasure is not served if it is copied over the ope
   const old = fs.contentOf(fileOf(0))
   await transform(tiered.store('a'), new Map([[0, undefined]]))
   const read = async () => {
-    const request = { aggregateId: 'customer', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: 'customer', initialSequence: 0, maxSequence: 0 }
     return String((await tiered.store('a').feature(aggregateFeature).events(request).next()).value)
   }
   t.notMatch(await read(), /Jane Roe/)

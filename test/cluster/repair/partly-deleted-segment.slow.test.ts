@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
-import { retentionFeature } from '../../../src/eventstore/index.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { BackupVolume, gapsIn } from '../../plugins/backup/memory-backups.js'
+import { deleteStep } from '../../support/store-calls.js'
 import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, scrub, whileDown } from './corruption.js'
@@ -57,8 +57,7 @@ t.test('a partly deleted stub is replaced by a file with its remaining events', 
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E', s: 'EEE' })
   // Deletion starts as soon as the SECONDARY's removal is requested, which may be before the primaries have fetched their files back.
-  const retention = tiered.store('a').feature(retentionFeature)
-  t.ok(await retention.delete(await retention.prepareDeletion(17)))
+  t.ok(await deleteStep(tiered.store('a'), 17))
   await tiered.untilFiles({ s: 'EE', a: 'E-E' })
   await tiered.restart('a')
   t.same(await eventually(() => tiered.read('a', 17)), range(17, 35))
@@ -69,8 +68,7 @@ t.test('a partly deleted stub is replaced by a file with its remaining events', 
 t.test('a corrupt deleted event in the active segment does not keep the only replica closed', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(8)
-  const retention = tiered.store('a').feature(retentionFeature)
-  t.ok(await retention.delete(await retention.prepareDeletion(4)))
+  t.ok(await deleteStep(tiered.store('a'), 4))
   await whileDown(tiered, ['a'], fs => flip(fs, 2))
   t.same(await eventually(() => tiered.read('a', 4)), range(4, 8))
 })

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ReplicaAttester } from '../../../src/cluster/replicas/quarantine/replica-attester.js'
-import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
+import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { DetachedReader } from '../../../src/eventstore/replica/detached/detached-reader.js'
 import {
   DetachedReplicas,
@@ -9,6 +9,7 @@ import {
 import { type FileSystem, findTransactionHeader, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'
+import { aggregateEvents } from '../../support/store-calls.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
 import { checkpointed, until, withoutJournal } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
@@ -77,8 +78,7 @@ t.test('the last intact copy is kept, and can be restored with its snapshots', a
   await until('the events are restored', () => a.eventStore.knownHead('again') === 25)
   const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: true }
   let count = 0
-  for await (const events of a.eventStore.get('again').feature(aggregateFeature).events(request))
-    count += events.length
+  for await (const events of aggregateEvents(a.eventStore.get('again'), request)) count += events.length
   t.equal(count, 5, 'the snapshot and the four events after it')
 })
 

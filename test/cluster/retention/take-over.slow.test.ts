@@ -93,7 +93,7 @@ t.test('takes over transformed events, starting at the first one that retention 
   t.same([store.firstToken(), await streamOf(store, 30)], [30, events])
   await t.rejects(store.feature(aggregateFeature).append([event('long', 34)]), { code: 'AXONIQ-2000' })
   await store.feature(aggregateFeature).append([event('long', 35)])
-  const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+  const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0 }
   await t.rejects(store.feature(aggregateFeature).events(request).next(), /to 30. If retention has deleted/)
 })
 

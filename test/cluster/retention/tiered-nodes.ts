@@ -195,7 +195,7 @@ export class TieredNodes {
 
   /** Reads the aggregate `long` on a node and returns its sequence numbers. */
   async read(name: string, initialSequence = 0): Promise<number[]> {
-    const request = { aggregateId: 'long', initialSequence, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: 'long', initialSequence, maxSequence: 0 }
     const sequences: number[] = []
     for await (const events of this.store(name).feature(aggregateFeature).events(request))
       sequences.push(...events.map(bytes => scanEvent(bytes).sequenceNumber))

@@ -23,6 +23,7 @@ import {
   wrapMessage
 } from '../../../src/wire/index.js'
 import { taggedEvent, tagsRequest, tagText } from '../../support/dcb-messages.js'
+import { aggregateEvents } from '../../support/store-calls.js'
 import { event } from '../store-fixture.js'
 import {
   AGGREGATES,
@@ -45,7 +46,7 @@ const ofType = (type: string, bytes: Buffer) => Buffer.concat([bytes, wrapMessag
 async function read(store: ContextStore, aggregateId: string, more = {}): Promise<Event[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const events: Event[] = []
-  for await (const batch of store.feature(aggregateFeature).events(request))
+  for await (const batch of aggregateEvents(store, request))
     events.push(...batch.map(bytes => decodeMessage(Event, bytes)))
   return events
 }

@@ -14,7 +14,7 @@ const SIZES = { extentBytes: 8192, segmentBytesMax: 16_384, tailBytesMax: 0 }
 const ORDER = { from: 0, criteria: [{ tags: ['order=1'] }] }
 
 async function countEvents(store: ContextStore, aggregateId: string): Promise<number> {
-  const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+  const request = { aggregateId, initialSequence: 0, maxSequence: 0 }
   let count = 0
   for await (const events of store.feature(aggregateFeature).events(request)) count += events.length
   return count

@@ -3,6 +3,7 @@ import { streamHealth } from '../../../plugins/eventstore/streams/stream-health.
 import { parkEvent } from '../../../src/eventstore/features/streams/parked-events.js'
 import { retentionFeature, streamFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import type { ChangeStreamRequest } from '../../../src/wire/generated/stream-control.js'
+import { deleteStep } from '../../support/store-calls.js'
 import { Member, transferState } from '../transfer-fixture.js'
 import { disk } from '../transfer-pair.js'
 import { transform } from '../transformations/transformation-fixture.js'
@@ -31,7 +32,7 @@ async function statusOf({ streams }: StreamFixture) {
 async function deleteBefore({ member }: StreamFixture, token: number): Promise<void> {
   const retention = member.store.feature(retentionFeature)
   await retention.sealSegment()
-  await retention.delete(await retention.prepareDeletion(token))
+  await deleteStep(member.store, token)
 }
 
 /** Returns a stream of ten events that has parked these, and whose client has received the rest. */

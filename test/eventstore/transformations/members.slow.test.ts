@@ -72,7 +72,7 @@ t.test('a read continues in the new file when its file is replaced', async t => 
   const fs = diskOf(leader)
   const rename = fs.rename.bind(fs)
   const reads: Promise<unknown>[] = []
-  const request = { aggregateId: 'aggregate-1', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+  const request = { aggregateId: 'aggregate-1', initialSequence: 0, maxSequence: 0 }
   fs.rename = async (from, to) => {
     await rename(from, to)
     reads.push(wrongTokens(leader.store, events, after))

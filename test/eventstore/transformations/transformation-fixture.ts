@@ -92,7 +92,7 @@ export async function wrongTokens(
   const stream = await streamOf(store)
   const byAggregate: string[] = []
   for (let [token, aggregateId] of AGGREGATES.entries()) {
-    const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId, initialSequence: 0, maxSequence: 0 }
     for await (const events of store.feature(aggregateFeature).events(request))
       for (const each of events) {
         byAggregate[token] = each.toString('latin1')

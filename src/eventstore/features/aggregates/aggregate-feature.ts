@@ -1,6 +1,6 @@
 import type { Reservation } from '../../../kernel/index.js'
 import type { MessageBatch } from '../../../wire/grpc/index.js'
-import { encodeInt64Fields, ServerError, withSnapshotFlag } from '../../../wire/index.js'
+import { encodeInt64Fields, ServerError } from '../../../wire/index.js'
 import {
   checkAggregates,
   checkLongAggregateId,
@@ -28,7 +28,6 @@ import {
   CONTEXT_CONVERTED,
   encodeAppendAtEntry,
   encodeAppendEntry,
-  firstDcbToken,
   restoreAppendEntry,
   wrongTokenError
 } from './aggregate-state.js'
@@ -36,15 +35,8 @@ import { type ConditionalAppender, DcbAggregateAppend } from './dcb-aggregate-ap
 import { invalidSequenceError, SequenceReserver, type TransactionReservations } from './sequence-reserver.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
-/** What the aggregate API uses from the snapshot and DCB features. */
+/** What the aggregate API uses from the DCB feature. */
 export interface AggregateDeps {
-  readonly snapshots: {
-    has(aggregateId: string): Promise<boolean>
-    newest(
-      aggregateId: string,
-      to: number
-    ): Promise<{ readonly sequenceNumber: number; readonly event: Buffer } | undefined>
-  }
   readonly dcb: { readonly isActive: boolean; readonly appends: ConditionalAppender }
 }
 
@@ -135,23 +127,20 @@ export class AggregateApi {
   }
 
   /**
-   * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
-   * snapshot comes first and replaces the events that it covers. An empty batch announces a snapshot or a large event.
+   * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). An empty batch announces a large event. Set `isCaughtUp` if
+   * the read has passed the read barrier already.
    */
   async *batches(
     request: AggregateEventsRequest,
-    caller = NEVER_CANCELLED
-  ): AsyncGenerator<Buffer[] | MessageBatch> {
+    caller = NEVER_CANCELLED,
+    isCaughtUp = false
+  ): AsyncGenerator<MessageBatch> {
     if (!isValidAggregateId(request.aggregateId)) return
     const { store } = this
-    await store.caughtUp()
+    if (!isCaughtUp) await store.caughtUp()
     const { aggregateId, maxSequence } = request
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
-    if (request.allowSnapshots && from === 0 && (await this.deps.snapshots.has(aggregateId))) {
-      yield []
-      from = yield* this.#newestSnapshot(aggregateId, to)
-    }
     // Read `classicEnd` before the classic events. Otherwise, if the context were converted to DCB during the read, the last classic events
     // would be skipped.
     const { classicEnd } = this.state.current
@@ -175,20 +164,7 @@ export class AggregateApi {
 
   /** Like `batches`, with each event in a buffer of its own. */
   async *events(request: AggregateEventsRequest): AsyncGenerator<Buffer[]> {
-    for await (const batch of this.batches(request)) yield Array.isArray(batch) ? batch : takeMessages(batch)
-  }
-
-  /**
-   * Yields the newest snapshot, if there is one, and returns the sequence number of the next event. A suspended generator retains its
-   * variables, so only the batch refers to the snapshot. The consumer empties it.
-   */
-  async *#newestSnapshot(aggregateId: string, to: number): AsyncGenerator<Buffer[], number> {
-    const snapshot = await this.deps.snapshots
-      .newest(aggregateId, to)
-      .then(stored => stored && { next: stored.sequenceNumber + 1, batch: [withSnapshotFlag(stored.event)] })
-    if (snapshot === undefined) return 0
-    yield snapshot.batch
-    return snapshot.next
+    for await (const batch of this.batches(request)) yield takeMessages(batch)
   }
 
   /** Yields an aggregate's events in a DCB context, starting at `fromToken`. Each event comes with its token, for looking up its tags. */
@@ -273,26 +249,14 @@ export class AggregateApi {
   }
 }
 
-/** Appends and reads events by aggregate and sequence number. The feature's checkpoint value is `AggregateState.classicEnd`. */
+/** Appends and reads events by aggregate and sequence number. The feature has no checkpoint value. */
 export const aggregateFeature = defineFeature({
-  name: 'aggregates',
+  name: 'aggregateEvents',
   entryKinds: AggregateEntry,
   interceptedKinds: Object.values(AggregateEntry),
   featureVersion: APPEND_AT_FEATURE_VERSION,
-  open: (context, classicEnd: number | undefined, deps: AggregateStateDeps) =>
-    new AggregateState(context, classicEnd, deps),
-  cut: ({ nextToken }, classicEnd) => ((classicEnd ?? nextToken) < nextToken ? classicEnd : undefined),
+  open: (context, _saved: undefined, deps: AggregateStateDeps) => new AggregateState(context, deps),
+  cut: () => undefined,
   serve: (store, state, deps: AggregateDeps) => new AggregateApi(store, state, deps),
-  restoreTransaction: restoreAppendEntry,
-  async recover(_lost, saved) {
-    if (saved !== undefined) return undefined
-    let classicEnd: number | undefined
-    return {
-      claim(record) {
-        classicEnd ??= firstDcbToken(record)
-        return undefined
-      },
-      finish: async () => classicEnd
-    }
-  }
+  restoreTransaction: restoreAppendEntry
 })

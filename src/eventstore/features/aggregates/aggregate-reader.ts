@@ -10,13 +10,12 @@ import {
   encodeRun
 } from '../../core/read/event-batch.js'
 
-/** The request of EventStore.ListAggregateEvents. */
+/** The events that EventStore.ListAggregateEvents asks for. */
 export interface AggregateEventsRequest {
   readonly aggregateId: string
   readonly initialSequence: number
   /** Highest sequence number to return (inclusive), or 0 for no upper bound. */
   readonly maxSequence: number
-  readonly allowSnapshots: boolean
 }
 
 /** A range of one aggregate's sequence numbers. Both bounds are inclusive. */

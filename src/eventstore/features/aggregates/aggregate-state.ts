@@ -1,12 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames, type TransactionRecord } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import {
-  hasClassicEvents,
-  scanFrames,
-  scanFramesInSlices,
-  type TransactionScan
-} from '../../core/append/transaction-scan.js'
+import { scanFrames, scanFramesInSlices, type TransactionScan } from '../../core/append/transaction-scan.js'
 import { ENTRY_HEADER_BYTES, type EntryHeader, writeEntryHeader } from '../../core/entry.js'
 import type {
   AppendResult,
@@ -85,8 +80,9 @@ function framesOffset(kind: number): number {
   return kind === AggregateEntry.appendAt ? COUNT_END + TOKEN_BYTES : COUNT_END
 }
 
-/** The aggregate state's dependencies on other features. They are used in DCB contexts, where aggregate events are looked up by tag. */
+/** The aggregate state's dependencies on earlier features. They are used in DCB contexts, where aggregate events are looked up by tag. */
 export interface AggregateStateDeps {
+  readonly conversion: { readonly classicEnd: number | undefined }
   readonly dcb: {
     readonly position: ConditionCheckProgress
     readonly indexesExpiredEvents: boolean
@@ -121,23 +117,26 @@ export interface AggregateTombstones extends DeletedEventMatcher {
 export const CONTEXT_CONVERTED = 'converted'
 
 /** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */
-export class AggregateState implements FeatureState<number | undefined> {
+export class AggregateState implements FeatureState {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
   /** Set if the next entry is large, so that `prepare` has checked its sequence numbers. The state does not change until `apply`. */
   #checked: { readonly refusal: ServerError | undefined } | undefined
 
   constructor(
     readonly context: StateServices,
-    /** Token of the first event stored in DCB form, or undefined if there is none yet. No classic aggregate event comes after it. */
-    public classicEnd: number | undefined,
     readonly deps: AggregateStateDeps
   ) {}
+
+  /** See `ConversionState.classicEnd`. */
+  get classicEnd(): number | undefined {
+    return this.deps.conversion.classicEnd
+  }
 
   prepare(_header: EntryHeader, data: Buffer): Promise<void> | undefined {
     this.#checked = undefined
     const scan = this.scan(data)
     if (scan instanceof Promise || hasManyAggregates(scan)) return this.#prepareLarge(scan)
-    return this.prepareSequences([...scan.ranges.keys()])
+    return this.context.index.prepare([...scan.ranges.keys()])
   }
 
   apply(
@@ -157,14 +156,6 @@ export class AggregateState implements FeatureState<number | undefined> {
     return this.#checked.refusal ?? this.context.storeEvents(entry, transaction)
   }
 
-  eventsStored(record: TransactionRecord): void {
-    this.classicEnd ??= firstDcbToken(record)
-  }
-
-  save(): number | undefined {
-    return this.classicEnd
-  }
-
   /** Returns the sequence number of an aggregate's last classic event, or −1 if it has none. */
   async highestClassicSequence(aggregateId: string): Promise<number> {
     const { index } = this.context
@@ -176,12 +167,7 @@ export class AggregateState implements FeatureState<number | undefined> {
     }
   }
 
-  /** Loads the highest sequence number of each of these aggregates, so that `apply` does not have to wait for a read. */
-  prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined {
-    return this.context.index.prepare(aggregateIds)
-  }
-
-  /** Stores the transaction, or returns AXONIQ-2000 on a sequence number conflict. Call `prepareSequences` for its aggregates first. */
+  /** Stores the transaction, or returns AXONIQ-2000 on a sequence number conflict. Call `index.prepare` for its aggregates first. */
   append(entry: CommittedEntry, transaction: Transaction): AppendResult | ServerError {
     return (
       checkSequences(transaction.scan, this.context.index) ?? this.context.storeEvents(entry, transaction)
@@ -225,11 +211,6 @@ export class AggregateState implements FeatureState<number | undefined> {
     }
     return undefined
   }
-}
-
-/** Returns the transaction's first token if its events are stored in DCB form, or undefined if they are classic. */
-export function firstDcbToken({ events, firstToken }: TransactionRecord): number | undefined {
-  return hasClassicEvents(events) ? undefined : firstToken
 }
 
 /** Creates the error for an append at a token that is not the head. */

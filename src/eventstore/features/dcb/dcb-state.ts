@@ -54,9 +54,9 @@ interface Prepared {
   readonly tags?: EventTags | undefined
 }
 
-/** What the DCB state uses from other features. */
+/** What the DCB state uses from earlier features. */
 export interface DcbStateDeps {
-  readonly aggregates: { readonly classicEnd: number | undefined }
+  readonly conversion: { readonly classicEnd: number | undefined }
   readonly transformations: AppliedTransformations
   readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEventMatcher }
 }
@@ -105,7 +105,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   /** See `DcbApi.isActive`. */
   get isActive(): boolean {
-    if (this.deps.aggregates.classicEnd !== undefined) return true
+    if (this.deps.conversion.classicEnd !== undefined) return true
     return this.context.options.dcb === true && this.index.stats.unindexedEvents <= UNINDEXED_EVENTS_MAX
   }
 
@@ -229,8 +229,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.indexes.discardFrom(fromToken)
   }
 
-  /** Called after a transformation has been applied, since it may have renamed events. */
-  eventsTransformed(): void {
+  /** A transformation may have renamed events. */
+  contentErased(): void {
     this.indexes.scheduleRebuild()
   }
 

@@ -13,10 +13,14 @@ export const RetentionEntry = {
   seal: 22,
   /** Body: `u48 token, u48 atMs, u8 isSeal`. */
   watermark: 23,
-  /** Body: `u48 from, u48 to, u48 tagChanges, u48 transformations`, then for each tombstone `u8 length, key, u8 length, value`. */
-  delete: 24,
   /** Body: `u8` (1 or 0). Sets whether reads and conditions ignore deleted events. */
   ignoreDeleted: 25
+} as const
+
+/** The log entry kind of the deletion feature. */
+export const DeletionEntry = {
+  /** Body: `u48 from, u48 to, u48 tagChanges, u48 transformations`, then for each tombstone `u8 length, key, u8 length, value`. */
+  delete: 24
 } as const
 
 /** Records that all events before `token` were stored no later than `atMs`, according to the clocks of a majority of the nodes. */

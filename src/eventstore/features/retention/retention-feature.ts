@@ -1,16 +1,10 @@
-import assert from 'node:assert'
-import { isTagged } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { type ApiServices, defineFeature } from '../../core/feature.js'
-import { type TimeSlicer, WorkCost } from '../../core/pacing/time-slicer.js'
 import { encodeSortable } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FeatureCheckpoints } from '../../core/state-schema.js'
-import { eventTerms, type Term } from '../../core/tags/terms.js'
 import {
   DELETION_FEATURE_VERSION,
-  type DeletionStep,
-  encodeDeletion,
   encodeWatermark,
   RetentionEntry,
   type TimeWatermark
@@ -19,11 +13,9 @@ import {
   cutRetention,
   RetentionKeyKind,
   RetentionState,
-  type RetentionStateDeps,
   retentionAfterStateLoss,
   type SavedRetention
 } from './retention-state.js'
-import { createTombstone, type Tombstone } from './tombstones.js'
 
 const NAME = 'retention'
 
@@ -54,12 +46,12 @@ export class RetentionApi {
 
   /** Allows primaries to offload the segments before this token once the secondaries have them. */
   async expireBefore(token: number): Promise<void> {
-    await this.#propose(RetentionEntry.expireBefore, encodeSortable(token))
+    await this.propose(RetentionEntry.expireBefore, encodeSortable(token))
   }
 
   /** Seals the active segment on every replica, unless it is empty. Returns a token that is a segment boundary on all replicas. */
   async sealSegment(): Promise<number> {
-    return (await this.#propose(RetentionEntry.seal, Buffer.alloc(0))) as number
+    return (await this.propose(RetentionEntry.seal, Buffer.alloc(0))) as number
   }
 
   /**
@@ -67,31 +59,16 @@ export class RetentionApi {
    * `isSeal` if the token came from `sealSegment`.
    */
   async recordWatermark(watermark: TimeWatermark, isSeal: boolean): Promise<void> {
-    await this.#propose(RetentionEntry.watermark, encodeWatermark(watermark, isSeal))
-  }
-
-  /** Prepares one bounded step of deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
-  prepareDeletion(before: number): Promise<DeletionStep> {
-    const { streamsEnded } = this.store
-    const caller = {
-      get cancelled() {
-        return streamsEnded.aborted
-      }
-    }
-    return this.state.read(state => prepareDeletion(state, before, this.store.createTimeSlicer(caller)))
-  }
-
-  /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if the events changed after `prepareDeletion`. */
-  async delete(deletion: DeletionStep): Promise<boolean> {
-    return (await this.#propose(RetentionEntry.delete, encodeDeletion(deletion))) === true
+    await this.propose(RetentionEntry.watermark, encodeWatermark(watermark, isSeal))
   }
 
   /** Sets whether reads and conditions treat deleted events as if they had never existed. If so, deletions leave no tombstones. */
   async ignoreDeleted(ignores: boolean): Promise<void> {
-    await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
+    await this.propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
   }
 
-  async #propose(kind: number, body: Buffer): Promise<unknown> {
+  /** Proposes an entry of this feature, or of the deletion feature. */
+  async propose(kind: number, body: Buffer): Promise<unknown> {
     const { options } = this.store
     if (kind !== RetentionEntry.expireBefore && !this.isSupported)
       throw new Error(
@@ -108,8 +85,7 @@ export const retentionFeature = defineFeature({
   entryKinds: RetentionEntry,
   keyKinds: RetentionKeyKind,
   featureVersion: DELETION_FEATURE_VERSION,
-  open: (context, saved: SavedRetention | undefined, deps: RetentionStateDeps) =>
-    new RetentionState(context, saved, deps),
+  open: (context, saved: SavedRetention | undefined) => new RetentionState(context, saved),
   cut: cutRetention,
   serve: (store, state) => new RetentionApi(store, state),
   firstToken: saved => saved?.deletedBefore ?? 0,
@@ -119,56 +95,4 @@ export const retentionFeature = defineFeature({
 /** Returns the first undeleted token of a checkpoint or manifest. Intended for tools that run without an event store. */
 export function firstTokenOfCheckpoint(saved: FeatureCheckpoints | undefined): number {
   return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
-}
-
-/** Limits on the events that one log entry deletes. A tombstone is typically 25 bytes long, and at most 422. */
-const TOMBSTONES_MAX = 2048
-const EVENT_BYTES_MAX = 16 * 1024 * 1024
-const EVENTS_PER_READ = 128
-const BYTES_PER_READ = 512 * 1024
-
-/**
- * Prepares the next step in deleting the events before a token. Reads the oldest remaining events and derives their tombstones. Classic
- * contexts get tombstones too, because they may be converted later. Rejects if an event cannot be read.
- */
-async function prepareDeletion(
-  state: RetentionState,
-  before: number,
-  slicer: TimeSlicer
-): Promise<DeletionStep> {
-  const { segments } = state.context
-  const { dcb, transformations } = state.deps
-  const from = segments.firstToken
-  assert(before <= segments.nextToken, 'only stored events can be deleted')
-  const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effectiveCount }
-  if (state.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
-  const last = new Map<Term, readonly [token: number, typeTag: Term | undefined]>()
-  const cursor = segments.cursor(from)
-  let to = from
-  let bytes = 0
-  const hasCapacity = () => to < before && last.size < TOMBSTONES_MAX && bytes < EVENT_BYTES_MAX
-  const tombstones: Tombstone[] = []
-  try {
-    while (hasCapacity()) {
-      const { events } = await cursor.next(Math.min(before - to, EVENTS_PER_READ), BYTES_PER_READ)
-      for (const event of events) {
-        if (!hasCapacity()) break
-        const stored = eventTerms(event)
-        const [name, typeTag, aggregateTag] = stored
-        const changed = to < dcb.changes.unchangedFrom ? await dcb.changes.current(to) : undefined
-        for (const term of changed === undefined ? stored : [name!, ...changed.tags.keys()])
-          last.set(term, [to, term === aggregateTag && !isTagged(event) ? typeTag : undefined])
-        to++
-        bytes += event.length
-        if (slicer.spend(WorkCost.event + stored.length * WorkCost.term)) await slicer.pause()
-      }
-    }
-    for (const [term, found] of last) {
-      tombstones.push(createTombstone(term, ...found))
-      if (slicer.spend(WorkCost.block)) await slicer.pause()
-    }
-  } finally {
-    slicer.release()
-  }
-  return { ...seen, to, tombstones }
 }

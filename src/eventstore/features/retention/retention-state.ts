@@ -4,10 +4,8 @@ import type { FeatureState, StateServices } from '../../core/feature.js'
 import { trailingNumberOf } from '../../core/state/key-values.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateCut } from '../../core/state-cut.js'
-import type { Term } from '../../core/tags/terms.js'
 import {
   type DeletionStep,
-  decodeDeletion,
   decodeWatermark,
   RetentionEntry,
   type TimeWatermark
@@ -63,31 +61,15 @@ export async function cutRetention(
   return { ...rest, markedBefore, expiredBefore: saved.deletedBefore }
 }
 
-/** Retention depends on the two features that can change an event's name or tags, because tombstones record both. */
-export interface RetentionStateDeps {
-  readonly transformations: { readonly effectiveCount: number }
-  readonly dcb: {
-    readonly changes: {
-      readonly count: number
-      readonly unchangedFrom: number
-      tokenOf(change: number): Promise<number>
-      current(token: number): Promise<{ readonly tags: ReadonlyMap<Term, unknown> } | undefined>
-    }
-  }
-}
-
 /** Tracks the age of events and the deleted range. A deletion takes effect when its entry is applied, without reading any event. */
 export class RetentionState implements FeatureState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
   /** Cache for `oldestWatermark`. Cleared whenever an entry is applied. */
   #oldestWatermark: Promise<TimeWatermark | undefined> | undefined
-  /** Set by `prepare` if the next entry would delete an event whose tags have changed since the leader read them. */
-  #wasRetagged = false
 
   constructor(
     readonly context: StateServices,
-    private saved = UNUSED,
-    readonly deps: RetentionStateDeps
+    private saved = UNUSED
   ) {
     this.tombstones = new Tombstones(context, this)
   }
@@ -132,9 +114,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.#oldestWatermark
   }
 
-  prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
-    return kind === RetentionEntry.delete ? this.#findRetagged(decodeDeletion(entryBody(data))) : undefined
-  }
+  prepare(): undefined {}
 
   apply({ kind }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
@@ -148,12 +128,26 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
         return this.#seal()
       case RetentionEntry.watermark:
         return this.#recordWatermark(decodeWatermark(body))
-      case RetentionEntry.delete:
-        return this.#delete(decodeDeletion(body))
       default:
         this.saved = { ...this.saved, ignoresDeleted: body[0] === 1 }
         return undefined
     }
+  }
+
+  /** Deletes the events before `to`, and stores their tombstones. Call it during `apply`. */
+  delete({ to, tombstones }: DeletionStep): void {
+    this.#oldestWatermark = undefined
+    let { tombstonesWritten } = this
+    for (const tombstone of tombstones) {
+      this.tombstones.put(tombstone)
+      tombstonesWritten++
+    }
+    this.saved = { ...this.saved, tombstonesWritten }
+    this.context.overlay.delete(this.#watermarkBucket, encodeSortable(to))
+    // `apply` can no longer check append conditions against these events. If the leader's check did not cover them, the leader has to check
+    // again, using the tombstones.
+    this.#expireBefore(to)
+    this.#deleteBefore(to)
   }
 
   save(): SavedRetention | undefined {
@@ -175,35 +169,6 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     if (mark.token > Math.max(this.markedBefore, this.saved.deletedBefore))
       this.context.overlay.put(this.#watermarkBucket, encodeSortable(mark.token), encodeSortable(mark.atMs))
     this.saved = { ...this.saved, markedBefore: mark.token, ...(isSeal && { lastSeal: mark }) }
-  }
-
-  async #findRetagged({ from, to, tagChanges }: DeletionStep): Promise<void> {
-    const { changes } = this.deps.dcb
-    this.#wasRetagged = false
-    if (from >= changes.unchangedFrom) return
-    for (let change = tagChanges; change < changes.count && !this.#wasRetagged; change++) {
-      const token = await changes.tokenOf(change)
-      this.#wasRetagged = from <= token && token < to
-    }
-  }
-
-  /** Applies a deletion. Returns false, and deletes nothing, if the events have changed since the leader derived the tombstones. */
-  #delete({ from, to, transformations, tombstones }: DeletionStep): boolean {
-    const { segments, overlay } = this.context
-    const isCurrent = !this.#wasRetagged && transformations === this.deps.transformations.effectiveCount
-    if (!isCurrent || from !== segments.firstToken || to <= from) return false
-    let { tombstonesWritten } = this
-    for (const tombstone of tombstones) {
-      this.tombstones.put(tombstone)
-      tombstonesWritten++
-    }
-    this.saved = { ...this.saved, tombstonesWritten }
-    overlay.delete(this.#watermarkBucket, encodeSortable(to))
-    // `apply` can no longer check append conditions against these events. If the leader's check did not cover them, the leader has to check
-    // again, using the tombstones.
-    this.#expireBefore(to)
-    this.#deleteBefore(to)
-    return true
   }
 
   #expireBefore(token: number): void {

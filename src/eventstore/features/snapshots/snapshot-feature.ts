@@ -1,4 +1,5 @@
 import type { Reservation } from '../../../kernel/index.js'
+import type { MessageBatch } from '../../../wire/grpc/index.js'
 import { readEventContent, type ScannedEvent, scanEvent, withSnapshotFlag } from '../../../wire/index.js'
 import {
   checkAggregate,
@@ -26,10 +27,22 @@ import {
 /** An id may have 64 KiB, so a page takes up to 4 MiB in UTF-16. */
 const IDS_PER_PAGE = 32
 
+/** A range of an aggregate's sequence numbers. Both bounds are inclusive, and a `maxSequence` of 0 means no bound. */
+interface AggregateRequest {
+  readonly aggregateId: string
+  readonly initialSequence: number
+  readonly maxSequence: number
+}
+
 export interface SnapshotDeps {
   readonly options: SnapshotOptions
   readonly dcb: { readonly isActive: boolean }
   readonly aggregates: {
+    batches(
+      request: AggregateRequest,
+      caller?: Cancellable,
+      isCaughtUp?: boolean
+    ): AsyncGenerator<MessageBatch>
     readTagged(
       aggregateId: string,
       read: (aggregate: {
@@ -77,6 +90,19 @@ export class SnapshotApi {
       !isDcb && (options.checkSnapshotSequence || store.featureVersion < SEQUENCE_CHECK_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
     throwIfServerError(await store.propose(encodeEntry(store.header(kind, interceptedBy), event)))
+  }
+
+  /**
+   * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
+   * snapshot comes first and replaces the events that it covers. An empty batch announces a snapshot or a large event.
+   */
+  readAggregate(
+    request: AggregateRequest & { readonly allowSnapshots: boolean },
+    caller?: Cancellable
+  ): AsyncGenerator<Buffer[] | MessageBatch> {
+    return request.allowSnapshots && request.initialSequence <= 0 && isValidAggregateId(request.aggregateId)
+      ? this.#readFromSnapshot(request, caller)
+      : this.deps.aggregates.batches(request, caller)
   }
 
   /** Returns an aggregate's snapshots from `from` to `to` (inclusive), newest first. A `limit` ≤ 0 means no limit. */
@@ -141,6 +167,32 @@ export class SnapshotApi {
   } {
     const watched = this.state.current
     return { stop: watched.stored.watch(watcher), isCurrent: () => this.state.current === watched }
+  }
+
+  async *#readFromSnapshot(
+    { aggregateId, maxSequence }: AggregateRequest,
+    caller: Cancellable | undefined
+  ): AsyncGenerator<Buffer[] | MessageBatch> {
+    await this.store.caughtUp()
+    let initialSequence = 0
+    if (await this.has(aggregateId)) {
+      yield []
+      initialSequence = yield* this.#yieldNewest(aggregateId, maxSequence || Number.MAX_SAFE_INTEGER)
+    }
+    yield* this.deps.aggregates.batches({ aggregateId, initialSequence, maxSequence }, caller, true)
+  }
+
+  /**
+   * Yields the newest snapshot, if there is one, and returns the sequence number of the next event. A suspended generator retains its
+   * variables, so only the batch refers to the snapshot. The consumer empties it.
+   */
+  async *#yieldNewest(aggregateId: string, to: number): AsyncGenerator<Buffer[], number> {
+    const snapshot = await this.newest(aggregateId, to).then(
+      stored => stored && { next: stored.sequenceNumber + 1, batch: [withSnapshotFlag(stored.event)] }
+    )
+    if (snapshot === undefined) return 0
+    yield snapshot.batch
+    return snapshot.next
   }
 
   /**

@@ -35,7 +35,6 @@ export interface SnapshotOptions {
 
 export interface SnapshotStateDeps {
   readonly options: SnapshotOptions
-  readonly aggregates: { prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined }
 }
 
 /** Applies the entries that store snapshots. */
@@ -52,7 +51,7 @@ export class SnapshotState implements FeatureState<number> {
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     if (kind === SnapshotEntry.unchecked) return undefined
-    return this.deps.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
+    return this.context.index.prepare([scanEvent(entryBody(data)).aggregateIdentifier])
   }
 
   apply({ kind }: EntryHeader, entry: CommittedEntry): ServerError | undefined {

@@ -43,7 +43,7 @@ export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'
   readonly isStrict?: boolean
 }
 
-interface StreamDeps {
+export interface StreamDeps {
   readonly options: StreamOptions
   readonly plugins: { readonly plugins: ContextPlugins }
 }

@@ -116,7 +116,7 @@ export class StreamState implements FeatureState<number | undefined> {
     return this.generation === 0 ? undefined : this.generation
   }
 
-  /** Removes all error texts, because any of them may quote the erased content. Call it during `apply`. */
+  /** Removes all error texts, because any of them may quote the erased content. */
   contentErased(): void {
     this.#replaceErrors(Number.POSITIVE_INFINITY, ERASED_TEXT)
     this.onErased?.()

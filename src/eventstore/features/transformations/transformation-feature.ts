@@ -26,11 +26,7 @@ import {
 } from './transformation.js'
 import { cutTransformations } from './transformation-cut.js'
 import { proposeStep, TransformationEntry } from './transformation-entries.js'
-import {
-  type SavedTransformations,
-  TransformationState,
-  type TransformationStateDeps
-} from './transformation-state.js'
+import { type SavedTransformations, TransformationState } from './transformation-state.js'
 import { type EventChange, TransformationKeyKind } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
 
@@ -273,8 +269,8 @@ export const transformationFeature = defineFeature({
   keyKinds: TransformationKeyKind,
   eventKeyKinds: [TransformationKeyKind.transformation],
   featureVersion: ERASURE_FEATURE_VERSION,
-  async open(context, saved: SavedTransformations | undefined, deps: TransformationStateDeps) {
-    const state = new TransformationState(context, saved, deps)
+  async open(context, saved: SavedTransformations | undefined) {
+    const state = new TransformationState(context, saved)
     if (saved !== undefined) await removeTemporaryFile(context.options)
     await state.load()
     return state

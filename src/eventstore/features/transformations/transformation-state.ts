@@ -52,11 +52,6 @@ export const NO_TRANSFORMATIONS: SavedTransformations = {
 /** A copy that has more erasures than this beyond those that it shares with a context is taken to share none. */
 const RECENT_ERASURES_MAX = 8
 
-export interface TransformationStateDeps {
-  readonly dcb: { eventsTransformed(): void }
-  readonly streams: { contentErased(): void }
-}
-
 /** The replicated state of transformations. It is authoritative for event content; `TransformationWorker` updates the files to match. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
@@ -71,8 +66,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   constructor(
     readonly context: StateServices,
-    public saved = NO_TRANSFORMATIONS,
-    private readonly deps: TransformationStateDeps
+    public saved = NO_TRANSFORMATIONS
   ) {
     this.stored = new TransformationStore(context)
     this.backlog = new TransformationBacklog(this.stored)
@@ -279,12 +273,11 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     this.saved = { ...this.saved, version: applying.version }
     if (applying.keepsNames) this.saved = { ...this.saved, keptNames: (this.saved.keptNames ?? 0) + 1 }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
-    this.deps.dcb.eventsTransformed()
     this.#contentErased()
   }
 
   #contentErased(): void {
-    this.deps.streams.contentErased()
+    this.context.announceErasure()
     this.#invalidateReads()
   }
 

@@ -1,4 +1,5 @@
 // Checks the table in docs/reference/copies.md, by copying a context in every way and looking for each part in the copy.
+
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -25,6 +26,7 @@ import { runInProcess, runMyelin } from '../../../support/command-line.js'
 import { tagsRequest } from '../../../support/dcb-messages.js'
 import { appendWith, CALLER } from '../../../support/keyed-appends.js'
 import { repository } from '../../../support/repository.js'
+import { deleteStep } from '../../../support/store-calls.js'
 import { streamProperties } from '../../../support/stream-client.js'
 import { probeOf, testServer } from '../../../support/test-server.js'
 
@@ -171,14 +173,17 @@ async function check(t: Test, way: string, name: string, command?: string): Prom
 
 t.test('every feature has a row', async t => {
   t.strictSame(
-    builtInSchema().all.filter(feature => !Object.values(PARTS).some(([{ name }]) => name === feature.name)),
-    []
+    builtInSchema()
+      .all.map(({ name }) => name)
+      .filter(name => !Object.values(PARTS).some(([part]) => part.name === name)),
+    ['aggregates', 'deletion'],
+    'except for the boundary of a conversion, which follows from the events, and deletion, which stores nothing'
   )
 })
 
 t.test('every copy has the parts that the table shows', async t => {
   await check(t, 'Import', 'imported', 'import -c original --into imported --ignore-plugins')
-  await retention.delete(await retention.prepareDeletion(1))
+  await deleteStep(original, 1)
   await t.rejects(
     run('import -c original --into refused --ignore-plugins'),
     /cannot keep their tokens/,

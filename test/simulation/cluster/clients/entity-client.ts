@@ -186,7 +186,7 @@ export class EntityClient {
 export async function readEntity({ store, history }: Replica, entity: string) {
   const found: { event: Buffer; token?: number }[] = []
   if (!history.isDcb) {
-    const request = { aggregateId: entity, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
+    const request = { aggregateId: entity, initialSequence: 0, maxSequence: 0 }
     for await (const events of store.feature(aggregateFeature).events(request))
       found.push(...events.map(event => ({ event })))
     return { found, marker: 0 }

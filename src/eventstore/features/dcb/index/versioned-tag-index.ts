@@ -39,7 +39,7 @@ export class VersionedTagIndex {
     return this.#opening
   }
 
-  /** Schedules a rebuild. Called when a transformation has been applied. */
+  /** Schedules a rebuild, if an applied transformation has renamed events. */
   scheduleRebuild(): void {
     if (this.current.version < this.#desiredVersion)
       this.current.staleNamesBefore = this.transformations.transformedBefore
