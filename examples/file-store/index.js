@@ -5,7 +5,7 @@ import { FileStore } from './file-store.js'
 export default definePlugin({
   name: '@example/file-store',
   version: '1.0.0',
-  kernel: '^0.5.0',
+  kernel: '^1.0.0',
   config: [
     {
       name: 'file-store.directory',

@@ -13,7 +13,7 @@ import { Greeter } from './greeter.js'
 export default definePlugin({
   name: '@example/greeter',
   version: '1.0.0',
-  kernel: '^0.5.0',
+  kernel: '^1.0.0',
   config: [
     { name: 'greeter.phrase', type: 'string', default: 'Hello', doc: 'The first word of the greeting.' }
   ],

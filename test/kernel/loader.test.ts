@@ -166,22 +166,28 @@ t.test('each load error has its own code and message', async t => {
   await refuses(t, './wrong-peer', 'KERNEL_PLUGIN_VERSION', /built for Myelin \^99.0.0/)
 })
 
+const accepts = (version: string, kernel: string) =>
+  loadPlugins(
+    [{ name: 'moon', version: '1.0.0', kernel }],
+    { builtIn: '/nowhere', cwd: fixtures, path: [] },
+    { ...product, version }
+  ).then(
+    () => true,
+    error => (error.code === 'KERNEL_PLUGIN_VERSION' ? false : Promise.reject(error))
+  )
+
 t.test('a prerelease of Myelin satisfies the same ranges as its release', async t => {
-  const accepts = (version: string, kernel: string) =>
-    loadPlugins(
-      [{ name: 'moon', version: '1.0.0', kernel }],
-      { builtIn: '/nowhere', cwd: fixtures, path: [] },
-      { ...product, version }
-    ).then(
-      () => true,
-      error => (error.code === 'KERNEL_PLUGIN_VERSION' ? false : Promise.reject(error))
-    )
-  for (const version of ['0.4.0', '0.4.0-dev', '0.4.0-rc.1+build-7']) {
-    for (const range of ['^0.4.0', '~0.4.0', '>=0.4.0', '0.4.0', '^0.4.0-dev', '*'])
+  for (const version of ['1.0.0', '1.0.0-dev', '1.0.0-rc.1+build-7']) {
+    for (const range of ['^1.0.0', '~1.0.0', '>=1.0.0', '1.0.0', '^1.0.0-dev', '^1.0.0-rc.1', '*'])
       t.equal(await accepts(version, range), true, `${version} is in ${range}`)
-    for (const range of ['^0.3.0', '<0.4.0', '^0.4.1'])
+    for (const range of ['^2.0.0', '>1.0.0', '^1.0.1'])
       t.equal(await accepts(version, range), false, `${version} is not in ${range}`)
   }
+})
+
+t.test('a plugin for the previous release is loaded, and one for an older release is not', async t => {
+  for (const range of ['^0.5.0', '0.5.0', '>=0.4.0 <1']) t.equal(await accepts('1.0.0', range), true, range)
+  for (const range of ['^0.4.0', '<0.5.0']) t.equal(await accepts('1.0.0', range), false, range)
 })
 
 t.test('the error for an invalid manifest lists all of its problems', async t => {

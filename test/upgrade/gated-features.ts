@@ -5,6 +5,7 @@ import type { ServerProcess } from '../support/server-process.js'
 import { streamProperties } from '../support/stream-client.js'
 import { call, createContext, EVENT_API, rest, withClient } from './content/feature.js'
 import { expireOnlyEvent } from './content/retention.js'
+import { LAST_RELEASE } from './last-release.js'
 
 /**
  * An operation that earlier versions cannot apply. It must be rejected with a clear error while any node runs a release that lacks it, and
@@ -313,5 +314,5 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   }
 ]
 
-/** The plugin that the nodes load. */
-export const IDLE_PLUGIN = `export default { name: 'idle', version: '1.0.0', kernel: '*', perContext: { intercept: () => ({ append() {} }) } }`
+/** The plugin that the nodes load. It was written for the last release, and is not upgraded with them. */
+export const IDLE_PLUGIN = `export default { name: 'idle', version: '1.0.0', kernel: '^${LAST_RELEASE}', perContext: { intercept: () => ({ append() {} }) } }`

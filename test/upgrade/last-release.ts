@@ -14,7 +14,9 @@ const RELEASES = join(repository, 'test/upgrade/releases')
 const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
 
 /** The release before this version, with which it must be able to share a cluster. */
-export const LAST_RELEASE = semver.maxSatisfying(SAVED_RELEASES, `<${readProduct().version}`)!
+export const LAST_RELEASE = semver
+  .rsort(SAVED_RELEASES)
+  .find(release => semver.lt(release, readProduct().version))!
 
 /** The releases before that one. This version opens their data only after the last release has started on it. */
 export const OLDER_RELEASES = SAVED_RELEASES.filter(release => semver.lt(release, LAST_RELEASE))

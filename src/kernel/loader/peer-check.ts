@@ -8,6 +8,9 @@ import type { LocatedPlugin } from './locate-plugin.js'
 import { installMyelinResolveHook, MYELIN_PACKAGE_NAME } from './myelin-package.js'
 import { readPluginPackageJson } from './package-file.js'
 
+/** The plugin API has only grown since this release, so its plugins still run, and a cluster can be upgraded before its plugins are. */
+const PREVIOUS_RELEASE = '0.5.0'
+
 /** Checks a plugin's `engines.myelin` and its dependencies before any of its code runs. */
 export function checkPeerDependencies(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
@@ -23,9 +26,12 @@ export function checkPeerDependencies(located: LocatedPlugin, product: Product):
   if (!canResolveMyelin(located.file)) installMyelinResolveHook(product)
 }
 
-/** Throws unless `version` is in `range`. A prerelease suffix is ignored: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
+/**
+ * Throws unless `range` includes `version` or the previous release. A prerelease suffix is ignored: `1.0.0-dev` satisfies the same ranges as
+ * `1.0.0`.
+ */
 export function checkMyelinVersion(plugin: string, range: string, version: string): void {
-  if (satisfies(version.replace(/[-+].*/, ''), range)) return
+  if (satisfies(version.replace(/[-+].*/, ''), range) || satisfies(PREVIOUS_RELEASE, range)) return
   throw new KernelError('KERNEL_PLUGIN_VERSION', { plugin, range, version })
 }
 
