@@ -50,11 +50,7 @@ export default definePlugin({
     ),
     contribute(GrpcService, AccessAdministration, applicationAdminService),
     contribute(GrpcService, AccessAdministration, userAdminService),
-    contribute(
-      MetricsSource,
-      { control: AccessControl, accounts: AccessAdministration },
-      ({ control, accounts }) => accessMetrics(control, accounts)
-    )
+    contribute(MetricsSource, AccessControl, accessMetrics)
   ],
   inject: { ...CONTROL, control: AccessControl, fixedTokens: FixedTokens, administration: Administration },
   start: async ({ control, fixedTokens, authenticators, administration, settings, clock, log }) => {

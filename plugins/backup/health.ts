@@ -1,6 +1,6 @@
 import {
   type Clock,
-  counter,
+  diagnostic,
   gauge,
   type HealthCheck,
   healthOf,
@@ -83,28 +83,20 @@ export function backupMetrics(
 ): MetricsSource {
   return {
     *measurements() {
-      const { last, running, failed } = backups.status
-      yield gauge('myelin.backup.running', '1 while this node is writing a backup', running ? 1 : 0)
-      yield gauge('myelin.backup.failed', '1 if the last backup of this node failed', failed ? 1 : 0)
-      yield gauge(
-        'myelin.backup.schedule.failing',
-        '1 if the last scheduled backup of this node failed, was missed or was skipped',
-        schedule?.status.failure === undefined ? 0 : 1
+      const { last } = backups.status
+      yield diagnostic(
+        gauge(
+          'myelin.backup.schedule.failing',
+          '1 if the last scheduled backup of this node failed, was missed or was skipped',
+          schedule?.status.failure === undefined ? 0 : 1
+        )
       )
-      yield counter(
-        'myelin.backup.schedule.failures',
-        'Scheduled backups that failed, were missed or were skipped',
-        schedule?.failures ?? 0
-      )
-      yield gauge(
-        'myelin.backup.stale',
-        '1 if the last backup of this node is not current',
-        last?.current === false ? 1 : 0
-      )
-      yield gauge(
-        'myelin.backup.kept',
-        'Number of older backups that were not pruned because they hold data that no other backup has',
-        last?.kept.length ?? 0
+      yield diagnostic(
+        gauge(
+          'myelin.backup.stale',
+          '1 if the last backup of this node is not current',
+          last?.current === false ? 1 : 0
+        )
       )
       yield gauge(
         'myelin.backup.age',

@@ -46,7 +46,7 @@ import { diskMeters, diskSpaceHealth, storeDirectories } from './disk-space.js'
 import { groupAdminService } from './group-admin-service.js'
 import { clusterHealth, raftHealth, upgradeHealth } from './health.js'
 import { licenseService } from './license-service.js'
-import { clusterMetrics, quarantineMetrics, scrubMetrics, statusMetrics } from './metrics.js'
+import { quarantineMetrics, replicationMetrics, scrubMetrics, statusMetrics } from './metrics.js'
 import { quotaHealth, quotaMetrics } from './quota-status.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { ROUTES_BINDING } from './routes/index.js'
@@ -143,7 +143,7 @@ export default definePlugin({
     contribute(MetricsSource, DISKS, ({ administration, settings }) =>
       diskMeters(() => storeDirectories(settings, administration).values())
     ),
-    contribute(MetricsSource, Administration, clusterMetrics),
+    contribute(MetricsSource, Administration, replicationMetrics),
     contribute(MetricsSource, Administration, statusMetrics)
   ],
   // Requiring the gate makes `routing` mandatory. Without it, this node would accept calls for any context, and forward none.

@@ -1,6 +1,6 @@
 import type { Cluster } from '../../src/cluster/index.js'
 import {
-  counter,
+  diagnostic,
   gauge,
   type HealthCheck,
   healthOf,
@@ -45,19 +45,10 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
   const prefix = 'myelin.retention'
   return {
     *measurements() {
-      for (const { context, firstToken, offloadedBytes, tombstones, problem } of retention.status()) {
+      for (const { context, firstToken, offloadedBytes, problem } of retention.status()) {
         const tags = { context }
-        yield gauge(
-          `${prefix}.deleted`,
-          'Number of events that have been permanently deleted',
-          firstToken,
-          tags
-        )
-        yield counter(
-          `${prefix}.tombstones`,
-          'Tombstones written for the tags and names of deleted events',
-          tombstones,
-          tags
+        yield diagnostic(
+          gauge(`${prefix}.deleted`, 'Number of events that have been permanently deleted', firstToken, tags)
         )
         yield gauge(
           `${prefix}.dropped`,
@@ -73,14 +64,10 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
           tags
         )
       }
-      const { bytes, active, failures } = retention.reads.stats
-      yield counter(`${prefix}.read.bytes`, 'Bytes of offloaded events read from other nodes', bytes)
-      yield gauge(
-        `${prefix}.read.active`,
-        'Reads of offloaded events currently waiting for another node',
-        active
+      const { active } = retention.reads.stats
+      yield diagnostic(
+        gauge(`${prefix}.read.active`, 'Reads of offloaded events currently waiting for another node', active)
       )
-      yield counter(`${prefix}.read.failures`, 'Reads of offloaded events that timed out', failures)
     }
   }
 }

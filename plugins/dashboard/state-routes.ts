@@ -1,6 +1,6 @@
 import { Type } from '../../src/api/index.js'
 import {
-  counter,
+  diagnostic,
   gauge,
   type Measurement,
   type MetricsSource,
@@ -75,12 +75,13 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   ) {}
 
   *measurements(): Iterable<Measurement> {
-    yield gauge(
-      'myelin.dashboard.streams',
-      'Number of dashboards that are streaming the cluster state',
-      this.#streams.size
+    yield diagnostic(
+      gauge(
+        'myelin.dashboard.streams',
+        'Number of dashboards that are streaming the cluster state',
+        this.#streams.size
+      )
     )
-    yield counter('myelin.dashboard.rounds', 'Number of times stats were collected', this.collector.rounds)
   }
 
   #open(request: StateRequest): HttpResponse<never> {

@@ -7,6 +7,7 @@ import {
 } from '../../src/eventstore/index.js'
 import {
   counter,
+  diagnostic,
   gauge,
   histogram,
   type Measurement,
@@ -32,19 +33,6 @@ export function eventStoreMetrics(eventStore: EventStore, withLegacyNames: boole
       yield* indexes(eventStore)
       yield* readCache(eventStore)
       yield* storageFailures(eventStore)
-      yield gauge(
-        'myelin.state.iterations.waiting',
-        'Range reads waiting for an iterator, excluding index lookups',
-        eventStore.waitingRangeReads
-      )
-      const { stats } = eventStore.checkpointer
-      yield counter('myelin.checkpoint.count', 'Checkpoints written', stats.checkpoints)
-      yield counter('myelin.checkpoint.failures', 'Checkpoints postponed', stats.failures)
-      yield gauge(
-        'myelin.checkpoint.duration',
-        'Duration of the last checkpoint, in milliseconds',
-        stats.lastDurationMs
-      )
     }
   }
 }
@@ -56,10 +44,12 @@ function* storageFailures(eventStore: EventStore): Iterable<Measurement> {
     yield gauge('myelin.event.storage.failed', what, 0, { context })
   for (const context of unavailable.list('failed').keys())
     yield gauge('myelin.event.storage.failed', what, 1, { context })
-  yield counter(
-    'myelin.event.storage.failures',
-    'Number of times that an I/O error has stopped a replica',
-    unavailable.failureCount
+  yield diagnostic(
+    counter(
+      'myelin.event.storage.failures',
+      'Number of times that an I/O error has stopped a replica',
+      unavailable.failureCount
+    )
   )
 }
 
@@ -99,7 +89,7 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
 }
 
 function* readCache(eventStore: EventStore): Iterable<Measurement> {
-  const { cache, openFiles, readSlots, readScheduler } = eventStore.readResources
+  const { cache, readScheduler } = eventStore.readResources
   const { stats, bytesMax } = cache.shared
   const prefix = 'myelin.read.cache'
   yield gauge(`${prefix}.used`, 'Memory used by the read cache', stats.bytes, {}, 'bytes')
@@ -110,58 +100,30 @@ function* readCache(eventStore: EventStore): Iterable<Measurement> {
     {},
     'bytes'
   )
-  yield gauge(
-    `${prefix}.entries`,
-    'Index entries, blocks and pages of events in the read cache',
-    stats.entries
-  )
   yield counter(`${prefix}.hits`, 'Lookups served from the read cache', stats.hits)
   yield counter(`${prefix}.misses`, 'Lookups that missed the read cache', stats.misses)
-  yield counter(
-    `${prefix}.prefetches`,
-    'Blocks read into the read cache before they were needed',
-    stats.readsAhead
-  )
-  yield gauge(`${prefix}.files`, 'Segment files that are open for reading', openFiles.open)
-  yield gauge(`${prefix}.waiting`, 'Disk reads waiting for the thread pool', readSlots.waiting)
   const { waiting, inProcess } = readScheduler.stats
   for (const [kind, jobs] of Object.entries(waiting))
     yield gauge('myelin.read.jobs.waiting', 'Read jobs that are waiting for their turn', jobs, { kind })
-  yield counter(
-    'myelin.read.jobs.in.process',
-    'Read jobs that ran on the main thread, not in a worker',
-    inProcess
+  yield diagnostic(
+    counter(
+      'myelin.read.jobs.in.process',
+      'Read jobs that ran on the main thread, not in a worker',
+      inProcess
+    )
   )
 }
 
-function* indexes({
-  indexMemory: { aggregateCacheBudget: known, searchSlots, stats }
-}: EventStore): Iterable<Measurement> {
+function* indexes({ indexMemory: { stats } }: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
-  yield counter(
-    `${prefix}.cache.hits`,
-    'Aggregate reads that found the positions of older events in the read cache',
-    stats.cacheHits
-  )
-  yield counter(`${prefix}.cache.misses`, 'Aggregate reads that queried the state store', stats.cacheMisses)
-  yield gauge(
-    `${prefix}.known`,
-    "Cache entries that hold an aggregate's sequence number or whether it has a snapshot",
-    known.used
-  )
   yield gauge(`${prefix}.filter`, 'Memory used by aggregate Bloom filters', stats.filterBytes, {}, 'bytes')
-  yield gauge(
-    `${prefix}.filter.ready`,
-    'Contexts whose aggregate Bloom filter is complete',
-    stats.filtersReady
+  yield diagnostic(
+    gauge(`${prefix}.filter.ready`, 'Contexts whose aggregate Bloom filter is complete', stats.filtersReady)
   )
-  yield counter(`${prefix}.absent`, 'Lookups of aggregates that do not exist', stats.storeMisses)
-  yield gauge(`${prefix}.waiting`, 'Index lookups waiting to read the state store', searchSlots.waiting)
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {
-  const { segments, overlay } = store.state
-  const { stats } = segments
+  const { stats } = store.state.segments
   yield gauge('axon.event.lastToken', 'Token of the last event', store.lastToken(), tags)
   yield gauge(
     'axon.snapshot.lastToken',
@@ -169,29 +131,12 @@ function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {
     store.feature(snapshotFeature).count - 1,
     tags
   )
-  yield gauge('myelin.event.trackers', 'Open event streams', store.trackers.size, tags)
+  yield diagnostic(gauge('myelin.event.trackers', 'Open event streams', store.trackers.size, tags))
   yield gauge(
     'myelin.event.schedule.waiting',
     'Pending scheduled events',
     store.feature(scheduleFeature).count,
     tags
   )
-  yield gauge('myelin.event.segments', 'Segment files', stats.segments, tags)
   yield gauge('myelin.event.bytes', 'Total size of the segment files', stats.bytes, tags, 'bytes')
-  const unwritten = 'Bytes of applied events not yet written to the segment file'
-  yield gauge('myelin.event.unwritten', unwritten, stats.unwrittenBytes, tags, 'bytes')
-  yield gauge(
-    'myelin.event.tail',
-    'Memory used by the cache of newest events',
-    stats.tailBytes,
-    tags,
-    'bytes'
-  )
-  yield gauge(
-    'myelin.state.overlay',
-    'Size of the state changes since the last checkpoint',
-    overlay.bytes,
-    tags,
-    'bytes'
-  )
 }

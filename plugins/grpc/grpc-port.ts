@@ -154,7 +154,6 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
     const refused = 'Connections rejected because myelin.grpc.max-connections was reached'
     yield counter('grpc.server.connections.refused', refused, this.connections.dropped)
     yield* this.transport.measurements()
-    yield* this.#served.forwarding?.measurements() ?? []
   }
 
   /** Imports grpc-js only if it is used, because loading it takes a tenth of the startup time. */

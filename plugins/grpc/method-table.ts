@@ -1,4 +1,4 @@
-import { counter, gauge, type Measurement, type Tags } from '../../src/kernel/index.js'
+import { counter, diagnostic, gauge, type Measurement, type Tags } from '../../src/kernel/index.js'
 import {
   type CallHost,
   type GrpcMethod,
@@ -87,12 +87,7 @@ export function requestBytesMaxOf({
 
 function* methodMeasurements(counters: MethodCounters, tags: Tags): Iterable<Measurement> {
   yield counter('grpc.server.calls', 'Calls started', counters.calls, tags)
-  yield gauge('grpc.server.calls.active', 'Calls in progress', counters.active, tags)
+  yield diagnostic(gauge('grpc.server.calls.active', 'Calls in progress', counters.active, tags))
   yield counter('grpc.server.errors', 'Calls that ended with an error status', counters.errors, tags)
-  const cancelled = 'Calls cancelled by the client or by a lost connection'
-  yield counter('grpc.server.cancelled', cancelled, counters.cancelled, tags)
-  yield counter('grpc.server.messages.received', 'Messages received', counters.messagesReceived, tags)
-  yield counter('grpc.server.messages.sent', 'Messages sent', counters.messagesSent, tags)
-  yield counter('grpc.server.received', 'Bytes received', counters.bytesReceived, tags, 'bytes')
-  yield counter('grpc.server.sent', 'Bytes sent', counters.bytesSent, tags, 'bytes')
+  yield diagnostic(counter('grpc.server.messages.sent', 'Messages sent', counters.messagesSent, tags))
 }

@@ -2,7 +2,6 @@ import { randomInt } from 'node:crypto'
 import {
   Clock,
   contribute,
-  counter,
   definePlugin,
   Fatal,
   gauge,
@@ -114,39 +113,14 @@ function journalMetrics(storage: LogStorage): MetricsSource {
   return {
     *measurements() {
       const { stats } = storage
-      yield counter('myelin.journal.batches', 'Batches appended to the journal', stats.batches)
-      yield counter('myelin.journal.syncs', 'Journal fsyncs', stats.syncs)
-      yield counter(
-        'myelin.journal.syncs.in-loop',
-        'Journal fsyncs that ran on the event loop instead of in the thread pool',
-        stats.syncsInLoop ?? 0
-      )
       if (stats.syncDurations !== undefined)
         yield histogram(
           'myelin.journal.fsync.duration',
           'Latency of the fsyncs of the journal',
           stats.syncDurations
         )
-      const { writtenBytes, queuedBytes, liveBytes, fileBytes = 0, carriedBytes = 0 } = stats
-      yield counter('myelin.journal.written', 'Bytes written to the journal', writtenBytes, {}, 'bytes')
-      yield gauge(
-        'myelin.journal.queued',
-        'Bytes waiting to be written to the journal',
-        queuedBytes,
-        {},
-        'bytes'
-      )
-      yield gauge(
-        'myelin.journal.live',
-        'Bytes of journal records that are still needed',
-        liveBytes,
-        {},
-        'bytes'
-      )
       const size = 'Size of the journal files, excluding spare files and the reserve file'
-      yield gauge('myelin.journal.size', size, fileBytes, {}, 'bytes')
-      const carried = 'Bytes of live entries copied out of old journal files'
-      yield counter('myelin.journal.carried', carried, carriedBytes, {}, 'bytes')
+      yield gauge('myelin.journal.size', size, stats.fileBytes ?? 0, {}, 'bytes')
     }
   }
 }

@@ -21,7 +21,7 @@ import { CommandReceipts, HttpRoutes, InterceptionToken } from '../../src/wire/i
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
-import { connectionMetrics, peerMetrics } from './connection-metrics.js'
+import { connectionMetrics } from './connection-metrics.js'
 import { processorHealth, routerHealth } from './health.js'
 import { messagingNode, messagingOptions } from './options.js'
 import { platformService } from './platform-service.js'
@@ -106,8 +106,7 @@ export default definePlugin({
       queryMetrics(messaging.queries, withLegacyNames(settings))
     ),
     contribute(MetricsSource, MessagingToken, processorMetrics),
-    contribute(MetricsSource, MessagingToken, connectionMetrics),
-    contribute(MetricsSource, MessagingToken, peerMetrics)
+    contribute(MetricsSource, MessagingToken, connectionMetrics)
   ],
   inject: MessagingToken,
   stop: messaging => messaging.stop()

@@ -2,13 +2,11 @@ import {
   Authenticator,
   Clock,
   contribute,
-  counter,
   definePlugin,
   HealthCheck,
   healthOf,
   Logger,
   LoginProvider,
-  MetricsSource,
   provide,
   Settings,
   token
@@ -45,17 +43,7 @@ export default definePlugin({
       SERVICES,
       ({ options, issuer }) => options.login !== undefined && codeFlow(options.login, issuer)
     ),
-    contribute(HealthCheck, Issuer, issuer => ({ name: 'oidc', check: () => healthOf(issuer.problems()) })),
-    contribute(MetricsSource, Issuer, issuer => ({
-      measurements: () => [
-        counter('myelin.oidc.refreshes', "Attempts to fetch the identity provider's keys", issuer.refreshes),
-        counter(
-          'myelin.oidc.refreshes.failed',
-          "Failed attempts to fetch the identity provider's keys",
-          issuer.failedRefreshes
-        )
-      ]
-    }))
+    contribute(HealthCheck, Issuer, issuer => ({ name: 'oidc', check: () => healthOf(issuer.problems()) }))
   ],
   inject: Issuer,
   preflight: settings => void readOptions(settings),

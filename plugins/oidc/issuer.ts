@@ -42,7 +42,6 @@ const NO_KEYS: Problem = {
 /** Caches the provider's metadata (OpenID Connect Discovery 1.0) and signing keys, refreshes them, and verifies its tokens. */
 export class Issuer {
   refreshes = 0
-  failedRefreshes = 0
   #discovery: Discovery | undefined
   /** Why the latest refresh failed, or undefined if it succeeded. */
   #failure: string | undefined
@@ -180,7 +179,6 @@ export class Issuer {
       if (this.#failure === undefined && !this.#isStopped)
         log.warn({ issuer, reason: reasonOf(error) }, 'the identity provider is unavailable')
       this.#failure = reasonOf(error)
-      this.failedRefreshes++
     }
     timeout.cancel()
     if (this.#isStopped) return

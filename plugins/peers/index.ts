@@ -10,7 +10,6 @@ import {
   KernelInfo,
   Logger,
   lazy,
-  MetricsSource,
   nodeIdentity,
   optional,
   parseBindAddress,
@@ -27,7 +26,6 @@ import {
 } from '../../src/peers/index.js'
 import { createPortCheck, resolvePortTls, Tls } from '../../src/wire/index.js'
 import { peersHealth } from './health.js'
-import { peerMetrics } from './metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from './peer-network.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -58,8 +56,7 @@ export default definePlugin({
     provide(NodeCalls, PeerNetwork, network => network.calls),
     provide(ClientMethods, PeerNetwork, network => network.methods),
     provide(TransportToken, PeerNetwork, network => network.transport),
-    contribute(HealthCheck, PeerNetwork, peersHealth),
-    contribute(MetricsSource, PeerNetwork, peerMetrics)
+    contribute(HealthCheck, PeerNetwork, peersHealth)
   ],
   // The plugins that contribute a `NodeService` depend on this one, and start after it.
   inject: { network: PeerNetwork, services: lazy(all(NodeService)), info: KernelInfo },

@@ -13,7 +13,7 @@ import {
 import { DeferredBatch, deferredIterator } from './deferred-calls.js'
 import type { Engine, EngineBatch, Entry } from './engine.js'
 import { type EngineInfo, EngineSession, type OpenedEngine } from './engine-session.js'
-import { BATCH_BYTES_MAX, StoreBatch, type WriteOptions } from './store-batch.js'
+import { BATCH_BYTES_MAX, StoreBatch } from './store-batch.js'
 import { WriteQueue } from './write-queue.js'
 
 export interface EngineStoreOptions {
@@ -32,17 +32,6 @@ export interface EngineStoreOptions {
   readonly drainMs?: number
 }
 
-/** Counters since the store was created. The member names determine the names of the `myelin.state.*` metrics. */
-export interface EngineStoreStats {
-  reads: number
-  iterations: number
-  batches: number
-  syncedBatches: number
-  changes: number
-  failedWrites: number
-  reopenings: number
-}
-
 const ITERATORS_MAX = 1000
 const WAITING_WRITES_MAX = 256
 const REOPEN_INTERVAL_MS = 1000
@@ -59,15 +48,7 @@ const NOT_OPEN: EngineInfo = { engine: 'not open', persistent: true }
  * first call to `batch` after space has been freed triggers the reopening. Reads keep working in the meantime.
  */
 export class EngineStore implements KeyValueStore {
-  readonly stats: EngineStoreStats = {
-    reads: 0,
-    iterations: 0,
-    batches: 0,
-    syncedBatches: 0,
-    changes: 0,
-    failedWrites: 0,
-    reopenings: 0
-  }
+  readonly stats = { failedWrites: 0, reopenings: 0 }
   readonly #writes: WriteQueue
   readonly #closedError: StoreClosedError
   #session: EngineSession | undefined
@@ -113,14 +94,12 @@ export class EngineStore implements KeyValueStore {
 
   async get(key: Buffer): Promise<Buffer | undefined> {
     checkKey(key)
-    this.stats.reads++
     const session = this.#currentSession() ?? (await this.#awaitSession())
     return (await session.getMany([key]))[0]
   }
 
   async getMany(keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     for (const key of keys) checkKey(key)
-    this.stats.reads += keys.length
     this.#assertOpen()
     const values: (Buffer | undefined)[] = []
     for (let at = 0; at < keys.length; at += KEYS_PER_READ) {
@@ -141,19 +120,18 @@ export class EngineStore implements KeyValueStore {
     const session = this.#session
     if (session !== undefined && this.#reopening === undefined) {
       const batch = session.batch()
-      return new StoreBatch(batch, options => this.#write(session, batch, options), bytesMax)
+      return new StoreBatch(batch, sync => this.#write(session, batch, sync), bytesMax)
     }
     const deferred = new DeferredBatch()
-    const write = async (options: WriteOptions) => {
+    const write = async (sync: boolean) => {
       const next = await this.#awaitSession()
-      await this.#write(next, deferred.replay(next.batch()), options)
+      await this.#write(next, deferred.replay(next.batch()), sync)
     }
     return new StoreBatch(deferred, write, bytesMax)
   }
 
   iterate(range: KeyRange): AsyncIterable<Entry> {
     this.#assertOpen()
-    this.stats.iterations++
     if (isEmptyRange(range)) return noEntries()
     if (this.#session !== undefined && this.#reopening === undefined) return this.#session.iterate(range)
     // The iterator does not see later batches: they await the same promise, so they run only after it has been created.
@@ -244,7 +222,7 @@ export class EngineStore implements KeyValueStore {
     }
   }
 
-  async #write(session: EngineSession, batch: EngineBatch, { sync, changes }: WriteOptions): Promise<void> {
+  async #write(session: EngineSession, batch: EngineBatch, sync: boolean): Promise<void> {
     session.assertUsable()
     let isStarted = false
     try {
@@ -257,9 +235,6 @@ export class EngineStore implements KeyValueStore {
       else batch.discard()
       throw error
     }
-    this.stats.batches++
-    this.stats.changes += changes
-    if (sync) this.stats.syncedBatches++
   }
 
   /** Starts recovery in the background. The current call still fails with a disk-full error, and the caller retries later as usual. */

@@ -4,7 +4,6 @@ import {
   definePlugin,
   HealthCheck,
   Logger,
-  MetricsSource,
   provide,
   reasonOf,
   Settings
@@ -12,7 +11,6 @@ import {
 import { FileSystem, KeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { EngineStore } from './engine-store.js'
 import { stateStoreHealth } from './health.js'
-import { stateStoreMetrics } from './metrics.js'
 import { checkStateStore, createStateStore } from './open-state-store.js'
 
 const VERSION = '1.0.0'
@@ -32,8 +30,7 @@ export default definePlugin({
       })
     ),
     provide(KeyValueStore, EngineStore),
-    contribute(HealthCheck, EngineStore, stateStoreHealth),
-    contribute(MetricsSource, EngineStore, stateStoreMetrics)
+    contribute(HealthCheck, EngineStore, stateStoreHealth)
   ],
   inject: EngineStore,
   stop: store => store.close(),

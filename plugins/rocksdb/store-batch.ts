@@ -9,12 +9,6 @@ import { appendChecksum } from './value-checksum.js'
  */
 export const BATCH_BYTES_MAX = 1500 * 1024 * 1024
 
-export interface WriteOptions {
-  readonly sync: boolean
-  /** The number of puts and deletes in the batch. */
-  readonly changes: number
-}
-
 /** Forwards each change to the engine's batch immediately, so that a large batch is built incrementally but written atomically. */
 export class StoreBatch implements KeyValueBatch {
   #length = 0
@@ -23,7 +17,7 @@ export class StoreBatch implements KeyValueBatch {
 
   constructor(
     private readonly batch: Omit<EngineBatch, 'write'>,
-    private readonly writer: (options: WriteOptions) => Promise<void>,
+    private readonly writer: (sync: boolean) => Promise<void>,
     private readonly bytesMax: number
   ) {}
 
@@ -44,7 +38,7 @@ export class StoreBatch implements KeyValueBatch {
   async write({ sync }: { readonly sync: boolean }): Promise<void> {
     this.#assertUnused()
     this.#isUsed = true
-    await this.writer({ sync, changes: this.#length })
+    await this.writer(sync)
   }
 
   discard(): void {

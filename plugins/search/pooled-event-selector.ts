@@ -2,6 +2,7 @@ import type { EventSelector, SelectedRun, SelectionRequest } from '../../src/eve
 import {
   type Clock,
   counter,
+  diagnostic,
   gauge,
   type Measurement,
   type MetricsSource,
@@ -84,25 +85,26 @@ export class PooledEventSelector implements EventSelector, MetricsSource {
   }
 
   *measurements(): Iterable<Measurement> {
-    yield gauge(
-      'myelin.streams.evaluators',
-      'Number of processes that evaluate filters and payload paths',
-      this.#pool.size
+    yield diagnostic(
+      gauge(
+        'myelin.streams.evaluators',
+        'Number of processes that evaluate filters and payload paths',
+        this.#pool.size
+      )
     )
-    yield gauge(
-      'myelin.streams.evaluations.waiting',
-      'Persistent streams waiting for an evaluator process',
-      this.#scheduler.waiting
+    yield diagnostic(
+      counter(
+        'myelin.streams.evaluations.preempted',
+        'Costly evaluations that were stopped and queued again, to leave processes for other streams',
+        this.#counts.preempted
+      )
     )
-    yield counter(
-      'myelin.streams.evaluations.preempted',
-      'Costly evaluations that were stopped and queued again, to leave processes for other streams',
-      this.#counts.preempted
-    )
-    yield counter(
-      'myelin.streams.undecided',
-      'Events whose evaluation exceeded the time or memory limit',
-      this.#counts.undecided
+    yield diagnostic(
+      counter(
+        'myelin.streams.undecided',
+        'Events whose evaluation exceeded the time or memory limit',
+        this.#counts.undecided
+      )
     )
   }
 

@@ -119,7 +119,6 @@ export class SearchCall implements StreamListener {
 
   #fail(error: unknown): void {
     if (this.#ended.signal.aborted) return
-    this.searches.counts.failed++
     this.onCancel()
     this.call.fail(error)
   }
@@ -174,9 +173,8 @@ export class SearchCall implements StreamListener {
   }
 
   async #add({ firstToken, events, tags }: EventBatch): Promise<void> {
-    const { clock, counts, limits } = this.searches
+    const { clock, limits } = this.searches
     const { memory } = this.call
-    counts.events += events.length
     const batch = {
       firstToken,
       bytes: Buffer.concat(events),
@@ -227,7 +225,7 @@ export class SearchCall implements StreamListener {
   }
 
   async #flush(): Promise<void> {
-    const { clock, counts } = this.searches
+    const { clock } = this.searches
     while (this.waitingRows > 0 && this.#canSend) {
       const { messages, ...backlog } = await this.#evaluator.run(
         'take',
@@ -235,11 +233,7 @@ export class SearchCall implements StreamListener {
       )
       this.#setBacklog(backlog)
       this.#permits -= messages.length
-      counts.rows += messages.length
-      for (const message of messages) {
-        counts.largestRowBytes = Math.max(counts.largestRowBytes, message.length)
-        this.#write(message)
-      }
+      for (const message of messages) this.#write(message)
     }
     if (this.waitingRows === 0) this.#completeFlushes++
     this.#flushedAtMs = clock.monotonicMs()

@@ -1,7 +1,6 @@
 import {
   AdmissionControl,
   type Clock,
-  counter,
   gauge,
   type Measurement,
   type MetricsSource,
@@ -30,7 +29,6 @@ export interface SearchLimits
 
 interface RunningSearch {
   readonly owner: Owner
-  readonly waitingRows: number
   end(): void
 }
 
@@ -43,7 +41,7 @@ const RESTARTS_PER_SECOND_MAX = { caller: 10, context: 15, node: 40 }
 
 /** Manages a node's searches: takes their slots, assigns evaluators, and collects metrics. */
 export class SearchManager implements MetricsSource {
-  readonly counts = { started: 0, refused: 0, failed: 0, events: 0, rows: 0, largestRowBytes: 0 }
+  readonly counts = { started: 0, refused: 0 }
   readonly #running = new Map<RunningSearch, { readonly evaluator: Evaluator; readonly slot: Reservation }>()
   readonly #slots: SharedResource
   #spare: { readonly evaluator: Evaluator; readonly timer: Timer } | undefined
@@ -105,26 +103,7 @@ export class SearchManager implements MetricsSource {
   }
 
   *measurements(): Iterable<Measurement> {
-    const { counts } = this
-    const waiting = [...this.#running.keys()].reduce((sum, search) => sum + search.waitingRows, 0)
     yield gauge('myelin.search.active', 'Searches in progress', this.#running.size)
-    yield counter('myelin.search.started', 'Searches started', counts.started)
-    yield counter(
-      'myelin.search.refused',
-      'Searches rejected because of a concurrency or rate limit',
-      counts.refused
-    )
-    yield counter('myelin.search.failed', 'Searches that failed', counts.failed)
-    yield counter('myelin.search.events', 'Events and snapshots read by searches', counts.events)
-    yield counter('myelin.search.rows.sent', 'Result rows sent to clients', counts.rows)
-    yield gauge('myelin.search.rows.waiting', 'Result rows waiting to be sent to clients', waiting)
-    yield gauge(
-      'myelin.search.rows.largest',
-      'Size of the largest row sent',
-      counts.largestRowBytes,
-      {},
-      'bytes'
-    )
   }
 
   #takeEvaluator(owner: Owner): Evaluator {

@@ -1,7 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import {
   type Clock,
-  counter,
   formatList,
   gauge,
   groupBy,
@@ -99,15 +98,10 @@ function reloadProblem({ config, reloadError }: TlsPortState): Problem[] {
 export function tlsMetrics(tls: { readonly ports: readonly TlsPortState[] }, clock: Clock): MetricsSource {
   return {
     *measurements() {
-      for (const { config, material, handshakes, reloadError } of tls.ports) {
+      for (const { config, material } of tls.ports) {
         const tags = { port: config.port }
         const days = (expiryMs(material.certificate) - clock.now()) / DAY_MS
         yield gauge('myelin.tls.certificate.days', 'Days until the certificate expires', days, tags)
-        const isRefused =
-          '1 if updated certificate files were rejected as invalid or inconsistent, otherwise 0'
-        yield gauge('myelin.tls.certificate.refused', isRefused, reloadError === undefined ? 0 : 1, tags)
-        const failed = 'Failed TLS handshakes'
-        yield counter('myelin.tls.handshakes.failed', failed, handshakes.failures, tags)
       }
     }
   }

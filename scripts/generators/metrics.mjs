@@ -9,17 +9,12 @@ const dist = process.env.MYELIN_DIST
 
 /** The sections of the page. A metric goes into the first one whose pattern matches its name. */
 const SECTIONS = [
-  ['Status and cluster', /^myelin\.(status|replicas|cluster|replication)\b/],
+  ['Status and cluster', /^myelin\.(status|replicas|replication|raft)\b/],
   ['Event processors and persistent streams', /^myelin\.(processors|streams)\./],
-  [
-    'Commands, queries and clients',
-    /^myelin\.(commands?|query|queries|messages|interceptor|instructions|topology|clients|subscriptions?)\./
-  ],
-  ['Event store', /^myelin\.(append|event|context|dcb|read|receipts|search|checkpoint|transformations?)\./],
-  ['Journal and state store', /^myelin\.(journal|state)\./],
-  ['Backups, retention and repair', /^myelin\.(backup|retention|scrub|repair|quarantine|erasure)\./],
-  ['Raft and peers', /^myelin\.(raft|peer|forwarding)\./],
-  ['Ports, limits and access control', /^(grpc|http|myelin\.(http|admission|access|oidc|tls|dashboard))\./],
+  ['Commands and queries', /^myelin\.(command|query|queries|messages|interceptor)\./],
+  ['Event store', /^myelin\.(append|event|context|dcb|read|receipts|search|journal|transformation)\./],
+  ['Backups, retention and repair', /^myelin\.(backup|retention|repair|quarantine|erasure)\./],
+  ['Ports, limits and access control', /^(grpc|http|myelin\.(http|admission|access|tls))\./],
   ['Names shared with Axon Server', /^(axon|local)\./],
   ['Process and machine', /./]
 ]
@@ -60,4 +55,6 @@ Every node serves its own metrics at \`/actuator/prometheus\`, and one at a time
 * A summary has \`_count\`, \`_sum\` and \`_max\`, and usually the quantiles 0.5, 0.95 and 0.99. Those and the maximum cover the last
   \`axoniq.axonserver.metrics-interval\`. In the actuator, the quantiles are the metric \`NAME.percentile\`, with the tag \`phi\`.
 * A metric appears once the thing that it measures exists. Axon Server's names from before 2023.2, such as \`axon.command.count\`, are
-  absent with \`axoniq.axonserver.legacy-metrics-enabled=false\`.`
+  absent with \`axoniq.axonserver.legacy-metrics-enabled=false\`.
+* A request with \`?diagnostic=true\` also gets some metrics of internals, which \`myelin diagnose\` puts into a bug report. They are not
+  listed here, and any release may change or remove them.`

@@ -78,6 +78,7 @@ export { ManualClock } from './manual-clock.js'
 export { getOrCreate, groupBy } from './maps.js'
 export {
   counter,
+  diagnostic,
   gauge,
   histogram,
   type Measurement,

@@ -17,6 +17,8 @@ export interface Measurement {
   readonly value: number
   /** How series are combined when a tag is hidden or dropped. Use `max` for a gauge such as a lag. Default: `sum`. */
   readonly aggregation?: 'sum' | 'max'
+  /** Whether the metric is reported only on request. See `diagnostic`. */
+  readonly isDiagnostic?: boolean
   /** The sum of all durations. Timers and histograms only. */
   readonly totalSeconds?: number
   readonly maxSeconds?: number
@@ -51,6 +53,14 @@ function measurementFactory(kind: 'counter' | 'gauge') {
 /** Creates a gauge whose series are combined by their maximum, because their sum means nothing. Lags and ages are such gauges. */
 export function maxGauge(...parameters: Parameters<typeof gauge>): Measurement {
   return { ...gauge(...parameters), aggregation: 'max' }
+}
+
+/**
+ * Marks a metric that only tests, benchmarks and bug reports need. The actuator reports it only to a request with `?diagnostic=true`, the
+ * reference leaves it out, and any release may change it.
+ */
+export function diagnostic(measurement: Measurement): Measurement {
+  return { ...measurement, isDiagnostic: true }
 }
 
 /** Creates a timer measurement from a `DurationTimer`, converting milliseconds to seconds. */

@@ -12,7 +12,7 @@ const PUBLIC_LABELS: readonly (readonly [prefix: string, labels: ReadonlySet<str
   ['logback.events', new Set(['level'])],
   ['myelin.interceptor.', new Set(['interceptor', 'hook', 'outcome'])],
   ['myelin.metrics.', new Set(['metric'])],
-  ['myelin.', new Set(['code', 'group', 'kind', 'limit', 'node', 'port', 'reason', 'resource', 'severity'])]
+  ['myelin.', new Set(['kind', 'limit', 'node', 'port', 'reason', 'resource', 'severity'])]
 ]
 const NONE: ReadonlySet<string> = new Set()
 

@@ -100,8 +100,6 @@ export interface LogStorageStats {
   readonly liveBytes: number
   readonly batches: number
   readonly syncs: number
-  /** Number of `syncs` that ran on the event loop and briefly blocked it. */
-  readonly syncsInLoop?: number
   readonly syncDurations?: DurationHistogram
   readonly writtenBytes: number
   readonly queuedBytes: number

@@ -140,7 +140,7 @@ t.test("a plugin's route needs no error handler", async t => {
 
 t.test('the server counts bugs, but not rejections', async t => {
   const counts = async () => {
-    const text = await (await fetch(`${server.url}/actuator/prometheus`)).text()
+    const text = await (await fetch(`${server.url}/actuator/prometheus?diagnostic=true`)).text()
     return Array.from(text.matchAll(/^myelin_\w+_handler_errors_total.* (\S+)$/gm), match => Number(match[1]))
   }
   const before = await counts()

@@ -22,7 +22,7 @@ t.test(
         const added = Array.from({ length: NEW_AGGREGATES }, (_, i) => `${i}-of-life-${run}`)
         await Promise.all(added.map(id => client.append(id, 0, 1)))
         await until('the filter is complete', async () => {
-          const metrics = await fetch(`${server.url}/actuator/prometheus`)
+          const metrics = await fetch(`${server.url}/actuator/prometheus?diagnostic=true`)
           return /^myelin_event_index_filter_ready\S* 1$/m.test(await metrics.text())
         })
         const results = await Promise.all(stored.map(id => client.append(id, 0, 1).then(() => id, String)))

@@ -49,7 +49,7 @@ t.test(
     const { findings } = JSON.parse(await get('/v1/public/health-report')) as HealthReport
     t.match(findings, [{ kind: 'storageFailed', contexts: ['tenant'], meaning: `Cannot sync ${file}: EIO` }])
     t.match(await get('/actuator/health'), /"tenant.storageFailure":"Cannot sync/)
-    const metrics = await get('/actuator/prometheus')
+    const metrics = await get('/actuator/prometheus?diagnostic=true')
     t.match(metrics, /myelin_event_storage_failed\{[^}]*context="tenant"[^}]*\} 1/)
     t.match(metrics, /myelin_event_storage_failed\{[^}]*context="default"[^}]*\} 0/)
     t.match(metrics, /myelin_event_storage_failures_total\S* 1/)

@@ -138,7 +138,9 @@ t.test('a stalled stream resumes without gaps or duplicates, and others are not 
   const stalled = await Promise.all(NODES.map(node => reader(node, from)))
   const idle = await Promise.all(NODES.map(node => reader(node, from + FILLER_COUNT)))
   const sent = async () => {
-    const urls = NODES.map(node => `${cluster.server(node).url}/actuator/metrics/grpc.server.messages.sent`)
+    const urls = NODES.map(
+      node => `${cluster.server(node).url}/actuator/metrics/grpc.server.messages.sent?diagnostic=true`
+    )
     return String(await Promise.all(urls.map(async url => (await fetch(url)).text())))
   }
   await until('the streams are blocked', async () => (await sent()) === (await delay(300).then(sent)))

@@ -67,7 +67,9 @@ async function send(
 /** Waits until a metric satisfies the predicate, and asserts that it does. */
 async function assertMetric(t: Test, name: string, isExpected: (value: number) => boolean): Promise<void> {
   const read = async (): Promise<number> =>
-    JSON.parse((await send('GET', `/actuator/metrics/${name}`)).text).measurements[0].value
+    JSON.parse(
+      (await send('GET', `/actuator/metrics/${name}${name.includes('?') ? '&' : '?'}diagnostic=true`)).text
+    ).measurements[0].value
   const endMs = Date.now() + 20_000
   let value = await read()
   for (; !isExpected(value) && Date.now() < endMs; value = await read()) await sleep(20)

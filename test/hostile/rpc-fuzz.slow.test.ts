@@ -102,7 +102,7 @@ async function assertReleased(t: Test, watch: ServerMonitor): Promise<void> {
   t.comment(`everything was released after ${Date.now() - startMs} ms`)
   for (const gauge of [
     'myelin_event_trackers',
-    'myelin_event_appends_pending',
+    'axon_events_append_saturation_active_count',
     'axon_commands_active',
     'axon_queries_active',
     'axon_applications_saturation_connected_count',

@@ -107,8 +107,7 @@ t.test('Prometheus monitors three nodes with the shipped files', { skip, timeout
     for (const { alert, expr } of alertRules()) await t.resolves(query(expr), `${alert} can be evaluated`)
     await fires('MyelinMessagesFailing', `context="${CONTEXT}", name="secretUnhandled"`)
     await resolves('MyelinScrapeRestricted')
-    t.ok(await hasData('myelin_processors_segments_failing{processor="secretProcessor"} == 1'))
-    t.ok(await hasData('myelin_processors_position == 2'), 'the position is that of the slowest segment')
+    t.ok(await hasData('myelin_processors_failing{processor="secretProcessor"} == 1'))
     await until('the lag was measured against a recent last token', () =>
       hasData(
         'myelin_processors_lag + 2 <= on (instance, context) axon_event_lastToken >= on (instance, context) axon_event_lastToken offset 5s'

@@ -38,13 +38,22 @@ export function panelQueries(): { title: string; expr: string }[] {
   return dashboardPanels().flatMap(({ title, targets = [] }) => targets.map(({ expr }) => ({ title, expr })))
 }
 
-/** Returns the type and the labels of each metric in the reference, by its Prometheus name. */
-export function documentedMetrics(): Map<string, { type: string; labels: string[] }> {
+interface DocumentedMetric {
+  readonly actuatorName: string
+  readonly type: string
+  readonly labels: readonly string[]
+}
+
+/** Returns the metrics in the reference, by their Prometheus names. */
+export function documentedMetrics(): Map<string, DocumentedMetric> {
   const rows = readShipped('docs/reference/metrics.md').matchAll(
-    /^\| `(\w+)` \| \S+ \| (\w+) \|[^|]*\|([^|]*)\|/gm
+    /^\| `(\w+)` \| `(\S+)` \| (\w+) \|[^|]*\|([^|]*)\|/gm
   )
   return new Map(
-    [...rows].map(([, name, type, labels]) => [name!, { type: type!, labels: labels!.match(/\w+/g) ?? [] }])
+    [...rows].map(([, name, actuatorName, type, labels]) => [
+      name!,
+      { actuatorName: actuatorName!, type: type!, labels: labels!.match(/\w+/g) ?? [] }
+    ])
   )
 }
 

@@ -117,10 +117,6 @@ export class StoreNode {
     return caller
   }
 
-  metric(name: string): number {
-    return [...this.forwarding.measurements()].find(one => one.name === `myelin.forwarding.${name}`)!.value
-  }
-
   #methods(): GrpcMethod[] {
     const decide = (events: readonly string[], call: StreamCall) => {
       this.onAppend()

@@ -16,7 +16,7 @@ t.test('an append through any node is stored once, by the leader', async t => {
     t.equal(node.memory.used, 0)
   }
   t.same(nodes.stored, ['a1 a2', 'b1 b2', 'c1 c2'])
-  t.equal(nodes.a.metric('calls'), 0, 'the leader calls no other node')
+  t.equal(nodes.a.forwarding.counts.sent, 0, 'the leader calls no other node')
 })
 
 t.test('forwards an append to the leader only after the client has half-closed', async t => {
@@ -24,7 +24,7 @@ t.test('forwards an append to the leader only after the client has half-closed',
   const caller = nodes.b.open(APPEND)
   caller.send('1')
   await nodes.settle()
-  t.equal(nodes.b.metric('calls'), 0)
+  t.equal(nodes.b.forwarding.counts.sent, 0)
   t.ok(nodes.b.memory.used > 0)
   caller.cancel()
   t.equal(nodes.b.memory.used, 0)
@@ -68,7 +68,7 @@ t.test('an append waits for a leader to be elected, and is rejected after a time
     const early = nodes[name].append('1')
     await nodes.advance(WAIT_MS - 100)
     t.equal(early.outcome, undefined)
-    t.equal(nodes[name].metric('waiting'), 1)
+    t.equal(nodes[name].forwarding.counts.waiting, 1)
     nodes.elect(nodes.b)
     await nodes.settle()
     t.equal(early.outcome, 'OK')
@@ -79,7 +79,7 @@ t.test('an append waits for a leader to be elected, and is rejected after a time
     t.equal(late.outcome, 'AXONIQ-2100')
     t.match(late.error, { message: /has no leader/ })
     t.same(nodes.stored, ['1'])
-    t.equal(nodes[name].metric('waiting'), 0)
+    t.equal(nodes[name].forwarding.counts.waiting, 0)
     t.equal(nodes[name].memory.used, 0)
   }
 })
@@ -109,7 +109,7 @@ t.test('an append whose connection is lost has an unknown outcome and is not ret
   t.equal(caller.outcome, 'AXONIQ-10003')
   t.match(caller.error, { message: /Outcome unknown: node a was lost/ })
   t.same(nodes.stored, [])
-  t.equal(nodes.c.metric('calls'), 1)
+  t.equal(nodes.c.forwarding.counts.sent, 1)
 })
 
 t.test('a write that responds with a stream is repeated only if the leader has refused it', async t => {
@@ -172,8 +172,8 @@ t.test('a node does not forward a call that another node has forwarded to it', a
   const caller = nodes.c.append('1')
   await nodes.advance(1000)
   t.equal(caller.outcome, undefined, 'b rejects the call and c retries')
-  t.equal(nodes.b.metric('calls'), 0)
-  t.ok(nodes.c.metric('repeated') >= 5)
+  t.equal(nodes.b.forwarding.counts.sent, 0)
+  t.ok(nodes.c.forwarding.counts.retried >= 5)
   nodes.c.routes.learn({ leader: 'a' })
   await nodes.settle()
   t.match(caller, { outcome: 'OK', received: ['stored by a'] })
@@ -184,7 +184,7 @@ t.test("the client's node rejects an invalid append immediately", async t => {
   const caller = nodes.b.open(APPEND)
   for (let i = 0; i < 6; i++) caller.send('event')
   t.equal(caller.outcome, 'AXONIQ-2002')
-  t.equal(nodes.b.metric('calls'), 0)
+  t.equal(nodes.b.forwarding.counts.sent, 0)
   t.equal(nodes.b.memory.used, 0)
 })
 
@@ -303,7 +303,7 @@ t.test('retries a read on another node after a rejection', async t => {
     const caller = nodes.c.read()
     await nodes.settle()
     t.same(caller.received, [`read from ${refusing === 'a' ? 'b' : 'a'}`])
-    t.ok(nodes.c.metric('calls') <= 2, 'no node is tried again after it rejected the read')
+    t.ok(nodes.c.forwarding.counts.sent <= 2, 'no node is tried again after it rejected the read')
   }
 })
 

@@ -18,7 +18,6 @@ function searchOf(context: string, caller?: string) {
   const client = `client ${clients++}`
   return {
     owner: { context, caller: caller ?? client, isIdentified: caller !== undefined, client },
-    waitingRows: 0,
     end() {}
   }
 }
@@ -194,7 +193,7 @@ t.test(
     const limits = { ...LIMITS, concurrentMax: 8, concurrentPerCallerMax: 2 } as SearchLimits
     const searches = new SearchManager(limits, new ManualClock())
     for (let i = 0; i < 2; i++) {
-      const evaluator = searches.admit({ owner: SERVER_OWNER, waitingRows: 0, end: () => {} })
+      const evaluator = searches.admit({ owner: SERVER_OWNER, end: () => {} })
       t.teardown(() => evaluator.kill())
     }
     const priorities = () => children.map(({ pid }) => getPriority(pid))

@@ -7,6 +7,7 @@ import {
 import {
   contribute,
   counter,
+  diagnostic,
   gauge,
   type Measurement,
   MetricsSource,
@@ -65,20 +66,13 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
 /** Yields the metrics that are specific to DCB contexts. */
 function* dcbMetrics(store: ContextStore): Iterable<Measurement> {
   const tags = { context: store.name }
-  const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
-  const scheduler = store.searchScheduler
-  const { conflicts, slowChecks, retries } = appends
-  const { tables, tableBytes, memoryBytes, unindexedEvents } = indexStats
+  const { appends, indexStats } = store.feature(dcbFeature)
+  const { conflicts, slowChecks } = appends
+  const { tables, unindexedEvents } = indexStats
   yield counter(
     'myelin.dcb.conflicts',
     'Appends rejected because their condition was not met',
     conflicts.count,
-    tags
-  )
-  yield gauge(
-    'myelin.dcb.conflict.event',
-    'Token of the event that caused the latest conflict',
-    conflicts.lastToken,
     tags
   )
   yield counter(
@@ -87,29 +81,6 @@ function* dcbMetrics(store: ContextStore): Iterable<Measurement> {
     slowChecks.count,
     tags
   )
-  yield counter('myelin.dcb.repeats', 'Appends retried after a lost response', retries, tags)
-  yield gauge('myelin.dcb.streams', 'Open DCB streams', reads.openStreams, tags)
-  yield gauge(
-    'myelin.dcb.searches.running',
-    'Long-running condition checks and reads in progress',
-    scheduler.running,
-    tags
-  )
-  yield gauge(
-    'myelin.dcb.searches.waiting',
-    'Long-running condition checks and reads waiting to start',
-    scheduler.waiting,
-    tags
-  )
-  yield counter(
-    'myelin.dcb.searches.slices',
-    'Time slices that long-running condition checks and reads have used',
-    scheduler.slices,
-    tags
-  )
-  yield counter('myelin.dcb.tag.changes', 'Tag changes on stored events', tagChangeCount, tags)
-  yield gauge('myelin.dcb.index.tables', 'SSTables in the tag index', tables, tags)
-  yield gauge('myelin.dcb.index.disk', 'Disk space used by the tag index', tableBytes, tags, 'bytes')
-  yield gauge('myelin.dcb.index.memory', 'Memory used by the tag index', memoryBytes, tags, 'bytes')
+  yield diagnostic(gauge('myelin.dcb.index.tables', 'SSTables in the tag index', tables, tags))
   yield gauge('myelin.dcb.index.behind', 'Events not yet in the tag index', unindexedEvents, tags)
 }

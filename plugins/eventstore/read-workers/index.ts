@@ -4,6 +4,7 @@ import {
   type AdmissionControl,
   type Clock,
   counter,
+  diagnostic,
   gauge,
   type Logger,
   type Measurement,
@@ -59,15 +60,18 @@ export function defaultWorkersMax(cores: number, memoryBytesMax: number): number
 
 export function* readWorkerMeasurements({ workers, workersMax, counts }: WorkerPool): Iterable<Measurement> {
   const prefix = 'myelin.read.workers'
-  yield gauge(`${prefix}.running`, 'Read workers that are running', workers)
+  yield diagnostic(gauge(`${prefix}.running`, 'Read workers that are running', workers))
   yield gauge(`${prefix}.limit`, 'Maximum number of read workers (myelin.event.read-workers)', workersMax)
-  yield counter(`${prefix}.started`, 'Read workers that were started', counts.started)
-  yield counter(`${prefix}.died`, 'Read workers that ended unexpectedly or failed to start', counts.died)
+  yield diagnostic(
+    counter(`${prefix}.died`, 'Read workers that ended unexpectedly or failed to start', counts.died)
+  )
   for (const outcome of ['completed', 'failed'] as const)
-    yield counter(
-      `${prefix}.jobs`,
-      'Jobs that read workers have run. A failed or cancelled job is repeated in process',
-      counts[outcome],
-      { outcome }
+    yield diagnostic(
+      counter(
+        `${prefix}.jobs`,
+        'Jobs that read workers have run. A failed or cancelled job is repeated in process',
+        counts[outcome],
+        { outcome }
+      )
     )
 }

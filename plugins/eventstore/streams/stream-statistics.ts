@@ -13,7 +13,7 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
   if (!isLeader) return
   for (const record of streams.records.values()) {
     const { id, errors, parked = [] } = record
-    const { lag, lagMs, isStalled, isPaused } = streams.monitor.progressOf(record)
+    const { lag, lagMs, isPaused } = streams.monitor.progressOf(record)
     const clients = streams.deliveries.get(id)?.clients ?? 0
     const ofStream = { ...tags, stream: id }
     yield gauge('myelin.streams.clients', 'Clients connected to a persistent stream', clients, ofStream)
@@ -37,21 +37,10 @@ export function* streamMetrics(store: ContextStore): Iterable<Measurement> {
         ofStream,
         'seconds'
       )
-    yield gauge('myelin.streams.stalled', '1 if a stream has work and is not advancing', +isStalled, ofStream)
     yield gauge('myelin.streams.paused', '1 if a stream or its plugin is paused', +isPaused, ofStream)
     yield gauge('myelin.streams.parked', 'Parked events of a persistent stream', parked.length, ofStream)
   }
-  const defined = streams.records.size
-  if (defined === 0) return
-  yield gauge('myelin.streams.defined', 'Persistent streams', defined, tags)
-  yield counter('myelin.streams.events', 'Events sent on persistent streams', counts.events, tags)
-  yield counter('myelin.streams.segments.opened', 'Segment leases granted to clients', counts.opened, tags)
-  yield counter(
-    'myelin.streams.segments.overdue',
-    'Segment leases that a client did not release in time',
-    counts.overdue,
-    tags
-  )
+  if (streams.records.size === 0) return
   yield counter(
     'myelin.streams.progress.failures',
     'Failed attempts to store progress',

@@ -40,17 +40,8 @@ async function summarize(stores: readonly ContextStore[]): Promise<Transformatio
 /** Yields the transformation metrics of a context, unless it has never had a transformation. */
 function* transformationMetrics(store: ContextStore): Iterable<Measurement> {
   const tags = { context: store.name }
-  const { newest, appliedCount, eventsLeft, oldContent, obstacle } =
-    store.feature(transformationFeature).progress
+  const { newest, oldContent, obstacle } = store.feature(transformationFeature).progress
   if (newest === undefined) return
-  yield gauge(`${PREFIX}.requests`, 'Changes in the newest transformation', newest.sequence + 1, tags)
-  yield gauge(`${PREFIX}.applied`, 'Applied transformations', appliedCount, tags)
-  yield gauge(
-    `${PREFIX}.events.left`,
-    'Events that this node still has to process for transformations',
-    eventsLeft,
-    tags
-  )
   yield gauge(
     `${PREFIX}.old.content`,
     "1 while old event content may remain on this node's disks",

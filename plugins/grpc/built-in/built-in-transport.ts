@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream'
-import { counter, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
+import { counter, diagnostic, gauge, type Measurement, type Timer } from '../../../src/kernel/index.js'
 import { BufferPool, DEFAULT_LIMITS, type GrpcCall, Http2Counters } from '../../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
@@ -64,22 +64,19 @@ export class BuiltInTransport implements Transport {
       yield counter('grpc.server.calls.refused', 'Calls rejected before they started', count, {
         reason
       })
-    yield gauge(
-      'grpc.server.connections.slowed',
-      'Unauthenticated connections that are currently throttled',
-      this.#options.throttle.waiting.size
+    yield diagnostic(
+      gauge(
+        'grpc.server.connections.slowed',
+        'Unauthenticated connections that are currently throttled',
+        this.#options.throttle.waiting.size
+      )
     )
-    yield gauge(
-      'grpc.server.connections.waiting',
-      'Connections whose input is waiting for its turn on the main thread',
-      this.#options.queued.connections
-    )
-    yield counter(
-      'grpc.server.bulk.paused',
-      'Time for which bulk input has paused in favour of small calls in other contexts',
-      this.#options.bulkThrottle.pausedMs / 1000,
-      {},
-      'seconds'
+    yield diagnostic(
+      gauge(
+        'grpc.server.connections.waiting',
+        'Connections whose input is waiting for its turn on the main thread',
+        this.#options.queued.connections
+      )
     )
   }
 

@@ -32,7 +32,7 @@ interface PeerLanes {
 
 /** Maximum number of nodes that can be called by address at the same time. */
 const ADDRESSES_MAX = 64
-/** Marks the keys of connections opened with `inAnyCluster`. Metrics omit them, because the same node is also listed by name. */
+/** Marks the keys of connections opened with `inAnyCluster`. `stats` omits them, because the same node is also listed by name. */
 const ANY_CLUSTER = ' (any cluster)'
 const IDLE_MS = 10_000
 

@@ -30,8 +30,6 @@ export interface LaneHandler {
 
 export interface InboundStats {
   frames: number
-  messages: number
-  bytes: number
   /** Connections that this node rejected or evicted. */
   refused: number
 }

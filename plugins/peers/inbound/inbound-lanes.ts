@@ -129,12 +129,9 @@ class InboundRaftLane implements LaneHandler {
   }
 
   onFrame(frame: ParsedFrame): void {
-    const { stats } = this
-    stats.frames++
-    stats.bytes += frame.length
+    this.stats.frames++
     const messages = this.#dropMisaddressed(this.#read(frame))
     if (messages.length === 0) return
-    stats.messages += messages.length
     this.options.receiver()?.received(this.node, messages)
   }
 

@@ -43,7 +43,7 @@ const DRAIN_MS = 200
 
 /** Listens on the internal port. Non-members have separate connection limits, so that they can never lock a member out. */
 export class PeerListener implements ConnectionOwner {
-  readonly stats: InboundStats = { frames: 0, messages: 0, bytes: 0, refused: 0 }
+  readonly stats: InboundStats = { frames: 0, refused: 0 }
   readonly #connections: TcpListener
   readonly #refusals: RefusalLog
   readonly #open = new Set<InboundConnection>()

@@ -11,7 +11,7 @@ export interface PeerTransportOptions extends OutboundOptions {
   readonly reaches: (node: string) => boolean
 }
 
-export type PeerStats = ReturnType<typeof statsOf>
+type PeerStats = ReturnType<typeof statsOf>
 
 /** The Raft transport. It keeps two connections to each peer, and opens an additional connection for each state transfer. */
 export class PeerTransport implements Transport {
@@ -104,7 +104,7 @@ export class PeerTransport implements Transport {
 }
 
 function statsOf(node: string, { control, bulk, dropped, isConnected }: RaftPeer) {
-  const sum = (field: 'frames' | 'messages' | 'bytes') => control.stats[field] + bulk.stats[field]
+  const sum = (field: 'frames' | 'messages') => control.stats[field] + bulk.stats[field]
   const ends = (field: 'connects' | 'losses') =>
     control.connection.stats[field] + bulk.connection.stats[field]
   return {
@@ -114,7 +114,6 @@ function statsOf(node: string, { control, bulk, dropped, isConnected }: RaftPeer
     dropped,
     frames: sum('frames'),
     messages: sum('messages'),
-    bytes: sum('bytes'),
     connects: ends('connects'),
     losses: ends('losses')
   }

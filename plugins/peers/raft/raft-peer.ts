@@ -184,7 +184,7 @@ interface RaftLaneEvents {
 /** Sends Raft messages to one peer over a dedicated connection. Messages may be lost while disconnected; Raft retransmits them. */
 class RaftLane {
   readonly queue: LaneQueue
-  readonly stats = { frames: 0, messages: 0, bytes: 0, dropped: 0 }
+  readonly stats = { frames: 0, messages: 0, dropped: 0 }
   readonly connection: ReconnectingConnection
   #frames: Generator<Buffer> | undefined
   #isBackpressured = false
@@ -258,7 +258,6 @@ class RaftLane {
       return true
     }
     this.stats.frames++
-    this.stats.bytes += frame.length
     this.#isBackpressured = !this.connection.write(frame)
     return true
   }

@@ -7,7 +7,7 @@ import {
 } from '../../../src/access/index.js'
 import {
   type Clock,
-  counter,
+  diagnostic,
   gauge,
   type Logger,
   type Measurement,
@@ -58,7 +58,6 @@ export class ProviderLogins {
   readonly #pending = new PendingAuthLimiter(PENDING_LIMITS)
   readonly #lines: LogRateLimiter
   readonly #logoutUrls = new WeakMap<Identity, string>()
-  #failures = 0
 
   constructor(
     private readonly providers: readonly LoginProvider[],
@@ -111,15 +110,12 @@ export class ProviderLogins {
 
   *measurements(): Iterable<Measurement> {
     if (this.providers.length === 0) return
-    yield gauge(
-      'myelin.http.logins.pending',
-      'Requests that are waiting for a login provider',
-      this.#pending.total
-    )
-    yield counter(
-      'myelin.http.logins.failed',
-      'Logins through a provider that failed or were denied',
-      this.#failures
+    yield diagnostic(
+      gauge(
+        'myelin.http.logins.pending',
+        'Requests that are waiting for a login provider',
+        this.#pending.total
+      )
     )
   }
 
@@ -200,7 +196,6 @@ export class ProviderLogins {
     error: unknown,
     key = failureKey(error)
   ): HttpResponse {
-    this.#failures++
     const line = this.#lines.next(clientNetworkKey(from))
     const reason = String(error instanceof Error ? error.message : error).slice(0, REASON_CHARACTERS_MAX)
     if (line !== undefined)

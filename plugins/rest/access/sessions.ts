@@ -1,7 +1,14 @@
 import { randomBytes } from 'node:crypto'
 import { parseCookie, stringifySetCookie } from 'cookie'
 import type { LRUCache } from 'lru-cache'
-import { type Clock, counter, gauge, lruCache, type Measurement } from '../../../src/kernel/index.js'
+import {
+  type Clock,
+  counter,
+  diagnostic,
+  gauge,
+  lruCache,
+  type Measurement
+} from '../../../src/kernel/index.js'
 import type { HttpRequest, Identity } from '../../../src/wire/index.js'
 
 type SessionRequest = Pick<HttpRequest, 'headers' | 'protocol'>
@@ -28,11 +35,13 @@ export class Sessions {
 
   *measurements(): Iterable<Measurement> {
     this.#identities.purgeStale()
-    yield gauge('myelin.http.sessions', 'Browser sessions', this.#identities.size)
-    yield counter(
-      'myelin.http.sessions.replaced',
-      'Sessions evicted because their user had too many',
-      this.#replaced
+    yield diagnostic(gauge('myelin.http.sessions', 'Browser sessions', this.#identities.size))
+    yield diagnostic(
+      counter(
+        'myelin.http.sessions.replaced',
+        'Sessions evicted because their user had too many',
+        this.#replaced
+      )
     )
   }
 

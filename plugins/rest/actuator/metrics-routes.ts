@@ -11,6 +11,17 @@ import { viewerOf } from './viewer.js'
 
 const CHUNK_LENGTH = 64 * 1024
 
+const SELECTION = {
+  diagnostic: Type.Optional(
+    Type.Boolean({ description: 'Include the diagnostic metrics, which any release may change or remove' })
+  )
+}
+
+interface ScrapeRequest {
+  readonly rights: CallRights
+  readonly query: { readonly diagnostic?: boolean | undefined }
+}
+
 export interface MetricsRoutesOptions extends ScrapeOptions {
   readonly basePath: string
   readonly logging: Pick<LoggerControl, 'logger'>
@@ -24,9 +35,10 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       ...ACTUATOR_ROUTE_DEFAULTS,
       path: `${options.basePath}/metrics`,
       summary: 'List the metrics of this node',
+      query: Type.Object(SELECTION),
       responses: { 200: describeActuatorResponse('The metric names', MetricNames) },
       async handle(request) {
-        const body = await respond(request.rights, 'names', metrics =>
+        const body = await respond(request, 'names', metrics =>
           JSON.stringify({ names: [...metrics.values()].flatMap(([first]) => namesOf(first!)).sort() })
         )
         return { type: actuatorMediaType(request), body: body! }
@@ -42,13 +54,14 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
       query: Type.Object({
         tag: Type.Optional(
           Type.Array(Type.String(), { description: 'Only series with these tags, each as `key:value`' })
-        )
+        ),
+        ...SELECTION
       }),
       responses: { 200: describeActuatorResponse('The sum over the matching series', MetricJson) },
       async handle(request) {
         const { name } = request.params
         const tags = parseTags(request.query.tag)
-        const body = await respond(request.rights, JSON.stringify([name, tags]), metrics =>
+        const body = await respond(request, JSON.stringify([name, tags]), metrics =>
           meter(metrics, name, tags)
         )
         if (body === undefined) throw new BadRequest('No metric has this name and these tags', 404)
@@ -65,6 +78,7 @@ export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
     ...ACTUATOR_ROUTE_DEFAULTS,
     path: `${options.basePath}/prometheus`,
     summary: 'Get all metrics for Prometheus',
+    query: Type.Object(SELECTION),
     responses: {
       200: {
         description: 'Text exposition format 0.0.4',
@@ -72,9 +86,9 @@ export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
         schema: Type.String({ examples: ['process_uptime_seconds{axonserver="node-1"} 12.5\n'] })
       }
     },
-    handle: async ({ rights }) => ({
+    handle: async request => ({
       type: 'text/plain; version=0.0.4; charset=utf-8',
-      body: (await respond(rights, 'text', prometheusText))!
+      body: (await respond(request, 'text', prometheusText))!
     })
   })
 }
@@ -111,16 +125,21 @@ function scrapes(options: MetricsRoutesOptions) {
     Scrape.collect(options, options.logging.logger)
   )
   return (
-    rights: CallRights,
+    { rights, query: { diagnostic = false } }: ScrapeRequest,
     what: string,
     render: (metrics: Metrics) => string | undefined | Promise<Buffer>
   ) => {
     const viewer = viewerOf(rights)
-    return round(`${viewer.key} ${what}`, async scrape => {
-      const body = await render(await scrape.visibleTo(viewer))
+    return round(`${viewer.key} ${diagnostic} ${what}`, async scrape => {
+      const visible = await scrape.visibleTo(viewer)
+      const body = await render(diagnostic ? visible : withoutDiagnostic(visible))
       return typeof body === 'string' ? Buffer.from(body) : body
     })
   }
+}
+
+function withoutDiagnostic(metrics: Metrics): Metrics {
+  return new Map([...metrics].filter(([, [first]]) => !first!.isDiagnostic))
 }
 
 async function prometheusText(metrics: Metrics): Promise<Buffer> {

@@ -1,4 +1,4 @@
-import { counter, gauge, type Measurement } from '../../../src/kernel/index.js'
+import { counter, diagnostic, gauge, type Measurement } from '../../../src/kernel/index.js'
 
 /** The metrics of `InputPacer`, `RequestLimits` and `HandlerQueue` for one port. */
 export class LimitMeters {
@@ -7,9 +7,11 @@ export class LimitMeters {
   waiting = 0;
 
   *measurements(port: string): Iterable<Measurement> {
-    yield gauge('myelin.http.waiting', 'Requests that wait for their handler to start', this.waiting, {
-      port
-    })
+    yield diagnostic(
+      gauge('myelin.http.waiting', 'Requests that wait for their handler to start', this.waiting, {
+        port
+      })
+    )
     for (const [limit, count] of Object.entries(this.limited))
       yield counter('myelin.http.limited', 'Requests rejected or delayed by a limit', count, {
         port,

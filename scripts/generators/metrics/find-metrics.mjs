@@ -14,14 +14,14 @@ const FACTORIES = {
 }
 const KINDS = Object.values(FACTORIES)
 
-/** Returns `{ name, kind, unit, labels, description }` for each metric, sorted by name. Throws if a metric cannot be read. */
+/** Returns `{ name, kind, unit, labels, description }` for each default metric, sorted by name. Throws if a metric cannot be read. */
 export function findMetrics(root) {
   const program = ts.createProgram(sourcePaths(root), { noResolve: true, noLib: true, types: [] })
   const evaluator = new Evaluator(program)
   const metrics = new Map()
   for (const node of evaluator.nodes) {
     const read = readerOf(node, evaluator)
-    if (read === undefined) continue
+    if (read === undefined || isDiagnostic(node)) continue
     const file = node.getSourceFile()
     const place = `${relative(root, file.fileName)}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`
     for (const found of evaluator.everyOutcome(read)) add(metrics, found, place)
@@ -37,6 +37,10 @@ function sourcePaths(root) {
       /\b(Measurement|MetricsSource|gauge|maxGauge|rateGauges)\b/.test(readFileSync(path, 'utf8'))
     )
     .sort()
+}
+
+function isDiagnostic({ parent }) {
+  return ts.isCallExpression(parent) && parent.expression.text === 'diagnostic'
 }
 
 /** If the node creates a measurement, returns a function that evaluates it. */

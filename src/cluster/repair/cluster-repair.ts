@@ -47,12 +47,10 @@ export const LastBackup = token<LastBackup>('cluster/LastBackup@1')
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
-  readonly detachedReader: EventStore['detachedReader']
 
   constructor(private readonly options: ClusterRepairOptions) {
     const { eventStore, link, changed } = options
     this.integrity = eventStore.integrity
-    this.detachedReader = eventStore.detachedReader
     this.methods = repairMethods(options)
     this.integrity.peers = context => this.#peers(context)
     this.integrity.onChange = changed

@@ -16,7 +16,7 @@ const READS_MAX = 32
  * a source is available, so that clients do not notice a node restart.
  */
 export class RemoteSegmentReader {
-  readonly stats = { bytes: 0, active: 0, failures: 0 }
+  readonly stats = { active: 0 }
   readonly #slots = new Semaphore(READS_MAX)
 
   constructor(private readonly options: ClusterDeps) {}
@@ -28,7 +28,6 @@ export class RemoteSegmentReader {
       for (let at = 0; at < read.target.length; at += READ_BYTES_MAX) {
         const target = read.target.subarray(at, at + READ_BYTES_MAX)
         await this.#readChunk(context, { ...read, target, position: read.position + at })
-        this.stats.bytes += target.length
       }
     } finally {
       this.stats.active--
@@ -90,7 +89,6 @@ export class RemoteSegmentReader {
       await sleep(clock, RETRY_MS)
       signal.throwIfAborted()
     } while (clock.monotonicMs() < deadlineMs)
-    this.stats.failures++
     throw new ServerError(
       'AXONIQ-7000',
       `Events ${summary.segment} to ${summary.nextToken - 1} of context ${name} were offloaded from this node, and no other member can serve them (${[...reasons.values()].join('; ') || 'there are no other members'}). Start a SECONDARY of the context, or see docs/how-to/set-up-tiered-storage.md`,

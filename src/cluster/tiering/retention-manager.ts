@@ -23,8 +23,6 @@ export interface RetentionStatus {
   /** The number of segments that this node reads from other members. */
   readonly offloadedSegments: number
   readonly offloadedBytes: number
-  /** The number of tombstones written for deleted events. */
-  readonly tombstones: number
   readonly problem: string | undefined
 }
 
@@ -112,7 +110,6 @@ export class RetentionManager {
         firstToken,
         offloadedSegments: offloaded.length,
         offloadedBytes: offloaded.reduce((sum, { fileLength }) => sum + fileLength, 0),
-        tombstones: replica.retention.tombstonesWritten,
         problem:
           this.#progressOf(replica).problem ??
           this.#overdue(replica) ??

@@ -155,7 +155,6 @@ export class Consensus {
       this.metrics.refusedProposals++
       return Promise.reject(refusal)
     }
-    this.metrics.proposals++
     return new Promise((resolve, reject) => {
       const proposedMs = this.#shared.now()
       target.proposals.add({ data, resolve, reject, proposedMs, index: 0, term: 0 })

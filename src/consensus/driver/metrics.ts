@@ -1,8 +1,6 @@
 /** Process-wide consensus statistics: counters since startup, and a few gauges. */
 export class ConsensusMetrics {
-  proposals = 0
   refusedProposals = 0
-  appliedEntries = 0
   leaderChanges = 0
   /** Messages sent only to announce the commit index. */
   commitNotices = 0

@@ -68,7 +68,7 @@ const ADVANCE_RUNS_MAX = 3
  * a checkpoint only if their context has too many changed keys in memory (see `ApplyThrottle`).
  */
 export class Checkpointer {
-  readonly stats = { checkpoints: 0, failures: 0, lastDurationMs: 0 }
+  readonly stats = { checkpoints: 0, failures: 0 }
   readonly #participants = new Map<number, CheckpointParticipant>()
   /** The latest checkpoint of each group. If a group is not running, its entry is copied unchanged into the next checkpoint. */
   readonly #groups = new Map<number, GroupCheckpoint>()
@@ -229,7 +229,6 @@ export class Checkpointer {
   }
 
   async #run(): Promise<void> {
-    const startedMs = this.options.clock.monotonicMs()
     const cuts = this.#cutAll()
     if (cuts.length === 0) return
     try {
@@ -239,7 +238,6 @@ export class Checkpointer {
       if (this.#isDiskFull) this.options.log.info('checkpoints have resumed')
       this.#isDiskFull = false
       this.stats.checkpoints++
-      this.stats.lastDurationMs = this.options.clock.monotonicMs() - startedMs
     } catch (error) {
       this.stats.failures++
       if (!(error instanceof StorageFullError)) throw error

@@ -29,7 +29,6 @@ import { IndexMemory } from '../core/index/index-memory.js'
 import { TailNotifier } from '../core/read/tail-notifier.js'
 import { initialKeySpace, KeyKind } from '../core/state/keys.js'
 import { hasKeys, KeySpacePurger } from '../core/state/purge.js'
-import { waitingRangeReads } from '../core/state/state-overlay.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
 import { PinnedState } from './backup/pinned-state.js'
 import { ContextRemoval } from './context-removal.js'
@@ -141,11 +140,6 @@ export class EventStore {
       openContext: (definition, replaying) => this.#openContext(definition, replaying),
       closeContext: (definition, stopGroup) => this.closeContext(definition, stopGroup)
     })
-  }
-
-  /** The number of range reads that are waiting for their turn on the state store. */
-  get waitingRangeReads(): number {
-    return waitingRangeReads(this.deps.store)
   }
 
   /** Opens the state store as of the last checkpoint, and returns the checkpoint of each group. */

@@ -4,7 +4,7 @@ import { token } from '../di/token.js'
 import { type Health, type HealthCheck, healthOf, type Problem } from '../health.js'
 import type { Logger } from '../logger.js'
 import { lruCache } from '../lru-cache.js'
-import { counter, gauge, type Measurement, type MetricsSource } from '../measurements.js'
+import { counter, diagnostic, gauge, type Measurement, type MetricsSource } from '../measurements.js'
 import type { Settings } from '../settings.js'
 import type { Owner } from './account.js'
 import type { ResourceOptions } from './policy.js'
@@ -90,14 +90,18 @@ export class AdmissionControl implements MetricsSource, HealthCheck {
       for (const [context, used] of usage)
         yield gauge('myelin.admission.used', 'Usage of a shared resource', used, { resource, context })
     }
-    yield gauge(
-      'myelin.admission.memory',
-      'Memory held on behalf of all clients',
-      this.memory.used - (this.memory.node.children.get(SERVER_OWNER.context)?.used ?? 0),
-      {},
-      'bytes'
+    yield diagnostic(
+      gauge(
+        'myelin.admission.memory',
+        'Memory held on behalf of all clients',
+        this.memory.used - (this.memory.node.children.get(SERVER_OWNER.context)?.used ?? 0),
+        {},
+        'bytes'
+      )
     )
-    yield gauge('myelin.admission.waiting', 'Reads that are waiting for memory', this.memory.waiting)
+    yield diagnostic(
+      gauge('myelin.admission.waiting', 'Reads that are waiting for memory', this.memory.waiting)
+    )
     for (const { resource, context, refused, evicted } of this.#overloads.values()) {
       const tags = { resource, context }
       yield counter('myelin.admission.refused', 'Requests refused with AXONIQ-1900', refused, tags)

@@ -26,8 +26,6 @@ const SURPLUS_FRACTION = 1 / 4
 
 /** Periodically moves some local clients to nodes that have fewer clients or match their tags better. */
 export class ClientBalancer {
-  /** Number of clients asked to move since startup. */
-  moved = 0
   #timer: Timer | undefined
   #movedAtMs = Number.NEGATIVE_INFINITY
 
@@ -54,7 +52,6 @@ export class ClientBalancer {
       if (!served.peers.get(context)?.length) continue
       for (const client of this.#selectClients(context, local)) {
         this.#movedAtMs = clock.monotonicMs()
-        this.moved++
         this.deps.moves.move(client.clientId, 'another node has fewer clients', context)
       }
     }

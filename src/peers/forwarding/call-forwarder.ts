@@ -1,4 +1,4 @@
-import { AdmissionControl, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
+import { AdmissionControl } from '../../kernel/index.js'
 import type { GrpcMethod, IdempotentRetry } from '../../wire/grpc/index.js'
 import { CALL_LIMITS } from '../calls/call-channel.js'
 import { retryableClientStream, retryableUnary } from './retryable-call.js'
@@ -10,7 +10,7 @@ import type { ForwardingOptions, ForwardingState } from './target-resolver.js'
  * Lets clients call a service on any node. Each call is routed to the node that serves it, which may be the local node. Calls from peers
  * use the unwrapped methods, so a call is forwarded at most once.
  */
-export class CallForwarder implements MetricsSource {
+export class CallForwarder {
   readonly #context: ForwardingState
 
   constructor(options: ForwardingOptions) {
@@ -40,15 +40,9 @@ export class CallForwarder implements MetricsSource {
     this.#context.watcher.stop()
   }
 
-  *measurements(): Iterable<Measurement> {
-    const { counts } = this.#context
-    yield counter('myelin.forwarding.calls', 'Calls forwarded to the node that serves them', counts.sent)
-    yield counter(
-      'myelin.forwarding.repeated',
-      'Calls retried after an earlier attempt failed',
-      counts.retried
-    )
-    yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
+  /** Counts the calls that were forwarded or retried since startup, and those that are waiting for a leader. */
+  get counts(): Readonly<ForwardingState['counts']> {
+    return this.#context.counts
   }
 }
 

@@ -53,10 +53,6 @@ export class JournalWriter {
     this.#policy = new SyncPolicy(options.quickSync, options.clock)
   }
 
-  get syncsInLoop(): number {
-    return this.#policy.syncsInLoop
-  }
-
   get syncDurations(): DurationHistogram {
     return this.#policy.durations
   }

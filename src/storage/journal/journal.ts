@@ -73,12 +73,11 @@ export class Journal implements LogStorage {
   get stats(): LogStorageStats {
     let liveBytes = 0
     for (const group of this.#groups.values()) liveBytes += group.entryBytes
-    const { syncs, syncsInLoop, syncDurations, writtenBytes } = this.#writer
+    const { syncs, syncDurations, writtenBytes } = this.#writer
     return {
       liveBytes,
       batches: this.#batches,
       syncs,
-      syncsInLoop,
       syncDurations,
       writtenBytes,
       queuedBytes: this.#queue.bytes,

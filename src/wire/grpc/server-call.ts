@@ -12,7 +12,7 @@ import { GrpcStatus } from '../grpc-status.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
 import { ServerError, unknownOutcomeError } from '../server-error.js'
 import { GrpcStatusError, streamClosedError, toCallStatus } from './call-status.js'
-import { MESSAGE_PREFIX_BYTES, writeBatch } from './message-batch.js'
+import { writeBatch } from './message-batch.js'
 import { isWrite } from './methods.js'
 import type {
   CallMetadata,
@@ -36,9 +36,7 @@ export class MethodCounters {
   /** Calls cancelled by the client or by a lost connection. */
   cancelled = 0
   messagesReceived = 0
-  bytesReceived = 0
   messagesSent = 0
-  bytesSent = 0
 }
 
 export interface ServedMethod {
@@ -257,7 +255,6 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
 
   onMessage(message: Buffer): void {
     this.counters.messagesReceived++
-    this.counters.bytesReceived += message.length
     if (this.#request === undefined) this.#hold(message)
     else this.fail(messageCountError('more than one'))
   }
@@ -283,7 +280,6 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
     const { transport, counters } = this
     if (!this.cancelled) {
       counters.messagesSent++
-      counters.bytesSent += message.length
       transport.write(message)
     }
     this.finish(GrpcStatus.OK, 'OK')
@@ -359,7 +355,6 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
 
   onMessage(message: Buffer): void {
     this.counters.messagesReceived++
-    this.counters.bytesReceived += message.length
     this.#received++
     if (this.#received > 1 && this.method.kind === 'serverStream') {
       this.abort(messageCountError('more than one'))
@@ -399,14 +394,12 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
   write(message: Buffer): boolean {
     if (this.isEnded || this.cancelled) return true
     this.counters.messagesSent++
-    this.counters.bytesSent += message.length
     return this.transport.write(message)
   }
 
   writeBatch(batch: MessageBatch): boolean {
     if (this.isEnded || this.cancelled || batch.count === 0) return true
     this.counters.messagesSent += batch.count
-    this.counters.bytesSent += batch.bytes.length - batch.count * MESSAGE_PREFIX_BYTES
     return writeBatch(this.transport, batch)
   }
 

@@ -2,7 +2,6 @@ import {
   type Clock,
   counter,
   DurationHistogram,
-  gauge,
   type Health,
   type HealthCheck,
   healthOf,
@@ -90,24 +89,12 @@ export class InterceptorStats implements MetricsSource, HealthCheck {
   }
 
   *measurements(): Iterable<Measurement> {
-    if (this.#hooks.size > 0)
-      yield gauge(
-        'myelin.interceptor.reads.waiting',
-        'Reads that are waiting for their turn at the read hooks',
-        this.waitingReads
-      )
-    for (const { interceptor, hook, durations, pending, refused, failed } of this.#hooks.values()) {
+    for (const { interceptor, hook, durations, refused, failed } of this.#hooks.values()) {
       const tags = { interceptor, hook }
       yield histogram(
         'myelin.interceptor.duration',
         'Time that a hook of an interceptor took',
         durations,
-        tags
-      )
-      yield gauge(
-        'myelin.interceptor.pending',
-        'Calls that are waiting for an asynchronous hook',
-        pending,
         tags
       )
       for (const [outcome, count] of Object.entries({ refused, failed }))

@@ -62,7 +62,7 @@ t.test(
       /A scheduled backup failed or was not taken on x.*: myelin backup list -S/.test(await status())
     )
     t.match((await nodes.run('x', 'backup', 'list')).errors, /ENOTDIR/)
-    const metrics = await (await fetch(`${nodes.server('x').url}/actuator/prometheus`)).text()
+    const metrics = await (await fetch(`${nodes.server('x').url}/actuator/prometheus?diagnostic=true`)).text()
     t.match(metrics, /^myelin_backup_schedule_failing\S* 1/m)
     t.match(metrics, /^myelin_status_finding\{.*kind="backupFailed".*node="x".* 1/m)
     rmSync(join(location, 'scheduled'))

@@ -125,7 +125,7 @@ t.test(
     await until('the status is healthy', async () => (await cluster.run('n1', 'status')).exitCode === 0)
     for (const name of new Set(flips.map(({ node }) => node)))
       t.match(
-        await (await fetch(`${cluster.server(name).url}/actuator/prometheus`)).text(),
+        await (await fetch(`${cluster.server(name).url}/actuator/prometheus?diagnostic=true`)).text(),
         /^myelin_repair_repaired\S* [1-9]/m
       )
   }

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { scrubMetrics } from '../../../plugins/cluster/metrics.js'
 import { BackupVolume } from '../../plugins/backup/memory-backups.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
@@ -41,8 +40,6 @@ t.test('only a few repair commands may wait for the repair in progress', async t
 t.test('a repair reads the three newest detached replicas of another node', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', x: '' })
   const [a, x] = [tiered.nodes.node('a'), tiered.nodes.node('x')]
-  const metric = ({ cluster }: typeof a, name: string) =>
-    [...scrubMetrics(cluster.repair).measurements()].find(one => one.name === name)
   await tiered.fill(25)
   await checkpointed(a, tiered.group)
   const detachedFile = (generation: number, segment: number) =>
@@ -57,9 +54,9 @@ t.test('a repair reads the three newest detached replicas of another node', asyn
     await write(x.disk.fs, detachedFile(generation, segment), a.disk.fs.contentOf(fileOf(segment)))
   flip(a.disk.fs, 12)
   await a.eventStore.integrity.check({ name: CONTEXT, group: tiered.group }, [[12, 13]])
-  t.match(metric(a, 'myelin.repair.checks'), { value: 1 })
+  t.equal(a.eventStore.integrity.stats.checks, 1)
   t.same(await scrub(tiered, 'a'), ['12'])
-  t.match(metric(x, 'myelin.repair.spare.bytes'), { value: 0 })
+  t.equal(x.eventStore.detachedReader.stats.bytes, 0)
 
   await x.disk.fs.remove(detachedFile(5, 0))
   await until('a has repaired its file', () => a.cluster.repair.status.filesRepaired === 1)

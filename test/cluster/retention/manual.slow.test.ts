@@ -101,7 +101,9 @@ t.test(
       /WARN.*node-4/.test(await get('node-1', '/actuator/health/retention'))
     )
     await until('reads are waiting', async () =>
-      /"value":[1-9]/.test(await get('node-1', '/actuator/metrics/myelin.retention.read.active'))
+      /"value":[1-9]/.test(
+        await get('node-1', '/actuator/metrics/myelin.retention.read.active?diagnostic=true')
+      )
     )
     const [sinceMs, stubsBefore] = [performance.now(), stubs('node-1')]
     await until('appends continue', () => clients.lastOkMs > sinceMs)

@@ -113,7 +113,7 @@ export class SoakCluster extends ManyContexts {
   }
 
   async #metric(node: string, name: string): Promise<number> {
-    const response = await fetch(`${this.nodes.server(node).url}/actuator/metrics/${name}`)
+    const response = await fetch(`${this.nodes.server(node).url}/actuator/metrics/${name}?diagnostic=true`)
     if (!response.ok) throw new Error(`${node} does not report ${name}: HTTP status ${response.status}`)
     return ((await response.json()) as { measurements: { value: number }[] }).measurements[0]!.value
   }

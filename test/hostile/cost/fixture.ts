@@ -172,7 +172,7 @@ export class Fixture {
   async chargedBytes(): Promise<number> {
     let bytes = 0
     for (const { server } of this.monitors) {
-      const metrics = await this.administer('GET', '/actuator/prometheus', undefined, server)
+      const metrics = await this.administer('GET', '/actuator/prometheus?diagnostic=true', undefined, server)
       bytes += Number(/^myelin_admission_memory_bytes\S* (\S+)/m.exec(metrics)?.[1] ?? 0)
     }
     return bytes

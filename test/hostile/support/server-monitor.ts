@@ -41,7 +41,7 @@ export class ServerMonitor {
 
   /** Returns the sum of a metric over all its labels. */
   async metric(name: string): Promise<number> {
-    const response = await fetch(`${this.server.url}/actuator/prometheus`)
+    const response = await fetch(`${this.server.url}/actuator/prometheus?diagnostic=true`)
     const lines = (await response.text()).split('\n')
     return lines
       .filter(line => line.startsWith(`${name}{`) || line.startsWith(`${name} `))

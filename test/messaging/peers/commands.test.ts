@@ -1,5 +1,4 @@
 import t from 'tap'
-import { peerMetrics } from '../../../plugins/messaging/connection-metrics.js'
 import { handler } from '../command-fixtures.js'
 import { CommandResponses, command, commandResponse, defaultOptions } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
@@ -154,11 +153,7 @@ t.test('commands for a slow node are queued up to a limit and do not delay other
   t.same(responses.codes, ['AXONIQ-1900'])
   send({ name: 'other' })
   t.equal(near.out.written.length, 1, 'other handlers get their commands')
-  const stats = [...peerMetrics(cluster.get('b')).measurements()]
-  t.match(
-    stats.find(({ name }) => name === 'myelin.messages.waiting.for.node'),
-    { value: 2, tags: { context: 'default', node: 'a' } }
-  )
+  t.match([...cluster.get('b').peers!.links.queues()], [{ context: 'default', node: 'a', waiting: 2 }])
   cluster.network.settle()
   t.same(out.commandIds(), ['given', 'waits', 'waits too'])
 })

@@ -119,7 +119,9 @@ await t.test('a classic stream is attributed to its client although another node
 await t.test('deleting a context ends its waits', async t => {
   const waiting = nodes.run('relay', 'processors', 'wait', 'absent', '-c', 'shop', '-t', TOKEN)
   await until('the wait has begun', async () => {
-    const metrics = await fetch(`${url}/actuator/prometheus`, { headers: { 'axoniq-access-token': TOKEN } })
+    const metrics = await fetch(`${url}/actuator/prometheus?diagnostic=true`, {
+      headers: { 'axoniq-access-token': TOKEN }
+    })
     return (await metrics.text()).includes('myelin_processors_waits{')
   })
   await nodes.succeed('store', 'delete-context', '-t', TOKEN, '-c', 'shop')

@@ -184,7 +184,7 @@ t.test('backups of one node', async t => {
     })
     t.same(readdirSync(at('b')), ['2', '3', '4', 'foreign'])
     t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { current: false } })
-    t.match(await (await send('/actuator/prometheus')).text(), /^myelin_backup_stale\S* 1/m)
+    t.match(await (await send('/actuator/prometheus?diagnostic=true')).text(), /^myelin_backup_stale\S* 1/m)
     flipBit(own)
     await backUp('b/good', 1)
     t.same(readdirSync(at('b')), ['foreign', 'good'])

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { clusterHealth, raftHealth } from '../../../plugins/cluster/health.js'
-import { clusterMetrics } from '../../../plugins/cluster/metrics.js'
+import { replicationMetrics } from '../../../plugins/cluster/metrics.js'
 import { stagedCluster } from '../../support/staged-cluster.js'
 
 function threeNodes() {
@@ -70,21 +70,14 @@ t.test('cluster health has the connections, and the findings of the health repor
   t.same(await check(), { status: 'UP', details: connections })
 })
 
-t.test('metrics show nodes, contexts, changes, and the lag of each member in each context', async t => {
+t.test('metrics show the lag of each member in each context', async t => {
   const administration = threeNodes()
   administration.connect('node-3', false)
   administration.follow('node-3', { behindEntries: 5, behindBytes: 700, behindMs: 1500 })
-  administration.disturb('default', { pending: { changePending: true, pendingSince: 1 } })
-  const found = [...clusterMetrics(administration).measurements()]
-  const value = (name: string, tags = {}) =>
+  const found = [...replicationMetrics(administration).measurements()]
+  const value = (name: string, tags: object) =>
     found.find(figure => figure.name === name && JSON.stringify(figure.tags) === JSON.stringify(tags))?.value
-  t.equal(value('myelin.cluster.nodes'), 3)
-  t.equal(value('myelin.cluster.nodes.silent'), 1)
-  t.equal(value('myelin.cluster.contexts'), 2)
-  t.equal(value('myelin.cluster.contexts.leaderless'), 0)
-  t.equal(value('myelin.cluster.changes.pending'), 1)
   const tags = { context: 'default', node: 'node-3' }
   t.equal(value('myelin.replication.lag.entries', tags), 5)
-  t.equal(value('myelin.replication.lag.bytes', tags), 700)
   t.equal(value('myelin.replication.lag.time', tags), 1.5)
 })

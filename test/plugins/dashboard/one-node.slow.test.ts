@@ -73,7 +73,9 @@ t.test('one node without access control', withBrowser(), async t => {
     await tab.setHidden(true)
     for (const metric of ['search.active', 'dashboard.streams'])
       await until(`${metric} is 0`, async () =>
-        /"value":0\b/.test((await call(`${server.url}/actuator/metrics/myelin.${metric}`)).text)
+        /"value":0\b/.test(
+          (await call(`${server.url}/actuator/metrics/myelin.${metric}?diagnostic=true`)).text
+        )
       )
     await append('second')
     await tab.setHidden(false)

@@ -148,9 +148,7 @@ t.test('messages written in one tick are sent together and in order', async t =>
     active: 0,
     errors: 0,
     messagesReceived: 2,
-    bytesReceived: 2,
-    messagesSent: 200,
-    bytesSent: 400
+    messagesSent: 200
   })
 })
 

@@ -166,8 +166,6 @@ t.test('the port logs its start and stop, and counts calls', async t => {
   t.equal(metrics.get(`grpc.server.calls ${method}`), 2)
   t.equal(metrics.get(`grpc.server.calls.active ${method}`), 0)
   t.equal(metrics.get(`grpc.server.errors ${method}`), 1)
-  t.equal(metrics.get(`grpc.server.received ${method}`), 7)
-  t.equal(metrics.get(`grpc.server.sent ${method}`), 7)
   t.equal(metrics.get('grpc.server.connections '), 1)
   await started.close()
   t.strictSame(lines, [

@@ -49,7 +49,6 @@ function world() {
   handler.complete('q1')
   queries.query('default', queryRequest({ id: 'q2', query: 'com.acme.Find' }), new Caller())
   queries.query('default', queryRequest({ id: 'q3', query: 'nobody' }), new Caller())
-  handler.respond('q1')
   return { queries, handler }
 }
 
@@ -67,11 +66,8 @@ t.test('query metrics use the names introduced in 2023.2', async t => {
     'axon.queries.subscriptionquery.throughput.total': 1,
     'axon.queries.subscriptionquery.throughput.updates': 1,
     'axon.queries.subscriptionquery.saturation.active': 1,
-    'myelin.queries.failures code=AXONIQ-5000': 1,
-    'myelin.queries.handler.errors': 1,
-    'myelin.queries.late.responses': 1,
-    'myelin.queries.timers.evicted': 0,
-    'myelin.queries.cancellations.dropped': 0
+    'myelin.messages.failed context=default kind=query name=nobody reason=no_handler': 1,
+    'myelin.queries.handler.errors': 1
   }
   for (const [name, value] of Object.entries(expected)) t.equal(found.get(name), value, name)
   t.notOk([...found.keys()].some(name => name.includes('Registry')))

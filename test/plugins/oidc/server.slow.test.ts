@@ -85,7 +85,6 @@ t.test(
 
     const env = await asSystem('/actuator/env')
     t.match(env.text, 'client-secret')
-    t.match((await asSystem('/actuator/prometheus')).text, /myelin_oidc_refreshes_failed_total\S* [1-9]/)
     for (const text of [env.text, (await asSystem('/actuator/health')).text, server.output]) {
       t.notMatch(text, CLIENT_SECRET)
       t.notMatch(text, token)

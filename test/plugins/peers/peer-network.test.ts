@@ -2,7 +2,6 @@ import { connect } from 'node:net'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { peersHealth } from '../../../plugins/peers/health.js'
-import { peerMetrics } from '../../../plugins/peers/metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from '../../../plugins/peers/peer-network.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { callNode, type PeerHandshake, type PeerInfo, type PeerTarget } from '../../../src/peers/index.js'
@@ -64,12 +63,8 @@ t.test('members connect before the first call and can call each other by name', 
   t.strictSame(a.network.peers(), [{ node: 'b', isConnected: true }])
   t.equal(await a.call('b'), 'hello')
   t.equal(await b.call('a'), 'hello')
-  const measured = [...peerMetrics(a.network).measurements()]
-  const of = (name: string) => measured.find(measurement => measurement.name === name)?.value
-  t.equal(of('myelin.peer.connected'), 1)
-  t.equal(of('myelin.peer.calls'), 1)
-  t.equal(of('myelin.peer.served.calls'), 1)
-  t.equal(of('myelin.peer.calls.open'), 0)
+  t.match(a.network.calls.stats.get('b'), { calls: 1, openCalls: 0 })
+  t.equal(a.network.lanes.callStats.calls, 1)
   know(a.network)
   await until('a is notified of the disconnect', () => a.connections.length === 2)
   t.strictSame(a.network.peers(), [])

@@ -4,14 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import grpc from '../../../plugins/grpc/index.js'
 import peers from '../../../plugins/peers/index.js'
-import {
-  all,
-  contribute,
-  definePlugin,
-  HealthCheck,
-  MetricsSource,
-  type Plugin
-} from '../../../src/kernel/index.js'
+import { all, contribute, definePlugin, HealthCheck, type Plugin } from '../../../src/kernel/index.js'
 import { Kernel } from '../../../src/kernel/kernel.js'
 import { callNode, NodeCalls, NodeService, PeerConnectivity } from '../../../src/peers/index.js'
 import { GrpcService, unaryMethod } from '../../../src/wire/grpc/index.js'
@@ -85,8 +78,6 @@ t.test('a node serves both client methods and node-only methods to its peers unt
   t.equal(resolve(PeerConnectivity).problem, undefined)
   const health = resolve(all(HealthCheck)).find(({ name }) => name === 'peers')
   t.match((await health!.check()).details, { 'node.a': /connected/ })
-  const measured = resolve(all(MetricsSource)).flatMap(source => [...source.measurements()])
-  t.ok(measured.some(({ name, value }) => name === 'myelin.peer.served.calls' && value === 2))
   t.strictSame(await b.kernel.stop(), [])
   await t.rejects(a.call(portB, forNodes.path), { code: 'AXONIQ-1500' })
 })

@@ -7,6 +7,8 @@ import { restOptions } from '../../../plugins/rest/rest-options.js'
 import { createSettings } from '../../../src/kernel/config/index.js'
 import {
   DurationWindow,
+  diagnostic,
+  gauge,
   type Health,
   type HealthCheck,
   type Measurement,
@@ -214,6 +216,23 @@ t.test('metrics are summed over meters with matching tags, and have a decimal po
     status: 400,
     body: { message: /key:value/ }
   })
+})
+
+t.test('a diagnostic metric is served only to a request that asks for diagnostic metrics', async t => {
+  const reported = [gauge('stable', 'Stable', 1), diagnostic(gauge('internal', 'Internal', 2))]
+  const app = await start(t, { sources: [{ measurements: () => reported }] })
+  // Concurrent requests share a round, and must still get different responses.
+  const both = (path: string) =>
+    Promise.all(['', '?diagnostic=true'].map(query => inject(app, `/actuator/${path}${query}`)))
+  t.same(
+    (await both('metrics')).map(({ body }) => body),
+    [{ names: ['stable'] }, { names: ['internal', 'stable'] }]
+  )
+  t.match(await both('metrics/internal'), [{ status: 404 }, { status: 200 }])
+  t.same(
+    (await both('prometheus')).map(({ text }) => text.match(/^\w+/gm)),
+    [['stable'], ['stable', 'internal']]
+  )
 })
 
 t.test('percentiles of windowed timers are computed over all matching meters', async t => {

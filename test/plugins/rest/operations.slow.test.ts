@@ -1,4 +1,5 @@
 import t from 'tap'
+import { documentedMetrics, metricOf } from '../../monitoring/shipped-files.js'
 import { EventClient } from '../../support/event-client.js'
 import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -165,6 +166,12 @@ t.test('operators can control event processors and read metrics', async t => {
     t.ok(series.length > 30)
     t.same(series.length, new Set(series).size)
     t.ok(series.every(name => name.includes('axonserver="axonserver"')))
+    const known = documentedMetrics()
+    t.same(
+      series.filter(name => !known.has(metricOf(name.split('{')[0]!, known))),
+      [],
+      'the reference lists every metric that is served by default'
+    )
   })
 
   await t.test('HTTP stays responsive while events are being appended', async t => {

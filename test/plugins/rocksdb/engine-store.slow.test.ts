@@ -1,5 +1,4 @@
 import t from 'tap'
-import { stateStoreMetrics } from '../../../plugins/rocksdb/metrics.js'
 import { appendChecksum, stripChecksum } from '../../../plugins/rocksdb/value-checksum.js'
 import { StorageBusyError, StorageCorruptionError, StoreClosedError } from '../../../src/storage/index.js'
 import { fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
@@ -176,22 +175,4 @@ t.test('engine errors are translated and name the directory', async t => {
     const refusal: unknown = await store.get(Buffer.from('a')).catch(reason => reason)
     t.match(refusal, expected)
   }
-})
-
-t.test('reads, batches and iterators are counted', async t => {
-  const { store } = fixture(t)
-  await store.open()
-  await put(store, 'a')
-  await store.getMany([Buffer.from('a'), Buffer.from('b')])
-  store.iterate(ROWS)
-  const values = Object.fromEntries([...stateStoreMetrics(store).measurements()].map(m => [m.name, m.value]))
-  t.match(values, {
-    'myelin.state.reads': 2,
-    'myelin.state.batches': 1,
-    'myelin.state.synced.batches': 1,
-    'myelin.state.changes': 1,
-    'myelin.state.iterations': 1,
-    'myelin.state.iterations.open': 1,
-    'myelin.state.failed.writes': 0
-  })
 })

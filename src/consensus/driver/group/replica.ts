@@ -163,7 +163,6 @@ export class Replica {
     this.applied = { index, term }
     this.history.applied(entry)
     this.stateDigest.applied(index, isForMachine ? this.machine.stateDigest?.() : undefined)
-    this.shared.metrics.appliedEntries++
   }
 
   /** Moves to the position of a state received from another node. Entries up to that position are not applied again. */

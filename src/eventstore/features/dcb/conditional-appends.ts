@@ -35,8 +35,6 @@ type Transaction = Pick<AppendRequest, 'condition' | 'events' | 'interceptedBy' 
 export class ConditionalAppends {
   readonly conflicts: ConflictMonitor
   readonly slowChecks: SlowCheckMonitor
-  /** Number of appends that were retried because the first response was lost. */
-  retries = 0
 
   constructor(
     private readonly store: ApiServices,
@@ -160,7 +158,6 @@ export class ConditionalAppends {
    */
   async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | AppendConflict> {
     const { condition, events, retriedFrom = 0 } = request
-    this.retries++
     // Without event identifiers, another client's events could be mistaken for the first attempt.
     if (condition === undefined || events.every(event => readEventIdentifier(event) === ''))
       throw cannotRetryError()

@@ -59,11 +59,6 @@ export class DcbApi {
   get indexStats(): TagIndexStats {
     return this.state.current.index.stats
   }
-
-  /** Number of times that the tags of a stored event have been changed. */
-  get tagChangeCount(): number {
-    return this.state.current.changes.count
-  }
 }
 
 /**

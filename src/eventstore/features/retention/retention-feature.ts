@@ -22,7 +22,7 @@ const NAME = 'retention'
 /** A live view of a context's retention state. It follows the log until a state transfer replaces the state. */
 export type RetentionProgress = Pick<
   RetentionState,
-  'expiredBefore' | 'markedBefore' | 'lastSeal' | 'tombstonesWritten' | 'ignoresDeleted' | 'oldestWatermark'
+  'expiredBefore' | 'markedBefore' | 'lastSeal' | 'ignoresDeleted' | 'oldestWatermark'
 >
 
 /**

@@ -13,7 +13,7 @@ import type { StreamChange, StreamState } from './stream-state.js'
  */
 export class DeliveryManager implements StreamDeliveryDeps {
   /** Counters since the context was opened on this node. */
-  readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
+  readonly counts = { failedWrites: 0 }
   readonly #byId = new Map<string, StreamDelivery>()
   /** The monotonic time at which this node became the leader, and the newest stream generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined

@@ -18,7 +18,6 @@ export interface EventFeedDeps {
   readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken' | 'contentGeneration'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
-  readonly counts: { events: number }
 }
 
 const ROUNDS_PER_ROTATION = 4
@@ -216,7 +215,6 @@ export class EventFeed {
       const lease = this.delivery.leases.get(segment)
       return lease?.canReceive && !lease.retry && lease.nextToken >= firstToken ? lease : undefined
     })
-    const { counts } = this.deps
     const { parked = [], discarded } = this.deps.state.current.records.get(this.record.id) ?? {}
     const skipped = new Set(discarded)
     for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
@@ -249,7 +247,6 @@ export class EventFeed {
       if (signals.length === 0) batches.set(lease.consumer, signals)
       signals.push({ event, segment, token, isReplay: treatment === 'replay', suffix })
       sentBytes += events[i]!.length
-      counts.events++
     }
     try {
       for (let i = 0; i < hashes.length; i++) {

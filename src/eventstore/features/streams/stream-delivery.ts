@@ -12,7 +12,6 @@ import { advancePositions, type RetryOutcome, type StreamRecord, withProgress } 
 
 export type StreamDeliveryDeps = EventFeedDeps &
   ProgressWriterDeps & {
-    readonly counts: { opened: number; overdue: number }
     /** Called when a delivery has closed. */
     forget(id: string): void
   }
@@ -118,7 +117,6 @@ export class StreamDelivery {
     revocationTimer?.cancel()
     lease.isRecalled = false
     lease.revocationTimer = this.clock.after(timeoutMs, () => {
-      this.deps.counts.overdue++
       consumer.leaseExpired(lease)
       this.release(lease)
     })
@@ -249,7 +247,6 @@ export class StreamDelivery {
     for (const [segment, owner] of this.#owners.entries()) {
       if (owner === undefined || owner.isDisconnected || this.leases.has(segment)) continue
       this.leases.set(segment, this.#newLease(owner, segment, record))
-      this.deps.counts.opened++
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
     this.#assignRetries(record)

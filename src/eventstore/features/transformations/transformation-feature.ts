@@ -46,7 +46,6 @@ export type TransformationProgress = Pick<
   TransformationState,
   | 'newest'
   | 'list'
-  | 'appliedCount'
   | 'effectiveCount'
   | 'eventsLeft'
   | 'saved'

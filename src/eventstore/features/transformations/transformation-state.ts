@@ -88,10 +88,6 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.saved.newest
   }
 
-  get appliedCount(): number {
-    return this.saved.version
-  }
-
   /** The number of applied transformations that may have renamed events. */
   get renamingCount(): number {
     return this.saved.version - (this.saved.keptNames ?? 0)

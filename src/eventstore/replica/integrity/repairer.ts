@@ -43,7 +43,7 @@ const RETRY_MS_MAX = 10 * 60_000
 
 /** Repairs the corrupt segments of all replicas on a node, one at a time, and retries with exponential backoff. */
 export class Repairer {
-  readonly stats = { found: 0, repaired: 0, failedAttempts: 0, waitingReads: 0 }
+  readonly stats = { found: 0, repaired: 0 }
   #tasks: Task[] = []
   readonly #nextAttempt: DelayedTask
   /** Serializes automatic attempts and operator commands. */
@@ -91,10 +91,8 @@ export class Repairer {
     this.refresh()
     const task = this.#find(replica, segment)
     if (task === undefined || task.isUnrecoverable || closing.aborted) return false
-    this.stats.waitingReads++
     return new Promise(resolve => {
       const end = (isRepaired: boolean) => {
-        this.stats.waitingReads--
         task.waiters.delete(end)
         timer.cancel()
         closing.removeEventListener('abort', giveUp)
@@ -151,7 +149,6 @@ export class Repairer {
       await this.options.onRepaired(replica, segment)
     } catch (error) {
       failure = error
-      this.stats.failedAttempts++
       const problem = [reasonOf(error), ...sources.unavailable()].join('; ')
       if (problem !== task.problem && !this.#nextAttempt.isStopped)
         log.warn({ ...fields, reason: problem }, 'event segment cannot be repaired yet; will retry')

@@ -31,7 +31,7 @@ async function myelin(...args: string[]): Promise<void> {
 
 /** Returns the sum of a metric's samples that have this label. */
 async function metric(name: string, label = ''): Promise<number> {
-  const lines = (await (await fetch(`${server.url}/actuator/prometheus`)).text()).split('\n')
+  const lines = (await (await fetch(`${server.url}/actuator/prometheus?diagnostic=true`)).text()).split('\n')
   return lines
     .filter(line => line.startsWith(`${name}{`) && line.includes(label))
     .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)

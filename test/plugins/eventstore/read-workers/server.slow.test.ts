@@ -24,7 +24,9 @@ for (const workers of [2, 0])
       await server.remove()
     })
     const metric = async (name: string, label = '') => {
-      const lines = (await (await fetch(`${server.url}/actuator/prometheus`)).text()).split('\n')
+      const lines = (await (await fetch(`${server.url}/actuator/prometheus?diagnostic=true`)).text()).split(
+        '\n'
+      )
       return Number(
         lines
           .find(line => line.startsWith(name) && line.includes(label))!

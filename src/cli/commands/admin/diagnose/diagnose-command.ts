@@ -109,7 +109,8 @@ function serverParts(own: OwnText, server: AdminClient): Record<string, () => Pr
         all.map(([name, { value, origin }]) => ({ name, value: String(value), source: origin }))
       )
     },
-    metrics: async () => redactMetrics(await server.getText('/actuator/prometheus', PART_TIMEOUT_MS))
+    metrics: async () =>
+      redactMetrics(await server.getText('/actuator/prometheus?diagnostic=true', PART_TIMEOUT_MS))
   }
 }
 
