@@ -1,13 +1,11 @@
 import { PluginHostToken } from '../../src/activation/index.js'
-import { ClusterToken, ContextRouter, ReaderFlusher, ReceiptLookups } from '../../src/cluster/index.js'
-import { EventStoreToken } from '../../src/eventstore/index.js'
+import { ClusterToken, ContextRouter, createEventLogs, ReceiptLookups } from '../../src/cluster/index.js'
 import { Admission, Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeService, RpcClient } from '../../src/peers/index.js'
+import { NodeService, ReaderFlusher, RpcClient } from '../../src/peers/index.js'
 import { ContextGate, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { CommandReceipts } from '../../src/wire/index.js'
 import { ClientPlacement } from './client-placement.js'
-import { createEventLogs } from './event-logs.js'
 
 /** Routes clients and their calls by the role of each node: PRIMARY, MESSAGING_ONLY, ACTIVE_BACKUP or PASSIVE_BACKUP. */
 export default definePlugin({
@@ -51,12 +49,11 @@ export default definePlugin({
     host: PluginHostToken,
     cluster: ClusterToken,
     router: ContextRouter,
-    eventStore: EventStoreToken,
     messaging: MessagingToken,
     readers: ReaderFlusher
   },
-  start({ placement, cluster, router, eventStore, messaging, readers }) {
-    messaging.followEvents(createEventLogs(cluster, router, eventStore))
+  start({ placement, cluster, router, messaging, readers }) {
+    messaging.followEvents(createEventLogs(cluster.view, router))
     cluster.view.eventStore.flushReaders = context => readers.flush(context)
     return placement.start()
   }

@@ -9,6 +9,7 @@ export { OutboundCalls, RejectedCall } from './calls/outbound-calls.js'
 export { CallForwarder } from './forwarding/call-forwarder.js'
 export { isLeadershipError, noRouteError, toWriteError } from './forwarding/forwarding-errors.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
+export { ReaderFlusher } from './forwarding/reader-flusher.js'
 export type { ForwardingOptions } from './forwarding/target-resolver.js'
 export * from './frames/index.js'
 export {

@@ -1,28 +1,22 @@
-import type { Cluster, ContextRouter } from '../../src/cluster/index.js'
-import {
-  type ContextStore,
-  dcbFeature,
-  type EventStore,
-  namesDigest,
-  streamFeature
-} from '../../src/eventstore/index.js'
+import { type ContextStore, dcbFeature, namesDigest, streamFeature } from '../../eventstore/index.js'
 import {
   type EventLogs,
   type LogRequest,
   type LogResponse,
   matchesName,
   readerKey
-} from '../../src/messaging/index.js'
+} from '../../messaging/index.js'
+import type { ClusterView, ContextRouter } from './context-router.js'
 
 /** Cancels a search once its caller has timed out, so that repeated polls cannot pile up searches. */
 const SEARCH_MS_MAX = 2000
 
 /** Gives messaging what it needs from the event store to tell the progress of consumers. */
-export function createEventLogs(cluster: Cluster, router: ContextRouter, eventStore: EventStore): EventLogs {
+export function createEventLogs({ metadata, eventStore }: ClusterView, router: ContextRouter): EventLogs {
   const storesOf = (context?: string) => eventStore.stores().filter(({ name }) => name === (context ?? name))
   return {
     nodeFor: (context, route) => router.nodeFor(context, route),
-    isDcb: context => cluster.admin.metadata.find(context)?.dcb === true,
+    isDcb: context => metadata().find(context)?.dcb === true,
     pollStreams: context => storesOf(context).flatMap(store => [...pollStreams(store)]),
     namesDigest,
     read: request => readLog(eventStore.get(request.context), request)

@@ -6,7 +6,9 @@ import {
   type SharedResource,
   sleep
 } from '../../kernel/index.js'
-import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../peers/index.js'
+import type { NodeCalls } from '../node-calls.js'
+import { defineRpc, RpcClient, rpcHandler } from '../rpc.js'
+import type { NodeService } from '../served-methods.js'
 
 export interface ReaderFlusherDeps {
   readonly memory: SharedResource
