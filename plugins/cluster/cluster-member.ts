@@ -3,7 +3,6 @@ import {
   ClusterAdministration,
   ClusterToken,
   ComponentMonitor,
-  createBalancingPlan,
   FormationStatus,
   scheduleContextScan
 } from '../../src/cluster/index.js'
@@ -44,7 +43,6 @@ export class ClusterMember {
     warnOnEvenPrimaries(administration, log)
     warnOnOpenFileLimit(administration, () => this.eventStore.stores().length, log)
     this.#healthLog = new HealthLog(administration, clock, log)
-    this.messaging.processorBalancer.follow(createBalancingPlan(cluster, administration.node))
     // Wakes the calls and streams that watch their route.
     this.messaging.cutOff.onChange(() => cluster.reports.notify())
     await startFormation(administration, {

@@ -16,8 +16,9 @@ import {
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
 import { CopySource, ErasureSurvey, erasureRoute } from '../../src/erasures/index.js'
-import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
+import { EventStoreToken, ReplicaManager, Sequencer } from '../../src/eventstore/index.js'
 import {
+  Admission,
   all,
   Clock,
   contribute,
@@ -35,7 +36,7 @@ import {
   Settings
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeCalls, NodeService, PeerConnectivity } from '../../src/peers/index.js'
+import { NodeCalls, NodeService, PeerConnectivity, ReaderFlusher } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { findTlsEnablingProperty, HttpEndpoint, HttpRoutes } from '../../src/wire/index.js'
@@ -64,6 +65,7 @@ const CLUSTER_DEPENDENCIES = {
   consensus: ConsensusToken,
   calls: NodeCalls,
   link: PeerConnectivity,
+  readers: ReaderFlusher,
   formation: FormationStatus,
   monitor: ComponentMonitor,
   messaging: MessagingToken,
@@ -88,9 +90,15 @@ export default definePlugin({
   kernel: '*',
   services: [
     provide(ClusterToken, CLUSTER_DEPENDENCIES, createCluster),
+    provide(ReplicaManager, ClusterToken, cluster => cluster.replicaManager),
     provide(ClusterAdministration, ClusterToken, cluster => new ClusterAdministration(cluster)),
     provide(Administration, ClusterAdministration),
     provide(AccessAdministration, ClusterToken, cluster => new ClusterAccess(cluster, new PasswordHasher())),
+    provide(
+      ReaderFlusher,
+      { calls: NodeCalls, link: PeerConnectivity, admission: Admission, clock: Clock },
+      ({ admission: { memory }, ...others }) => new ReaderFlusher({ ...others, memory })
+    ),
     provide(FormationStatus, {}, () => ({})),
     // Most contributors of health checks start after this plugin, so the checks run only while all plugins do.
     provide(
@@ -105,6 +113,7 @@ export default definePlugin({
     ),
 
     contribute(NodeService, ErasureSurvey),
+    contribute(NodeService, ReaderFlusher),
     contribute(NodeService, ClusterToken, ({ service }) => service),
     contribute(NodeService, TRAFFIC, statusService),
     contribute(GrpcService, {}, licenseService),
@@ -163,6 +172,7 @@ function createCluster(injected: Injected): Cluster {
     consensus,
     calls,
     link,
+    readers: injected.readers,
     clock,
     log: injected.log.child({ logger: 'io.axoniq.axonserver.cluster' }),
     randomId: randomUUID,

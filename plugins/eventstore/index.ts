@@ -6,6 +6,7 @@ import {
   type EventStore,
   type EventStoreOptions,
   EventStoreToken,
+  ReplicaManager,
   ScheduleClock,
   Sequencer
 } from '../../src/eventstore/index.js'
@@ -26,6 +27,7 @@ import {
   Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, KeyValueStore, resolveJournalDirectory } from '../../src/storage/index.js'
+import { InterceptionToken } from '../../src/wire/index.js'
 import { DCB_BINDINGS, readDcbOptions } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { exportService } from './export-service.js'
@@ -49,7 +51,9 @@ const EVENT_STORE = {
   store: KeyValueStore,
   fs: FileSystem,
   readWorkers: WorkerPool,
-  // The plugin that evaluates the filters of persistent streams also reads the event store.
+  // The plugins behind these three use the event store themselves.
+  getManager: lazy(ReplicaManager),
+  getInterception: lazy(InterceptionToken),
   selectors: lazy(all(EventSelector)),
   settings: Settings,
   scheduleClock: optional(ScheduleClock),

@@ -14,7 +14,7 @@ import {
   SchedulerToken,
   Settings
 } from '../../src/kernel/index.js'
-import { IdempotentCommands, Messaging, MessagingToken } from '../../src/messaging/index.js'
+import { IdempotentCommands, Messaging, MessagingCluster, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcEndpoint, GrpcService } from '../../src/wire/grpc/index.js'
 import { CommandReceipts, HttpRoutes, InterceptionToken } from '../../src/wire/index.js'
@@ -40,6 +40,8 @@ const MESSAGING = {
   calls: optional(NodeCalls),
   // The gRPC port serves this plugin's services, so it starts later.
   endpoint: lazy(optional(GrpcEndpoint)),
+  // The cluster uses messaging too.
+  getCluster: lazy(optional(MessagingCluster)),
   admission: Admission,
   settings: Settings,
   clock: Clock,
@@ -115,6 +117,7 @@ export default definePlugin({
 function createMessaging({
   calls,
   endpoint,
+  getCluster,
   admission,
   settings,
   clock,
@@ -129,7 +132,8 @@ function createMessaging({
     random: Math.random,
     memory: admission.memory,
     node: messagingNode(settings, endpoint, log),
-    calls
+    calls,
+    getCluster
   })
   logConnections(messaging, log.child({ logger: 'io.axoniq.axonserver.logging' }))
   return messaging

@@ -23,14 +23,13 @@ export class ClientPlacement implements ServingNodesProvider {
   constructor(
     @inject(ClusterToken) private readonly cluster: Cluster,
     @inject(ContextRouter) private readonly router: ContextRouter,
-    @inject(MessagingToken) private readonly messaging: Pick<Messaging, 'follow' | 'closeContext'>
+    @inject(MessagingToken) private readonly messaging: Pick<Messaging, 'closeContext'>
   ) {}
 
   start(): void {
     this.#disconnectUnservedClients()
     this.cluster.onMetadataChange(() => this.#disconnectUnservedClients())
     this.cluster.reports.plugins.onChange(() => this.#disconnectUnservedClients())
-    this.messaging.follow(this)
   }
 
   /** Returns the nodes that a client may connect to, for each context. */

@@ -1,8 +1,14 @@
 import { PluginHostToken } from '../../src/activation/index.js'
-import { ClusterToken, ContextRouter, createEventLogs, ReceiptLookups } from '../../src/cluster/index.js'
-import { Admission, Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
-import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeService, ReaderFlusher, RpcClient } from '../../src/peers/index.js'
+import {
+  ClusterToken,
+  ContextRouter,
+  createBalancingPlan,
+  createEventLogs,
+  ReceiptLookups
+} from '../../src/cluster/index.js'
+import { Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
+import { MessagingCluster, MessagingToken } from '../../src/messaging/index.js'
+import { NodeService, RpcClient } from '../../src/peers/index.js'
 import { ContextGate, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { CommandReceipts } from '../../src/wire/index.js'
 import { ClientPlacement } from './client-placement.js'
@@ -36,25 +42,19 @@ export default definePlugin({
     provide(CommandReceipts, ReceiptLookups),
     contribute(NodeService, ReceiptLookups),
     provide(
-      ReaderFlusher,
-      { cluster: ClusterToken, admission: Admission, clock: Clock },
-      ({ cluster: { options, view }, admission: { memory }, clock }) =>
-        new ReaderFlusher({ memory, calls: options.calls, connected: view.connected, clock })
-    ),
-    contribute(NodeService, ReaderFlusher)
+      MessagingCluster,
+      { cluster: ClusterToken, router: ContextRouter, servingNodes: ClientPlacement },
+      ({ cluster, router, servingNodes }) => ({
+        servingNodes,
+        eventLogs: createEventLogs(cluster.view, router),
+        autoBalanced: createBalancingPlan(cluster, router.node)
+      })
+    )
   ],
   // A node may serve a context only once it knows which plugins the context requires.
-  inject: {
-    placement: ClientPlacement,
-    host: PluginHostToken,
-    cluster: ClusterToken,
-    router: ContextRouter,
-    messaging: MessagingToken,
-    readers: ReaderFlusher
-  },
-  start({ placement, cluster, router, messaging, readers }) {
-    messaging.followEvents(createEventLogs(cluster.view, router))
-    cluster.view.eventStore.flushReaders = context => readers.flush(context)
-    return placement.start()
+  inject: { placement: ClientPlacement, host: PluginHostToken, messaging: MessagingToken },
+  start({ placement, messaging }) {
+    placement.start()
+    messaging.start()
   }
 })

@@ -1,16 +1,8 @@
 import type { Cluster, ContextPluginReport, ContextRecord, LoadedPluginReport } from '../cluster/index.js'
-import {
-  type ContextPlugins,
-  NO_PLUGINS,
-  pluginFeature,
-  STORED_EVENT,
-  scheduleFeature,
-  stagedEnvelope
-} from '../eventstore/index.js'
+import { type ContextPlugins, NO_PLUGINS, pluginFeature, scheduleFeature } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
 import { defineRpc, type NodeService } from '../peers/index.js'
 import { unknownContextError } from '../wire/grpc/index.js'
-import { ALL_RIGHTS } from '../wire/index.js'
 import { ContextActivations, type ContextActivationsDeps } from './context-activations.js'
 import { ContextCalls } from './context-calls.js'
 import type { PluginActivation, PluginActivations } from './per-context.js'
@@ -59,29 +51,17 @@ export class PluginHost implements PluginActivations, NodeService {
   /** Must be called once the replicas are open, and before any client is served. */
   start(): void {
     const { cluster, clock } = this.deps
-    const { eventStore, consensus, reports, node } = cluster.view
-    eventStore.pluginHost = {
-      onPluginsChanged: ({ name, contextId }, plugins) => {
-        const record = cluster.admin.metadata.find(name)
-        if (record?.contextId === contextId) this.#adopt(record, plugins)
-        // This runs within `apply`, which must not propose.
-        clock.defer(() => this.#refresh())
-      },
-      interceptAgain: (context, { kind, event, ...plugins }) =>
-        this.deps.interception.repeat({ context, rights: ALL_RIGHTS, isRepeated: true }, event, {
-          ...plugins,
-          envelopes: { read: STORED_EVENT, written: stagedEnvelope(kind, event) }
-        }),
-      lacksPlugins: name => {
-        const context = this.#contexts.get(name)
-        return context !== undefined && reports.plugins.lacks(node, context.contextId)
-      }
-    }
+    cluster.onPluginsChanged(({ name, contextId }, plugins) => {
+      const record = cluster.admin.metadata.find(name)
+      if (record?.contextId === contextId) this.#adopt(record, plugins)
+      // This runs within `apply`, which must not propose.
+      clock.defer(() => this.#refresh())
+    })
     this.#timer = clock.every(POLL_MS, () => this.#contexts.size > 0 && this.#refresh())
     for (const record of cluster.admin.metadata.contexts)
       this.#adopt(record, this.#stored(record) ?? NO_PLUGINS)
     cluster.onMetadataChange(() => this.#followMetadata())
-    consensus.subscribe({
+    cluster.view.consensus.subscribe({
       leaderChanged: () => this.#contexts.size > 0 && clock.defer(() => this.#refresh())
     })
     this.#followMetadata()

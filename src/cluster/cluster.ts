@@ -1,7 +1,7 @@
 import type { GroupFoundInLog, GroupPosition } from '../consensus/index.js'
-import { type EventStore, transformationFeature } from '../eventstore/index.js'
+import { type EventStore, type ReplicaManager, transformationFeature } from '../eventstore/index.js'
 import { type Timer, token } from '../kernel/index.js'
-import { type NodeCalls, type NodeService, RpcClient } from '../peers/index.js'
+import { type NodeCalls, type NodeService, type ReaderFlusher, RpcClient } from '../peers/index.js'
 import { ServerError } from '../wire/index.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
 import { AddressRelocator } from './membership/address-relocator.js'
@@ -51,6 +51,8 @@ const POLL_MS = 1000
 
 export interface ClusterOptions extends NodeServices {
   readonly calls: NodeCalls
+  /** Absent if the node has no client connections. */
+  readonly readers?: Pick<ReaderFlusher, 'flush'>
   /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
   readonly schema?: FieldVersions | undefined
   readonly formation?: Readonly<FormationStatus>
@@ -87,6 +89,8 @@ export class Cluster {
   readonly service: NodeService
   readonly storeSelector: InitialStoreSelector
   readonly replicas: ReplicationMonitor
+  /** What the event store needs from the cluster. */
+  readonly replicaManager: ReplicaManager
   readonly #deps: ClusterDeps
   readonly #relocation: AddressRelocator
   readonly #topology: PeerTopologyUpdater
@@ -98,6 +102,8 @@ export class Cluster {
   readonly #timer: Timer
   readonly #listeners = new Set<() => void>()
   readonly #metadataListeners = new Set<() => void>()
+  readonly #pluginListeners = new Set<ReplicaManager['onPluginsChanged']>()
+  #hasOpened = false
   #isLeaving = false
   #isStopped = false
 
@@ -115,8 +121,6 @@ export class Cluster {
       onContextsDeleted: contexts => this.#local.noteDeleted(contexts)
     })
     const metadata = () => this.admin.metadata
-    eventStore.receiptLimitsOf = context => receiptLimits(this.admin.metadata.find(context)?.metaData)
-    eventStore.quotaOf = context => storageQuotaBytes(this.admin.metadata.find(context)?.metaData)
     const common = { ...options, node, admin: this.admin, metadata, rpc, connected: () => this.connected() }
     this.#deps = common
     this.reports = new NodeReports({
@@ -204,8 +208,7 @@ export class Cluster {
     this.repair = new ClusterRepair({
       ...common,
       runningOn: group => reports.firstElectionFacts(group).running,
-      findSummaries: (...range) => this.retention.reads.findSummaries(...range),
-      changed: () => reports.notify()
+      findSummaries: (...range) => this.retention.reads.findSummaries(...range)
     })
     const reconciler = new MembershipReconciler({
       ...common,
@@ -221,6 +224,22 @@ export class Cluster {
       replicaSummaries,
       reopenAlone: decision => this.#reopenAlone(decision)
     })
+
+    this.replicaManager = {
+      quotaOf: context => storageQuotaBytes(metadata().find(context)?.metaData),
+      receiptLimitsOf: context => receiptLimits(metadata().find(context)?.metaData),
+      writeSuspension: () => this.bootstrapGuard.writeSuspension,
+      lacksPlugins: ({ contextId }) => reports.plugins.lacks(node, contextId),
+      readOffloaded: (context, read) => this.retention.reads.read(context, read),
+      repairSources: context => this.repair.sourcesOf(context),
+      // A node that is starting has served nothing yet.
+      flushReaders: context => (this.#hasOpened ? options.readers?.flush(context) : undefined),
+      onPluginsChanged: (context, plugins) => {
+        for (const listener of this.#pluginListeners) listener(context, plugins)
+      },
+      onCorruptionChanged: () => reports.notify(),
+      onContextFailed: () => this.#local.noteFailure()
+    }
 
     const service = clusterService({
       ...common,
@@ -280,6 +299,7 @@ export class Cluster {
       by,
       atMs: clock.now()
     })
+    this.#hasOpened = true
   }
 
   /** Returns the names of the nodes that this node is connected to. */
@@ -303,6 +323,11 @@ export class Cluster {
   /** Registers a listener that runs once this node has acted on a metadata change, and when a peer or the leader of `_admin` changes. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener)
+  }
+
+  /** Registers a listener for the plugins in the logs of this node's replicas. It may run within `apply`, and must then not propose. */
+  onPluginsChanged(listener: ReplicaManager['onPluginsChanged']): void {
+    this.#pluginListeners.add(listener)
   }
 
   /** Stops all timers. The event store stays open; the plugin closes it. */

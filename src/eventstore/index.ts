@@ -20,7 +20,7 @@ export {
 export type { CheckpointCut, GroupCheckpoint } from './core/checkpointer.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
-export type { ContextDefinition, ReceiptLimits } from './core/event-store-options.js'
+export { type ContextDefinition, type ReceiptLimits, ReplicaManager } from './core/event-store-options.js'
 export type { AppendResult, Propose } from './core/feature.js'
 export {
   type ContextPlugins,

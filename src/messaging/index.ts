@@ -14,6 +14,7 @@ export { REQUEST_SCHEMAS } from './handlers/message-checks.js'
 export type { MessageRouter } from './handlers/message-router.js'
 export {
   Messaging,
+  MessagingCluster,
   type MessagingNode,
   type MessagingOptions,
   MessagingToken

@@ -26,7 +26,7 @@ import { type InstructionOptions, InstructionTracker } from './platform/instruct
 import { Platform } from './platform/platform.js'
 import { TopologyPublisher } from './platform/topology-publisher.js'
 import { EventProcessors } from './processor/event-processors.js'
-import { ProcessorBalancer } from './processor/processor-balancer.js'
+import { type AutoBalancedProcessors, ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorReports } from './processor/processor-reports.js'
 import type { EventLogs } from './progress/event-logs.js'
 import { ProgressMonitor } from './progress/progress-monitor.js'
@@ -62,6 +62,15 @@ export interface MessagingOptions {
   readonly processorInfoTimeoutMs: number
 }
 
+/** What messaging needs from the cluster. */
+export interface MessagingCluster {
+  readonly servingNodes: ServingNodesProvider
+  readonly eventLogs: EventLogs
+  readonly autoBalanced: AutoBalancedProcessors
+}
+
+export const MessagingCluster = token<MessagingCluster>('messaging/MessagingCluster@1')
+
 export interface MessagingDeps {
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -74,6 +83,8 @@ export interface MessagingDeps {
   readonly node: MessagingNode
   /** The peer transport. Absent on a standalone node. */
   readonly calls?: NodeCalls | undefined
+  /** A function, because the cluster is created with messaging. Without a cluster, this node serves every context, and has no events. */
+  readonly getCluster?: () => MessagingCluster | undefined
 }
 
 /** Creates and connects all messaging components of a node. Nothing is persisted: after a restart, clients register again. */
@@ -104,6 +115,8 @@ export class Messaging {
   readonly #moves: ClientMover
   /** Advances the sliding latency windows; see `DurationWindow`. */
   readonly #windows: Timer
+  /** Known from `start` on. */
+  #cluster: MessagingCluster | undefined
 
   constructor(
     options: MessagingOptions,
@@ -162,9 +175,19 @@ export class Messaging {
         leaderless
       })
     this.processors = new EventProcessors(processors, platform, scheduler, this.peers?.clients)
-    this.processorBalancer = new ProcessorBalancer(this.processors, deps)
+    this.processorBalancer = new ProcessorBalancer(this.processors, {
+      clock,
+      log,
+      getPlan: () => this.#cluster?.autoBalanced
+    })
     this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
-    const sources = new ProgressSources({ ...components, node: node.name, processors, rpc: this.peers?.rpc })
+    const sources = new ProgressSources({
+      ...components,
+      node: node.name,
+      processors,
+      rpc: this.peers?.rpc,
+      getLogs: () => this.#cluster?.eventLogs
+    })
     this.progressSources = sources
     this.waits = new ProgressWaits(sources, components)
     this.progress = new ProgressMonitor({ ...components, processors: this.processors, sources })
@@ -182,18 +205,17 @@ export class Messaging {
     this.#windows = clock.every(Math.max(1, options.metricsWindowMs / 3), () => this.#advanceTimers())
   }
 
-  /** Joins messaging to a cluster and starts tracking its nodes. Call at most once. */
-  follow(peers: ServingNodesProvider): void {
-    this.served.onChange(() => this.#moveUnservedClients())
-    this.served.follow(peers)
-    this.cutOff.start(() => peers.leaderless(this.peers?.loads.unheard ?? []))
-  }
-
-  /** Starts measuring the progress of consumers against these events. Call at most once. */
-  followEvents(logs: EventLogs): void {
-    this.progressSources.logs = logs
+  /** Starts the work that needs the cluster, if there is one. Call it once, when the cluster has opened its replicas. */
+  start(): void {
+    this.#cluster = this.deps.getCluster?.()
+    if (this.#cluster === undefined) return
+    const { servingNodes } = this.#cluster
+    this.processorBalancer.start()
     this.progress.start()
     this.ruleMonitor.start()
+    this.served.onChange(() => this.#moveUnservedClients())
+    this.served.follow(servingNodes)
+    this.cutOff.start(() => servingNodes.leaderless(this.peers?.loads.unheard ?? []))
   }
 
   /** Asks a client to reconnect, in one context or in all. Searches every node, and returns false if no responding node has the client. */

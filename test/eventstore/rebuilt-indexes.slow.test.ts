@@ -87,7 +87,7 @@ t.test(
     t.match(integrity.corrupt, [{ isClosed: true, segments: [{ segment: 0 }] }])
     const context = { name: 'default', group: GROUP }
     await t.rejects(integrity.acceptLoss(context), /the index of event segment 0 of default is missing/)
-    integrity.peers = () => ({
+    member.manager.repairSources = () => ({
       ...NO_REPAIR_SOURCES,
       records: [leader.store.state.segments.integrity.source]
     })

@@ -23,7 +23,7 @@ async function open(t: Test, options: MemberOptions = disk(new GroupHistory()), 
   t.teardown(() => member.close())
   member.machine.useFeatureVersion!(7)
   const { store, clock } = member
-  Object.assign(store.options, { receiptLimitsOf: () => ({ windowMs: WINDOW_MS, countMax }) })
+  member.manager.receiptLimitsOf = () => ({ windowMs: WINDOW_MS, countMax })
   const receipts = store.feature(receiptFeature)
   async function newMark(key: string, scope = ''): Promise<string> {
     const [status] = await receipts.lookUp([{ scope, key, id: key, payload: '', ancestors: [] }])

@@ -303,7 +303,7 @@ for (const isCopy of [false, true]) {
       if (!isCopy) await node.eventStore.checkpointer.run()
       const copy = join(options.directory, 'copy')
       cpSync(journalOf(options), copy, { recursive: true })
-      node.eventStore.pluginHost = { interceptAgain: async () => event('', 0, 5, 'masked') }
+      node.interception = { repeat: async () => event('', 0, 5, 'masked') }
       await schedules.fire([token])
       await kill(node)
       if (isCopy) replaceDirectory(journalOf(options), copy)

@@ -22,12 +22,21 @@ const stampOf = (...plugins: [name: string, value?: string][]) =>
 /** Returns the plugins that an event with this stamp is sent to, in a context with `a` and `b`. */
 async function pluginsFor(stamp: string | undefined, featureVersion = 7) {
   let plugins: unknown
-  const interceptAgain = async (_: string, { undo, redo }: { undo: unknown; redo: unknown }) => {
+  const repeat = async (
+    _origin: unknown,
+    _event: Buffer,
+    { undo, redo }: { undo: unknown; redo: unknown }
+  ) => {
     plugins = { undo, redo }
     return event
   }
   const fence = { key: 'key', epoch: 1, stamp: stampOf(['a'], ['b']) }
-  const store = { name: 'x', featureVersion, fence, options: { interceptAgain } as never }
+  const store = {
+    name: 'x',
+    featureVersion,
+    fence,
+    options: { getInterception: () => ({ repeat }) } as never
+  }
   await interceptStaged(store, 'scheduled', { event, stamp })
   return plugins
 }

@@ -4,7 +4,7 @@ import { ManualClock, silentLogger, systemClock } from '../../src/kernel/index.j
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
-import { encodeMessage } from '../../src/wire/index.js'
+import { encodeMessage, type Interception } from '../../src/wire/index.js'
 import { aggregateEvents } from '../support/store-calls.js'
 import { VirtualNode } from '../support/virtual-node.js'
 
@@ -25,6 +25,8 @@ export interface StoreFixtureOptions {
 /** A node without peers, on a manual clock and a disk that the test provides. */
 export class StoreFixture extends VirtualNode {
   readonly clock: ManualClock
+  /** Stands for the plugins of the contexts. */
+  interception: Pick<Interception, 'repeat'> | undefined
   readonly contexts: ClusterAdministration = this.administration
 
   private constructor(options: StoreFixtureOptions) {
@@ -38,6 +40,7 @@ export class StoreFixture extends VirtualNode {
       log: silentLogger,
       randomId: () => `id-${ids++}`,
       onFatal: error => options.onFatal?.(error),
+      getInterception: () => this.interception,
       description: { disk: 1 },
       journal: {
         directory: `${options.directory}/log`,

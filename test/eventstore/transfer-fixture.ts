@@ -16,6 +16,7 @@ import {
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore, ReadWorkers } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
+import { loneReplicaManager } from '../support/replica-manager.js'
 import { aggregateEvents } from '../support/store-calls.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
@@ -138,6 +139,7 @@ export class Member {
   readonly clock = new ManualClock()
   readonly eventStore: EventStore
   readonly sequencer: HistorySequencer
+  readonly manager = loneReplicaManager()
   #ids = 0
 
   private constructor(readonly options: MemberOptions) {
@@ -166,6 +168,7 @@ export class Member {
         clock: this.clock,
         log: silentLogger,
         randomId: () => `id-${this.#ids++}`,
+        getManager: () => this.manager,
         readWorkers: options.readWorkers,
         onFatal: error => options.onFatal?.(error)
       },

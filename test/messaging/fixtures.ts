@@ -9,6 +9,7 @@ import {
 } from '../../src/kernel/index.js'
 import {
   Messaging,
+  type MessagingCluster,
   type MessagingNode,
   type MessagingOptions,
   type OutboundStream,
@@ -100,7 +101,7 @@ export const testNode = {
 }
 
 /** A cluster view in which this node and one other serve the context `default`. */
-export const withPeer: ServingNodesProvider = {
+const withPeer: ServingNodesProvider = {
   contexts: () =>
     new Map([
       [
@@ -119,20 +120,52 @@ export const withPeer: ServingNodesProvider = {
   rules: () => NO_RULES
 }
 
+/** Returns a cluster that has two nodes, no events and no automatic balancing, unless `parts` say otherwise. */
+export function clusterWith(parts: Partial<MessagingCluster> = {}): MessagingCluster {
+  return {
+    servingNodes: withPeer,
+    eventLogs: {
+      nodeFor: () => undefined,
+      isDcb: () => false,
+      pollStreams: () => [],
+      namesDigest: events => events.join(),
+      read: async () => ({ head: 0, found: [], streams: [] })
+    },
+    autoBalanced: { includes: () => false, assignedToThisNode: () => [], set: async () => {} },
+    ...parts
+  }
+}
+
 export function messagingWith(
   changes: Partial<MessagingOptions> = {},
   node: MessagingNode = testNode,
   log: Logger = silentLogger,
-  { memory } = new AdmissionControl()
+  { memory } = new AdmissionControl(),
+  cluster?: MessagingCluster
 ) {
   const clock = new ManualClock()
   let ids = 0
   const randomId = () => `id-${++ids}`
   const messaging = new Messaging(
     { ...defaultOptions, ...changes },
-    { clock, scheduler: unhurriedScheduler(), log, randomId, random: Math.random, node, memory }
+    {
+      clock,
+      scheduler: unhurriedScheduler(),
+      log,
+      randomId,
+      random: Math.random,
+      node,
+      memory,
+      getCluster: () => cluster
+    }
   )
+  messaging.start()
   return { messaging, clock }
+}
+
+/** Like `messagingWith`, in the cluster that `clusterWith` returns. */
+export function messagingInCluster(parts: Partial<MessagingCluster> = {}, log?: Logger) {
+  return messagingWith({}, testNode, log, undefined, clusterWith(parts))
 }
 
 export interface CommandOptions {

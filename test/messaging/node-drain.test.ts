@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../src/kernel/index.js'
 import { dispatchMany, handler } from './command-fixtures.js'
-import { CommandResponses, command, commandResponse, messagingWith, testNode, withPeer } from './fixtures.js'
+import { CommandResponses, command, commandResponse, messagingInCluster, messagingWith } from './fixtures.js'
 import { connect } from './platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from './query/fixtures.js'
 
@@ -34,8 +34,7 @@ t.test('a stopping node', async t => {
   })
 
   t.test('asks each client to reconnect elsewhere once its work and its calls have finished', async t => {
-    const { messaging, clock } = messagingWith()
-    messaging.follow(withPeer)
+    const { messaging, clock } = messagingInCluster()
     const idle = connect(messaging, { clientId: 'idle' })
     const caller = connect(messaging, { clientId: 'caller' })
     const other = connect(messaging, { clientId: 'other caller' })
@@ -79,8 +78,7 @@ t.test('a stopping node', async t => {
   t.test('stops waiting at its deadline, and then ends the streams of all clients', async t => {
     const warnings: unknown[] = []
     const warn = (...what: unknown[]) => warnings.push(what[0])
-    const { messaging, clock } = messagingWith({}, testNode, { ...silentLogger, warn })
-    messaging.follow(withPeer)
+    const { messaging, clock } = messagingInCluster({}, { ...silentLogger, warn })
     const { out } = connect(messaging)
     const { stream } = handler(messaging.commands, { permits: 0 })
     const responses = new CommandResponses()

@@ -10,7 +10,7 @@ import { assembleEventStore, type EventStore, type EventStoreOptions } from '../
 import type { Clock, Logger } from '../../src/kernel/index.js'
 import type { NodeCalls, PeerConnectivity } from '../../src/peers/index.js'
 import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { type Interception, ServerError } from '../../src/wire/index.js'
 import { TAG_LIMITS } from './tag-limits.js'
 
 export const INTERNAL_PORT = 8224
@@ -28,6 +28,7 @@ export interface VirtualNodeOptions {
   readonly log: Logger
   readonly randomId: () => string
   readonly onFatal: (error: unknown) => void
+  readonly getInterception?: () => Pick<Interception, 'repeat'> | undefined
   readonly description?: Partial<NodeDescription>
   readonly journal: Overrides<typeof Journal> & { readonly directory: string }
   readonly consensus: Overrides<typeof Consensus>
@@ -66,7 +67,7 @@ export class VirtualNode {
   readonly #description: Partial<NodeDescription> | undefined
 
   constructor(options: VirtualNodeOptions) {
-    const { name, fs, store, clock, log, randomId, onFatal } = options
+    const { name, fs, store, clock, log, randomId, onFatal, getInterception } = options
     this.name = name
     this.#description = options.description
     this.journal = new Journal({
@@ -108,7 +109,17 @@ export class VirtualNode {
         otherDirectories: {},
         ...options.events
       },
-      { fs, store, sequencer: this.consensus, clock, log, randomId, onFatal }
+      {
+        fs,
+        store,
+        sequencer: this.consensus,
+        clock,
+        log,
+        randomId,
+        onFatal,
+        getInterception,
+        getManager: () => this.cluster.replicaManager
+      }
     )
     this.cluster = new Cluster({
       describe: () => this.describe(),

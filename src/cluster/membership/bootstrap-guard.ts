@@ -62,6 +62,13 @@ export class BootstrapGuard {
     return this.#suspended !== undefined
   }
 
+  /** The reason that rejected writes are given, while `isSuspended`. */
+  get writeSuspension(): string | undefined {
+    return this.isSuspended
+      ? 'This node has bootstrapped a second cluster (split brain), and rejects writes until an operator decides which cluster to keep. Run "myelin status" for details'
+      : undefined
+  }
+
   /** Describes the split brain, if another cluster lists this node as a member. */
   get splitBrain(): SplitBrainReport | undefined {
     const { otherClusterNode, isSuspended } = this
@@ -123,12 +130,9 @@ export class BootstrapGuard {
 
   /** Handles a detected split brain, and resumes appends once it is resolved. Call this once a second. Never rejects. */
   async check(): Promise<void> {
-    const { admin, eventStore, log } = this.options
+    const { admin, log } = this.options
     const { cluster, nodes } = admin.metadata
-    if (this.isSuspended && (this.#suspended !== cluster || nodes.length > 1)) {
-      this.#suspended = undefined
-      eventStore.writesSuspended = undefined
-    }
+    if (this.isSuspended && (this.#suspended !== cluster || nodes.length > 1)) this.#suspended = undefined
     if (
       this.#isChecking ||
       this.isSuspended ||
@@ -149,7 +153,7 @@ export class BootstrapGuard {
     if (await this.options.markers.has('founding', '')) await this.#recordBootstrap()
     const { cluster, nodes } = this.options.admin.metadata
     if (cluster !== undefined && nodes.length <= 1 && (await this.options.markers.has('split', cluster)))
-      this.#suspend(cluster)
+      this.#suspended = cluster
   }
 
   async #recordBootstrap(): Promise<void> {
@@ -165,7 +169,7 @@ export class BootstrapGuard {
   async #yield(cluster: string): Promise<void> {
     const { markers, eventStore, discard, log } = this.options
     if (!eventStore.checkpointer.isStarted || !(await markers.has('founded', cluster))) return
-    this.#suspend(cluster)
+    this.#suspended = cluster
     if (await this.#haltIfUnused()) {
       log.warn(
         { through: this.#caller!.node },
@@ -179,12 +183,6 @@ export class BootstrapGuard {
         'split brain: this node is rejecting appends; run "myelin status" for details'
       )
     }
-  }
-
-  #suspend(cluster: string): void {
-    this.#suspended = cluster
-    this.options.eventStore.writesSuspended =
-      'This node has bootstrapped a second cluster (split brain), and rejects writes until an operator decides which cluster to keep. Run "myelin status" for details'
   }
 
   /** Halts all groups if none has accepted a write. The check and the halt run in the same tick, so no write can slip in between. */

@@ -25,8 +25,6 @@ export interface ClusterRepairOptions extends ClusterDeps {
   readonly runningOn: (group: number) => readonly string[]
   readonly lastBackup?: LastBackup
   readonly findSummaries: RemoteSegmentReader['findSummaries']
-  /** Called when the result of `report` may have changed. */
-  readonly changed: () => void
 }
 
 /** Keeps node reports small when a disk has thousands of bad sectors. Excess ranges are merged into one, which also spans intact events. */
@@ -49,11 +47,9 @@ export class ClusterRepair {
   readonly integrity: EventStore['integrity']
 
   constructor(private readonly options: ClusterRepairOptions) {
-    const { eventStore, link, changed } = options
+    const { eventStore, link } = options
     this.integrity = eventStore.integrity
     this.methods = repairMethods(options)
-    this.integrity.peers = context => this.#peers(context)
-    this.integrity.onChange = changed
     link.onConnection(({ isConnected }) => {
       if (isConnected) this.integrity.repairer.retryNow()
     })
@@ -148,7 +144,7 @@ export class ClusterRepair {
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
     // Members that have offloaded these events must update their stubs. A member that misses this call does so after its next failed read.
-    await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
+    await Promise.all([this.integrity.check(record, lost), this.sourcesOf(record).check(lost)])
     return mergeRanges(lost)
   }
 
@@ -181,7 +177,8 @@ export class ClusterRepair {
     )
   }
 
-  #peers(context: ContextKey): RepairSources {
+  /** Returns the other members of a context as sources for one repair attempt. */
+  sourcesOf(context: ContextKey): RepairSources {
     const { connected, findSummaries, consensus } = this.options
     const records = this.#members(context)
     for (const source of records)

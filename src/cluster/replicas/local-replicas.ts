@@ -80,10 +80,12 @@ export class LocalReplicas {
       ...options,
       changed: () => void this.reconcile().then(options.failuresChanged)
     })
-    options.eventStore.unavailable.onFailure = () => {
-      options.failuresChanged()
-      options.clock.after(0, () => void this.reconcile())
-    }
+  }
+
+  /** Reports that an I/O error has stopped a replica, and has it reopened. */
+  noteFailure(): void {
+    this.options.failuresChanged()
+    this.options.clock.after(0, () => void this.reconcile())
   }
 
   /** The replicas that an I/O error has stopped, and the changes that this node has failed to apply. */

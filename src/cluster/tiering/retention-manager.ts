@@ -73,7 +73,6 @@ export class RetentionManager {
     this.#clusterClock = new ClusterClock(options)
     this.#holds = new InterruptedHolds(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
-    options.eventStore.readOffloaded = (context, read) => this.reads.read(context, read)
     this.#timer = scheduleContextScan(
       options.clock,
       POLL_MS,

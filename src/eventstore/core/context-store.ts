@@ -190,7 +190,7 @@ export class ContextStore implements ApiServices {
     this.#state.generation++
     for (const tracker of this.#trackers) tracker.reread()
     this.options.tail.scheduler.forgetShared()
-    return this.options.flushReaders?.(this.name)
+    return this.options.manager.flushReaders(this.name)
   }
 
   /** Whether a state transfer is replacing the state, whose files may already be closed. */

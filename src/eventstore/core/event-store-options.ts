@@ -1,16 +1,18 @@
 import type { GroupPosition, Membership } from '../../consensus/index.js'
-import type { Clock, Logger } from '../../kernel/index.js'
+import { type Clock, type Logger, token } from '../../kernel/index.js'
 import type {
   FileSystem,
   KeyValueStore,
+  OffloadedRead,
   OffloadedReader,
   ReadResources,
   ReadWorkers
 } from '../../storage/index.js'
+import type { Interception } from '../../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
-import type { ContextPlugins, RepeatedInterception } from './interceptor-fence.js'
-import type { Sequencer } from './ports.js'
+import type { ContextPlugins } from './interceptor-fence.js'
+import type { RepairSources, Sequencer } from './ports.js'
 import type { EventTrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
 import type { StateSchema } from './state-schema.js'
@@ -66,6 +68,31 @@ export interface StorageDirectories {
   readonly journal?: string
 }
 
+/** What the event store needs from the cluster layer, which opens and closes its replicas. */
+export interface ReplicaManager {
+  /** Returns the current storage quota of a context, in bytes. */
+  quotaOf(context: string): number | undefined
+  receiptLimitsOf(context: string): ReceiptLimits
+  /** Returns the reason why this node must not write to any context at the moment, if there is one. */
+  writeSuspension(): string | undefined
+  /** Returns whether this node cannot run the plugins that the context requires. */
+  lacksPlugins(context: ContextDefinition): boolean
+  /** Reads offloaded segments from other nodes. */
+  readOffloaded(context: ContextDefinition, read: OffloadedRead): Promise<void>
+  /** Returns the other members of a context as sources for one repair attempt. */
+  repairSources(context: ContextRef): RepairSources
+  /** Resolves once the content that a context has served so far has reached its readers' connections, or has been discarded. */
+  flushReaders(context: string): Promise<void> | undefined
+  /** Called during `apply`, and when a state is opened, before any later event can be read. */
+  onPluginsChanged(context: ContextDefinition, plugins: ContextPlugins): void
+  /** Called when `IntegrityManager.corrupt` may have changed. */
+  onCorruptionChanged(): void
+  /** Called when an I/O error has stopped a context. */
+  onContextFailed(): void
+}
+
+export const ReplicaManager = token<ReplicaManager>('eventstore/ReplicaManager@1')
+
 export interface EventStoreDeps {
   readonly fs: FileSystem
   readonly store: KeyValueStore
@@ -73,6 +100,10 @@ export interface EventStoreDeps {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
+  /** A function, because the cluster layer is created with the event store. It is not called before the event store has been opened. */
+  readonly getManager: () => ReplicaManager
+  /** Runs the plugins of the contexts. A function, because an interceptor may use the event store. */
+  readonly getInterception?: (() => Pick<Interception, 'repeat'> | undefined) | undefined
   /** The threads that read event files. Without them, the same reads run in process. */
   readonly readWorkers?: ReadWorkers | undefined
   /** Called after a state store error. The process must exit. */
@@ -112,20 +143,8 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, Co
   /** Becomes true when the context is converted to DCB. `DcbApi.isActive` reports whether the context serves DCB calls yet. */
   dcb?: boolean
   readonly indexMemory: IndexMemory
-  readonly readOffloaded?: OffloadedReader | undefined
-  /** Returns the current storage quota of a context, in bytes. */
-  readonly quotaOf?: ((context: string) => number | undefined) | undefined
-  readonly receiptLimitsOf?: ((context: string) => ReceiptLimits) | undefined
-  /** Called during `apply`, and when a state is opened, before any later event can be read. */
-  readonly onPluginsChanged?: ((context: ContextDefinition, plugins: ContextPlugins) => void) | undefined
-  /** Returns whether this node cannot run the plugins that the context requires. */
-  readonly lacksPlugins?: ((context: string) => boolean) | undefined
-  /** Resolves once the content that a context has served so far has reached its readers' connections, or has been discarded. */
-  readonly flushReaders?: ((context: string) => Promise<void> | undefined) | undefined
-  /** Passes a staged event through some of the context's plugins. Returns undefined if this node runs no plugins. */
-  readonly interceptAgain?:
-    | ((context: string, request: RepeatedInterception) => Promise<Buffer> | undefined)
-    | undefined
+  readonly manager: ReplicaManager
+  readonly readOffloaded: OffloadedReader
   readonly tail: TailNotifier
   /**
    * Called when a state received from a peer is corrupt, and after any I/O error in the context's directory. It may also be called while

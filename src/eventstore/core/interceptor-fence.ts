@@ -51,18 +51,6 @@ export interface InterceptorFence {
 
 export const NO_INTERCEPTORS: InterceptorFence = { key: '', epoch: 0, stamp: '' }
 
-/** Asks the plugins of a context to intercept a staged event. */
-export interface RepeatedInterception {
-  readonly kind: 'scheduled' | 'replacement'
-  readonly event: Buffer
-  /** The key of the `InterceptorFence`. The request fails with AXONIQ-1400 if this node runs other plugins. */
-  readonly key: string
-  /** The plugins whose write hooks must run. */
-  readonly redo: readonly string[]
-  /** Those of them that may have changed the event before. Their read hooks run first. */
-  readonly undo: readonly string[]
-}
-
 /** The result of applying an entry from another epoch. */
 export const FENCED_OFF = Symbol('fenced off')
 

@@ -1,11 +1,8 @@
 import { createHash } from 'node:crypto'
+import { ALL_RIGHTS } from '../../wire/index.js'
+import { STORED_EVENT, stagedEnvelope } from './append/stored-event.js'
 import type { ApiServices, StateServices } from './feature.js'
-import {
-  type ContextPlugins,
-  pluginsChangedError,
-  type RepeatedInterception,
-  requiredPlugins
-} from './interceptor-fence.js'
+import { type ContextPlugins, pluginsChangedError, requiredPlugins } from './interceptor-fence.js'
 
 /** An event that has been accepted, but enters the event files later: a scheduled event, or a change in a transformation (ADR 42). */
 export interface StagedEvent {
@@ -57,17 +54,18 @@ export function pendingPlugins(
 /** Passes a staged event through its pending plugins, and returns it in stored form. Rejects like the interception of any write. */
 export async function interceptStaged(
   store: Pick<ApiServices, 'name' | 'options' | 'featureVersion' | 'fence'>,
-  kind: RepeatedInterception['kind'],
+  kind: 'scheduled' | 'replacement',
   staged: StagedEvent
 ): Promise<Buffer> {
   const redo = pendingPlugins(staged, store)
   if (redo.length === 0) return staged.event
   const passed = staged.stamp?.split('\n').map(nameOf) ?? redo
   const undo = redo.filter(name => passed.includes(name))
-  const request = { kind, event: staged.event, key: store.fence.key, redo, undo }
-  const event = await store.options.interceptAgain?.(store.name, request)
-  if (event === undefined) throw pluginsChangedError(store.name)
-  return event
+  const interception = store.options.getInterception?.()
+  if (interception === undefined) throw pluginsChangedError(store.name)
+  const origin = { context: store.name, rights: ALL_RIGHTS, isRepeated: true }
+  const envelopes = { read: STORED_EVENT, written: stagedEnvelope(kind, staged.event) }
+  return interception.repeat(origin, staged.event, { key: store.fence.key, redo, undo, envelopes })
 }
 
 /** Layout: the byte `STAMPED`, `u16 length`, the stamp, and the event. Without a stamp, just the event. Always returns a copy. */

@@ -28,8 +28,8 @@ export class StorageQuota {
 
   /** The quota in bytes, or undefined if the context has none. */
   get quotaBytes(): number | undefined {
-    const { quotaOf, name } = this.store.state.options
-    return quotaOf?.(name)
+    const { manager, name } = this.store.state.options
+    return manager.quotaOf(name)
   }
 
   /** The storage that this replica uses, in bytes. Without a quota, this omits the keys, because measuring them means reading them. */

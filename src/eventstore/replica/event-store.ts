@@ -6,7 +6,6 @@ import {
   CheckpointChain,
   checkDirectoryWritable,
   createReadResources,
-  type OffloadedRead,
   protectEventFiles,
   type ReadResources,
   StorageCorruptionError,
@@ -58,15 +57,6 @@ export class EventStore {
   readonly checkpointer: Checkpointer
   readonly readResources: ReadResources
   readonly indexMemory: IndexMemory
-  /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
-  readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
-  /** Returns the current storage quota of a context, in bytes. The cluster layer sets it before opening any context. */
-  quotaOf: ContextOptions['quotaOf']
-  receiptLimitsOf: ContextOptions['receiptLimitsOf']
-  /** Connects the contexts to whatever runs their plugins. It may be set after contexts have been opened. */
-  pluginHost: Pick<ContextOptions, 'onPluginsChanged' | 'lacksPlugins' | 'interceptAgain'> = {}
-  /** It may be set after contexts have been opened, but before clients are served. */
-  flushReaders: ContextOptions['flushReaders']
   readonly directories: ContextDirectories
   readonly integrity: IntegrityManager
   readonly detached: DetachedReplicas
@@ -77,8 +67,6 @@ export class EventStore {
   readonly removal: ContextRemoval
   readonly erasure: ReplicaEraser
   readonly unavailable: UnavailableContexts
-  /** While this is set, all contexts reject writes and give this value as the reason. */
-  writesSuspended: string | undefined
   private readonly deps: CoreDeps
   readonly #open = new Map<string, RunningContext>()
   readonly #pinned = new Set<PinnedState>()
@@ -368,6 +356,7 @@ export class EventStore {
       await convertReturnedFiles({ ...deps, checkpointer: this.checkpointer, directory, suffix }, definition)
       await this.adoption.restoreLog(directory, definition)
     }
+    const manager = deps.getManager()
     const context: ContextOptions = {
       ...this.options,
       ...deps,
@@ -376,13 +365,8 @@ export class EventStore {
       cache: new CachePartition(this.readResources.cache.shared),
       directory,
       indexMemory: this.indexMemory,
-      readOffloaded: this.readOffloaded?.bind(undefined, definition),
-      quotaOf: this.quotaOf,
-      receiptLimitsOf: this.receiptLimitsOf,
-      onPluginsChanged: (changed, plugins) => this.pluginHost.onPluginsChanged?.(changed, plugins),
-      interceptAgain: (name, request) => this.pluginHost.interceptAgain?.(name, request),
-      lacksPlugins: name => this.pluginHost.lacksPlugins?.(name) === true,
-      flushReaders: name => this.flushReaders?.(name),
+      manager,
+      readOffloaded: read => manager.readOffloaded(definition, read),
       onStorageFailure: error => this.#fail(definition, error),
       tail: new TailNotifier(deps.clock)
     }
@@ -393,7 +377,7 @@ export class EventStore {
       checkpointer: this.checkpointer,
       integrity: this.integrity,
       isCopying: () => this.#isCopying,
-      refuseWrites: () => this.#guard.refusal ?? this.writesSuspended,
+      refuseWrites: () => this.#guard.refusal ?? manager.writeSuspension(),
       purge: this.#purger.purge
     })
   }
@@ -414,6 +398,7 @@ export class EventStore {
   /** Fails a context's calls immediately. The cluster layer then closes the context and tries to reopen it. */
   #fail(definition: ContextDefinition, error: unknown): void {
     this.unavailable.markFailed(definition, error)
+    this.deps.getManager().onContextFailed()
     this.#running(definition)?.fail(this.unavailable.clientError(definition.name)!.message)
   }
 

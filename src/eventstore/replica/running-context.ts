@@ -116,8 +116,8 @@ export class RunningContext implements StateMachine {
 
   /** True while the disk is nearly full, corruption blocks the next entry, or a plugin is missing. A leader then transfers its leadership. */
   get cannotWrite(): boolean {
-    const { name, lacksPlugins } = this.state.options
-    return this.#writeRefusal !== undefined || this.#awaitsRepair || lacksPlugins?.(name) === true
+    const { options } = this.state
+    return this.#writeRefusal !== undefined || this.#awaitsRepair || options.manager.lacksPlugins(options)
   }
 
   useFeatureVersion(version: number): void {

@@ -13,8 +13,6 @@ interface Outage {
 export class UnavailableContexts {
   /** Number of times that an I/O error has stopped a context since startup. Failed attempts to reopen it are not counted. */
   failureCount = 0
-  /** Called when an I/O error has stopped a context. */
-  onFailure: () => void = () => {}
   readonly #outages = new Map<string, Outage>()
 
   constructor(private readonly log: Logger) {}
@@ -56,7 +54,6 @@ export class UnavailableContexts {
       )
     }
     this.#outages.set(name, { group, kind: 'failed', reason: reasonOf(error) })
-    this.onFailure()
   }
 
   clear({ name, group }: ContextRef): void {

@@ -19,6 +19,13 @@ export const STRATEGY_NAMES: readonly string[] = [THREAD_NUMBER_STRATEGY, 'disab
 const ROUND_MS = 5000
 const ROUNDS_BETWEEN_MAX = 128
 
+interface ProcessorBalancerDeps {
+  readonly clock: Clock
+  readonly log: Logger
+  /** Returns undefined without a cluster. */
+  readonly getPlan: () => AutoBalancedProcessors | undefined
+}
+
 interface Imbalance {
   /** The segment count of each client, serialized for comparison. */
   readonly shares: string
@@ -32,28 +39,26 @@ interface Imbalance {
  */
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }
-  #plan: AutoBalancedProcessors | undefined
   readonly #nextRound: DelayedTask
   #imbalances = new Map<string, Imbalance>()
 
   constructor(
     private readonly processors: EventProcessors,
-    private readonly deps: { readonly clock: Clock; readonly log: Logger }
+    private readonly deps: ProcessorBalancerDeps
   ) {
     this.#nextRound = new DelayedTask(deps.clock, async () => {
-      await this.#round(this.#plan!.assignedToThisNode())
+      await this.#round(deps.getPlan()!.assignedToThisNode())
       this.#nextRound.schedule(ROUND_MS)
     })
   }
 
-  /** Starts balancing the event processors in `plan`. */
-  follow(plan: AutoBalancedProcessors): void {
-    this.#plan = plan
+  /** Starts balancing the event processors in the plan, which must exist. */
+  start(): void {
     this.#nextRound.schedule(ROUND_MS)
   }
 
   strategyOf(processor: ProcessorIdentity): string {
-    return this.#plan?.includes(processor) ? THREAD_NUMBER_STRATEGY : 'disabled'
+    return this.deps.getPlan()?.includes(processor) ? THREAD_NUMBER_STRATEGY : 'disabled'
   }
 
   /**
@@ -61,7 +66,8 @@ export class ProcessorBalancer {
    * Rejects with AXONIQ-2311 for an unknown strategy.
    */
   async setStrategy(processor: ProcessorIdentity, strategy: string): Promise<void> {
-    if (this.#plan === undefined)
+    const plan = this.deps.getPlan()
+    if (plan === undefined)
       throw new ServerError(
         'AXONIQ-0001',
         'Cannot store the strategy, because the cluster plugin is not running.'
@@ -71,7 +77,7 @@ export class ProcessorBalancer {
         'AXONIQ-2311',
         `Unknown strategy "${strategy}". Use ${THREAD_NUMBER_STRATEGY} or disabled.`
       )
-    await this.#plan.set(processor, strategy === THREAD_NUMBER_STRATEGY)
+    await plan.set(processor, strategy === THREAD_NUMBER_STRATEGY)
   }
 
   stop(): void {

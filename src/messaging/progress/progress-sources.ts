@@ -27,6 +27,8 @@ export interface ProgressSourcesDeps {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly rpc: RpcClient | undefined
+  /** Returns undefined until messaging has started. */
+  readonly getLogs: () => EventLogs | undefined
 }
 
 interface PollRequest {
@@ -50,8 +52,6 @@ const REPORT_TIMEOUT_MS = 1000
 
 /** Fetches what progress is computed from, from whichever nodes have it: the clients' reports, their open streams, and the stored events. */
 export class ProgressSources {
-  /** Set when the node starts. */
-  logs: EventLogs | undefined
   /** The clients whose requested report is overdue. They are not asked again meanwhile, so that one hung client does not delay every poll. */
   readonly #overdue = new Set<ConnectedClient>()
 
@@ -106,8 +106,9 @@ export class ProgressSources {
   }
 
   get #logs(): EventLogs {
-    if (this.logs === undefined) throw new ServerError('AXONIQ-1400', `${this.deps.node} is still starting`)
-    return this.logs
+    const logs = this.deps.getLogs()
+    if (logs === undefined) throw new ServerError('AXONIQ-1400', `${this.deps.node} is still starting`)
+    return logs
   }
 
   #readLocal(request: LogRequest): Promise<LogResponse> {
@@ -121,7 +122,7 @@ export class ProgressSources {
   /** A stream keeps its `peer` only if a client has registered on that connection, which is not so if the stream was forwarded. */
   #localStreams(context?: string): OpenStream[] {
     const peers = new Set(Array.from(this.deps.clients.all(), ({ peer }) => peer))
-    const streams = this.logs?.pollStreams(context) ?? []
+    const streams = this.deps.getLogs()?.pollStreams(context) ?? []
     return streams.map(stream => (peers.has(stream.peer) ? stream : { ...stream, peer: undefined }))
   }
 

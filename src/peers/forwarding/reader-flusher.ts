@@ -7,13 +7,14 @@ import {
   sleep
 } from '../../kernel/index.js'
 import type { NodeCalls } from '../node-calls.js'
+import type { PeerConnectivity } from '../peer-connectivity.js'
 import { defineRpc, RpcClient, rpcHandler } from '../rpc.js'
 import type { NodeService } from '../served-methods.js'
 
 export interface ReaderFlusherDeps {
   readonly memory: SharedResource
   readonly calls: NodeCalls
-  readonly connected: () => readonly string[]
+  readonly link: Pick<PeerConnectivity, 'peers'>
   readonly clock: Clock
 }
 
@@ -45,12 +46,13 @@ export class ReaderFlusher implements NodeService {
   /** Never rejects. A node that does not respond, or that runs the previous release, is left out. */
   flush(context: string): Promise<void> {
     return getOrCreate(this.#pending, context, async () => {
-      const { memory, connected, clock } = this.deps
+      const { memory, link, clock } = this.deps
       await sleep(clock, BATCH_MS)
       this.#pending.delete(context)
       await flushContent(memory, context, clock)
       // Any node may have forwarded a read that has already ended here, so all are asked.
-      await this.#rpc.broadcast(connected(), FLUSH, { context })
+      const connected = link.peers().flatMap(({ node, isConnected }) => (isConnected ? node : []))
+      await this.#rpc.broadcast(connected, FLUSH, { context })
     })
   }
 }

@@ -84,7 +84,6 @@ export class MemoryNode extends VirtualNode {
     this.link = link
     this.process = process
     new ClientPlacement(this.cluster, this.router, {
-      follow: () => {},
       closeContext: (context, isElsewhere = false) => void this.closedContexts.push([context, isElsewhere])
     }).start()
   }

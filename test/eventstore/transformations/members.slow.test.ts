@@ -248,7 +248,7 @@ t.test('a segment that is too corrupt to rewrite is replaced with the new versio
   diskOf(member).zero(diskOf(member).paths[0]!, 2000, 3000)
   const rewritten = leader.store.state.segments
   let isOffered = false
-  member.eventStore.integrity.peers = () => ({
+  member.manager.repairSources = () => ({
     ...NO_REPAIR_SOURCES,
     records: isOffered ? [rewritten.integrity.source] : [],
     // An ordinary repair passes no minimum version, so only the transformation learns of the new file.

@@ -105,9 +105,9 @@ t.test('a compaction waits for the readers, also on a member that has it from a 
   const follower = await openMember(disk(history, { isLeader: false }))
   await fill(leader.store, 5)
   await transform(leader.store, ERASE_FIRST)
-  const check = async ({ store, eventStore }: typeof leader, compact: () => Promise<unknown>) => {
+  const check = async ({ store, manager }: typeof leader, compact: () => Promise<unknown>) => {
     const readers = gate()
-    eventStore.flushReaders = () => readers.opened
+    manager.flushReaders = () => readers.opened
     await compact()
     await runPendingWork(300)
     t.equal(store.feature(transformationFeature).progress.oldContent, 'erasing')

@@ -6,12 +6,13 @@ import {
 } from '../../../src/kernel/index.js'
 import {
   Messaging,
+  type MessagingCluster,
   type MessagingOptions,
   rulesOf,
   type ServingNodesProvider
 } from '../../../src/messaging/index.js'
 import { unhurriedScheduler } from '../../support/scheduler.js'
-import { defaultOptions, testNode } from '../fixtures.js'
+import { clusterWith, defaultOptions, testNode } from '../fixtures.js'
 import { Network } from './network.js'
 
 export interface TestNode {
@@ -59,13 +60,14 @@ export class TestCluster {
         randomId: () => `${name}-${++ids}`,
         node: { ...testNode, name },
         memory,
-        calls: this.network.callsOf(name)
+        calls: this.network.callsOf(name),
+        getCluster: () => clusterWith({ servingNodes: this.#peers(name), ...this.clusterOf(name) })
       }
     )
     const node = { name, messaging, memory }
     this.#nodes.set(name, node)
     this.network.serve(name, [...messaging.peers!.methods, ...messaging.progressSources.methods])
-    messaging.follow(this.#peers(name))
+    messaging.start()
     this.#changed()
     return node
   }
@@ -121,6 +123,11 @@ export class TestCluster {
       await new Promise(setImmediate)
     }
     return promise
+  }
+
+  /** Returns the parts of a node's cluster that a subclass supplies. It is called before the subclass has been initialized. */
+  protected clusterOf(_node: string): Partial<MessagingCluster> {
+    return {}
   }
 
   /** Returns the cluster view, in which only running nodes are connected. */

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { messagingWith } from '../fixtures.js'
+import { messagingInCluster } from '../fixtures.js'
 import {
   connectProcessor,
   processorIdentity,
@@ -15,13 +15,14 @@ async function roundsWithMoves(
   t: Test,
   { claimed = [0, 1], running = true, isPlanned = true, fails = false }
 ): Promise<number[]> {
-  const { messaging, clock } = messagingWith()
-  t.teardown(() => messaging.stop())
-  messaging.processorBalancer.follow({
-    includes: () => true,
-    assignedToThisNode: () => (isPlanned ? [processorIdentity] : []),
-    set: async () => {}
+  const { messaging, clock } = messagingInCluster({
+    autoBalanced: {
+      includes: () => true,
+      assignedToThisNode: () => (isPlanned ? [processorIdentity] : []),
+      set: async () => {}
+    }
   })
+  t.teardown(() => messaging.stop())
   const busy = connectProcessor(messaging, 'busy')
   if (fails) busy.respondWith('failure')
   const idle = connectProcessor(messaging, 'idle')

@@ -36,11 +36,14 @@ export class ProgressCluster extends TestCluster {
   constructor(rule?: Record<string, string>) {
     super(['a', 'b', 'c'])
     if (rule !== undefined) this.setRule('r', rule)
+  }
+
+  protected override clusterOf(node: string) {
     const timestampMs = this.clock.now()
-    const logs: EventLogs = {
+    const eventLogs: EventLogs = {
       nodeFor: () => this.leader,
       isDcb: () => this.isDcb,
-      pollStreams: () => [],
+      pollStreams: () => (node === 'b' ? this.streams : []),
       namesDigest: events => events.join(),
       read: async ({ lookups }) => ({
         head: this.events.length,
@@ -53,8 +56,7 @@ export class ProgressCluster extends TestCluster {
         })
       })
     }
-    for (const node of ['a', 'c']) this.get(node).followEvents(logs)
-    this.get('b').followEvents({ ...logs, pollStreams: () => this.streams })
+    return { eventLogs }
   }
 
   setRule(name: string, settings: Record<string, string>): void {

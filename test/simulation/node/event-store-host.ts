@@ -8,6 +8,7 @@ import {
 } from '../../../src/eventstore/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { KeyValueStore, LogStorage } from '../../../src/storage/index.js'
+import { loneReplicaManager } from '../../support/replica-manager.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'
 import type { AppendOperation, LoggedValue } from '../history/operation.js'
 import { delayedStore } from './delayed-store.js'
@@ -65,6 +66,8 @@ class EventStoreHost implements Host {
     const { process, clock, disk } = options
     const { world } = process
     let ids = 0
+    // In a server, the cluster layer reopens a context after a file error. This level has no cluster layer, so it restarts the process.
+    const manager = { ...loneReplicaManager(), onContextFailed: process.onFatal() }
     this.eventStore = assembleEventStore(
       {
         directory: 'events',
@@ -90,11 +93,10 @@ class EventStoreHost implements Host {
         clock,
         log: silentLogger,
         randomId: () => `id-${process.id}-${process.incarnation}-${ids++}`,
+        getManager: () => manager,
         onFatal: process.onFatal()
       }
     )
-    // In a server, the cluster layer reopens a context after a file error. This level has no cluster layer, so it restarts the process.
-    this.eventStore.unavailable.onFailure = process.onFatal()
   }
 
   begin(): void {

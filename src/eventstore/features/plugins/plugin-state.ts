@@ -119,7 +119,7 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
     this.saved = saved
     this.context.fence = { key: interceptorKey(saved), epoch: saved.epoch, stamp: interceptorStamp(saved) }
     const { options } = this.context
-    options.onPluginsChanged?.(options, saved)
+    options.manager.onPluginsChanged(options, saved)
   }
 
   #change(

@@ -64,7 +64,7 @@ export class ReceiptApi {
   ) {}
 
   get limits(): ReceiptLimits {
-    return this.store.options.receiptLimitsOf?.(this.store.name) ?? DEFAULT_RECEIPT_LIMITS
+    return this.store.options.manager.receiptLimitsOf(this.store.name)
   }
 
   /** The number of receipts in each table. `limits.countMax` applies to each. */

@@ -22,7 +22,7 @@ import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-director
 import { OfflineReplicaFiles, type OfflineReplicaFilesOptions } from './offline-replica-files.js'
 import type { OnlineReplicaFiles } from './online-replica-files.js'
 import { RepairDirectories, type RepairDirectory } from './repair-directories.js'
-import { NO_REPAIR_SOURCES, type RepairableFiles } from './repairable-files.js'
+import type { RepairableFiles } from './repairable-files.js'
 import { Repairer } from './repairer.js'
 import { Scrubber } from './scrubber.js'
 import {
@@ -56,10 +56,6 @@ export class IntegrityManager {
   readonly repairer: Repairer
   /** `checks` is the number of files verified on demand by `check`, as opposed to by a scrub. */
   readonly stats = { checks: 0 }
-  /** Returns the other members of a context as sources for one repair attempt. The cluster layer sets it. */
-  peers: (context: ContextRef) => RepairSources = () => NO_REPAIR_SOURCES
-  /** Called when `corrupt` may have changed. */
-  onChange: () => void = () => {}
   readonly #repairDirectories: RepairDirectories
   /** Replicas that cannot be opened because of corruption, by group. */
   readonly #closed = new Map<number, OfflineReplicaFiles>()
@@ -88,7 +84,7 @@ export class IntegrityManager {
   /** Starts the scrubber. Call it once the replicas are open. */
   async start(): Promise<void> {
     await this.#repairDirectories.load()
-    this.onChange()
+    this.options.deps.getManager().onCorruptionChanged()
     await this.scrubber.start()
   }
 
@@ -204,7 +200,7 @@ export class IntegrityManager {
     const key = `${context.group}/${segment}`
     const checking =
       this.#stubChecks.get(key) ??
-      updateOutdatedStub(state, segment, this.peers(context))
+      updateOutdatedStub(state, segment, this.options.deps.getManager().repairSources(context))
         .then(isAdopted => {
           if (isAdopted)
             log.warn(
@@ -308,7 +304,7 @@ export class IntegrityManager {
     directories: readonly string[],
     detached: readonly RecordSource[] = []
   ): RepairSources {
-    const peers = this.peers(context)
+    const peers = this.options.deps.getManager().repairSources(context)
     return { ...peers, records: [...this.#directorySources(directories), ...detached, ...peers.records] }
   }
 
@@ -375,7 +371,7 @@ export class IntegrityManager {
         corrupt.map(({ segment }) => [definition.contextId, segment] as const)
       )
     )
-    this.onChange()
+    this.options.deps.getManager().onCorruptionChanged()
   }
 }
 

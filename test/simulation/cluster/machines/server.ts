@@ -54,6 +54,7 @@ export class Server extends VirtualNode {
       log,
       randomId: () => world.randomId(),
       onFatal: error => machine.exit(this, error),
+      getInterception: () => this.plugins?.interception,
       description: { host: name },
       journal: {
         fs: control,

@@ -53,19 +53,14 @@ export class ServerPlugins {
   }
 
   start(): void {
-    const { eventStore, machine } = this.server
+    const { cluster, eventStore, machine } = this.server
+    cluster.onPluginsChanged((context, plugins) => {
+      const store = eventStore.find(context)
+      // While a state from a peer is being opened, the store still shows the old one.
+      if (store?.feature(pluginFeature).plugins === plugins)
+        machine.world.stamps.applied(context.contextId, plugins, store.lastToken())
+    })
     this.host.start()
-    const host = eventStore.pluginHost!
-    eventStore.pluginHost = {
-      ...host,
-      onPluginsChanged(context, plugins) {
-        const store = eventStore.find(context)
-        // While a state from a peer is being opened, the store still shows the old one.
-        if (store?.feature(pluginFeature).plugins === plugins)
-          machine.world.stamps.applied(context.contextId, plugins, store.lastToken())
-        host.onPluginsChanged!(context, plugins)
-      }
-    }
   }
 
   #createPlugin(): ContextPlugin {
