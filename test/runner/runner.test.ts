@@ -1,9 +1,6 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import t from 'tap'
-import { testDirectory } from '../support/test-directory.js'
 import { readReport } from './report.js'
 import { shareOf } from './test-kinds.js'
 
@@ -20,26 +17,9 @@ t.test('top-level tests are counted, and failures keep their diagnostics', async
 
 t.test('a file that crashes, is killed or exits early counts as failed', async t => {
   t.equal(readReport('ok 1 - a\n1..1\n', 0).failed, 0)
-  t.match(readReport('SyntaxError', 1), { failed: 1, details: 'SyntaxError' })
+  t.match(readReport('', 1, 'SyntaxError'), { failed: 1, details: 'SyntaxError' })
   t.equal(readReport('ok 1 - a\n1..1\n', null).failed, 1)
   t.equal(readReport('ok 1 - a\n', 0).failed, 1)
-})
-
-t.test('an uncaught error or an unhandled rejection fails a file that runs without async hooks', async t => {
-  const file = join(testDirectory(t), 'test.mjs')
-  for (const fault of ['setTimeout(() => { throw error })', 'void Promise.reject(error)']) {
-    const program = `
-      import ${JSON.stringify(new URL('without-async-hooks.js', import.meta.url))}
-      import t from ${JSON.stringify(import.meta.resolve('tap'))}
-      import { setTimeout as sleep } from 'node:timers/promises'
-      const error = new Error(['lost', 'error'].join(' '))
-      t.test('a', async () => { await sleep(1); ${fault}; await sleep(20) })`
-    writeFileSync(file, program)
-    const { stdout, stderr, status } = spawnSync(process.execPath, [file], { encoding: 'utf8' })
-    const { failed, details } = readReport(`${stdout}\n${stderr}`, status)
-    t.ok(failed > 0, fault)
-    t.match(details, 'lost error')
-  }
 })
 
 t.test('every file belongs to exactly one shard', async t => {

@@ -1,8 +1,13 @@
 // A test file's path says when and how it runs.
 
-/** Whether only `npm run test:all` runs the file, so that `npm test` finishes within five minutes on two cores. */
+/** Whether only `npm run test:all` runs the file, so that `npm test` finishes within two minutes on two cores. */
 export function isSlow(file: string): boolean {
   return file.endsWith('.slow.test.ts') || runsAlone(file)
+}
+
+/** Whether the file may run in a process that other files use before and after it. One that measures or alters its process must not. */
+export function sharesProcess(file: string): boolean {
+  return !isSlow(file) && !file.endsWith('.isolated.test.ts')
 }
 
 /** Whether the file needs two cores to itself, because its clients must respond within the server's timeouts. Such files run last. */

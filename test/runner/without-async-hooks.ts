@@ -1,5 +1,5 @@
 /**
- * Preloaded into each test file. tap tracks every promise with async hooks, only to find out which test an uncaught error belongs to. That
+ * Must be loaded before tap. tap tracks every promise with async hooks, only to find out which test an uncaught error belongs to. That
  * doubles the CPU time of a test that runs the product in its own process. Without the hooks, such an error fails the file as a whole. To
  * find the test that caused it, run the compiled file with plain `node`.
  */

@@ -1,8 +1,15 @@
+import assert from 'node:assert'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { limitBufferPool } from '../../src/cli/server-process.js'
 import { systemClock, yieldToEventLoop } from '../../src/kernel/index.js'
+import { sharesProcess } from '../runner/test-kinds.js'
 
+// Earlier files would leave garbage and compiled code behind, whose release could hide a leak.
+assert(
+  !sharesProcess(process.argv[1]!.replace(/\.js$/, '.ts')),
+  'a file that measures memory must be named *.isolated.test.ts'
+)
 // What a buffer pins must be the same as in a server.
 limitBufferPool()
 setFlagsFromString('--expose-gc')

@@ -9,12 +9,18 @@ export const repository =
 
 /** Lists the files that Git tracks or would track, relative to the repository's root. */
 export function repositoryFiles(): string[] {
+  const files = git('ls-files', '-z', '--cached', '--others', '--exclude-standard')
+  return files.filter(file => existsSync(join(repository, file)))
+}
+
+/** Runs a Git command that lists paths with `-z`, and returns them. */
+export function git(...args: string[]): string[] {
   // By default, Git rejects a clone owned by another user, such as one mounted into a container.
-  const args = ['-c', 'safe.directory=*', 'ls-files', '-z', '--cached', '--others', '--exclude-standard']
-  return execFileSync('git', args, { cwd: repository })
+  const output = execFileSync('git', ['-c', 'safe.directory=*', ...args], { cwd: repository })
+  return output
     .toString()
     .split('\0')
-    .filter(file => file !== '' && existsSync(join(repository, file)))
+    .filter(path => path !== '')
 }
 
 function findRepository(start: string): string | undefined {
