@@ -14,7 +14,6 @@ export const BackupRequest = Type.Object(
           'A directory inside `axoniq.axonserver.controldb-backup-location`, as a relative or absolute path'
       })
     ),
-    // A member of its own, because 0.4 would take a URL in `folder` for a relative path.
     url: Type.Optional(
       Type.String({
         description:

@@ -17,7 +17,7 @@ import { ManifestHeader, ManifestSchema } from './manifest-schema.js'
 const DEPTH_MAX = 32
 const QUOTED_CHARACTERS_MAX = 200
 /** The oldest version whose backups this one reads (ADR 51). */
-const VERSION_MIN = '0.4.0-0'
+const VERSION_MIN = '0.5.0-0'
 
 /**
  * Returns `json` as a manifest, or throws an error that names its first invalid field. The manifest's checksum detects only accidents,
@@ -42,7 +42,7 @@ export async function validateManifest(json: unknown, directory: string): Promis
     )
   if (semver.lt(manifest.version, VERSION_MIN))
     throw new Error(
-      `The backup in ${directory} was written by Myelin ${manifest.version}, and this version reads only the backups of 0.4 and later. Restore it with Myelin 0.4, and start the node once with that version`
+      `The backup in ${directory} was written by Myelin ${manifest.version}, and this version reads only the backups of 0.5 and later. Restore it with the version that wrote it, and upgrade one release at a time`
     )
   if (isDeeperThan(DEPTH_MAX, json)) throw invalid('it is nested too deeply')
   await requireSchema(ManifestSchema)

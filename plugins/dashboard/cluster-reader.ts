@@ -13,16 +13,13 @@ import { createNodeStatsReader, type NodeStats, type StatsSources } from './node
 import { readRelated } from './related-events.js'
 import type { EventPage } from './state.js'
 
-/** Release 0.4 requires the two empty lists. */
-const STATS = defineRpc<[], NodeStats & { timestamps: [] }>('/myelin.Dashboard/Figures', {
-  timeoutMs: 900
-})
+const STATS = defineRpc<object, NodeStats>('/myelin.Dashboard/Figures', { timeoutMs: 900 })
 const eventsRpc = (name: string) =>
   defineRpc<PageRequest & { readonly caller?: string }, EventPage>(`/myelin.Dashboard/${name}`, {
     timeoutMs: 10_000
   })
 const EVENTS = eventsRpc('Events')
-/** For requests with `tag` or `related`, which release 0.4 would ignore. */
+/** The same rpc, as release 0.5 calls it for requests with `tag` or `related`. */
 const SELECTED_EVENTS = eventsRpc('SelectedEvents')
 
 export interface ClusterReaderSources extends StatsSources {
@@ -44,7 +41,7 @@ export class ClusterReader implements NodeService {
     this.#rpc = new RpcClient(calls, sources.clock)
     this.#localStats = createNodeStatsReader(sources)
     this.methods = [
-      rpcHandler(STATS, async () => ({ ...(await this.#localStats()), timestamps: [] as [] })),
+      rpcHandler(STATS, () => this.#localStats()),
       ...[EVENTS, SELECTED_EVENTS].map(rpc =>
         rpcHandler(rpc, ({ caller, ...request }) => {
           const authorized = { operation: 'LIST_EVENTS', context: request.context } as const
@@ -63,7 +60,7 @@ export class ClusterReader implements NodeService {
       .map(({ name }) => name)
     const [own, { responses }] = await Promise.all([
       this.#localStats(),
-      this.#rpc.broadcast(others, STATS, [])
+      this.#rpc.broadcast(others, STATS, {})
     ])
     return new Map([[administration.node, own], ...responses])
   }
@@ -76,8 +73,7 @@ export class ClusterReader implements NodeService {
       throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
     const node = routes.nodeFor(context, 'store') ?? routes.node
     if (node === routes.node) return this.#localEvents(request, rights)
-    const rpc = request.tag !== undefined || request.related ? SELECTED_EVENTS : EVENTS
-    return this.#rpc.call(node, rpc, { ...request, caller: encodeCaller({ rights, context }) })
+    return this.#rpc.call(node, EVENTS, { ...request, caller: encodeCaller({ rights, context }) })
   }
 
   #localEvents(request: PageRequest, rights: CallRights): Promise<EventPage> {

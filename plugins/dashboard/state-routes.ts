@@ -15,7 +15,7 @@ import {
   type HttpRoutes,
   type RouteRequest
 } from '../../src/wire/index.js'
-import type { SentState } from './state.js'
+import type { State } from './state.js'
 import type { StatsCollector } from './stats-collector.js'
 import { buildUserState, type StateSources } from './user-state.js'
 
@@ -28,8 +28,7 @@ const StateQuery = Type.Object({
   details: Type.Optional(Type.Boolean({ description: 'Include all clients and handlers', examples: [false] }))
 })
 const COMMON = { method: 'GET', operation: 'AUTHENTICATED', query: StateQuery } as const
-const HEALTH = { severity: 'works', findings: [] }
-const EXAMPLE = { node: 'node-1', health: HEALTH, verdict: HEALTH }
+const EXAMPLE = { node: 'node-1', health: { severity: 'works', findings: [] } }
 
 type StateRequest = RouteRequest<unknown, typeof StateQuery>
 
@@ -43,7 +42,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
       responses: {
         200: {
           description: 'Health report, nodes, contexts, applications and event processors',
-          schema: Type.Unsafe<SentState>({ type: 'object' }),
+          schema: Type.Unsafe<State>({ type: 'object' }),
           example: EXAMPLE
         }
       },
@@ -108,11 +107,10 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     }
   }
 
-  async #state({ rights, query, memory, signal }: StateRequest): Promise<SentState> {
+  async #state({ rights, query, memory, signal }: StateRequest): Promise<State> {
     const stats = await this.collector.latest()
     // All requests of a round resume together, and a state can be megabytes long.
     await this.scheduler.nextTurn(memory.owner, signal)
-    const state = buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
-    return { ...state, verdict: state.health }
+    return buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
   }
 }

@@ -284,9 +284,3 @@ export interface StoredEvent {
   readonly payloadBytes: number
   readonly payloadBase64: string
 }
-
-/** The state as a node sends it. Release 0.4 knows `health` only as `verdict`, and a load balancer may pair its page or node with ours. */
-export type SentState = Omit<State, 'health'> & {
-  readonly health?: HealthReport
-  readonly verdict: HealthReport
-}

@@ -48,7 +48,6 @@ export default definePlugin({
         name: 'former-keys',
         type: 'list',
         sensitive: true,
-        needsUpgradedCluster: true,
         doc: 'The former master secrets that keys are still wrapped with, until "myelin rotate-secret" has finished.'
       },
       {
@@ -61,7 +60,6 @@ export default definePlugin({
         name: 'replacements',
         type: 'string',
         default: '',
-        needsUpgradedCluster: true,
         doc: 'What shredded fields read as instead of null: a JSON object by TYPE:FIELD, such as {"Joined:$.email": "unknown"}.'
       },
       {

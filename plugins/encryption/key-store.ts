@@ -115,7 +115,7 @@ export async function shred(
   inAdvance = false
 ): Promise<ShredOutcome[]> {
   if (inAdvance) {
-    // The ids need a salt. This write is refused during an upgrade from 0.4, whose nodes cannot read a header without a check.
+    // The ids need a salt.
     const header = formatHeader(parseHeader(undefined))
     await state.put(new Map([[HEADER, header]]), { expected: new Map([[HEADER, undefined]]) })
   }

@@ -141,7 +141,7 @@ async function survey({ states, activations }: RouteDeps, context: string) {
     one => one !== target
   )
   const nodes = members.flatMap(({ node, note, problem }, i) => {
-    if (note === undefined) return { node, reason: problem ?? 'it runs an older version of Myelin' }
+    if (note === undefined) return { node, reason: problem ?? 'it has not reported its secrets yet' }
     if (changed[i] === undefined) return { node, reason: 'it does not respond' }
     if (isOverwritten[i])
       return {

@@ -97,9 +97,7 @@ function dataLocation(fs: FileSystem, settings: Settings): DataLocation {
   return {
     fs,
     control: settings.string('axoniq.axonserver.controldb-path')!,
-    journal: resolveJournalDirectory(settings),
-    events: settings.string('axoniq.axonserver.event.storage')!,
-    suffix: settings.string('axoniq.axonserver.event.events-suffix')!
+    journal: resolveJournalDirectory(settings)
   }
 }
 

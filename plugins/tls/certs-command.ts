@@ -20,7 +20,6 @@ export const certsCommand: NamedCommand = {
   options: [
     {
       flags: '--client <names...>',
-      formerFlags: '-c <names...>',
       description: 'create client certificates for these applications or users'
     },
     {

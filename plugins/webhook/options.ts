@@ -47,7 +47,6 @@ export const PROPERTIES: NonNullable<PerContext['config']> = [
     name: 'park-after',
     type: 'int',
     default: 0,
-    needsUpgradedCluster: true,
     doc: 'Park an event that the receiver refuses after this many attempts, up to 100, and continue with the next. With 0, it blocks the rest.'
   },
   { name: 'timeout', type: 'duration', default: '15s', doc: 'How long to wait for a response, up to 5m.' }

@@ -95,7 +95,7 @@ in \`myelin-endpoint.json\`, however it was configured. If the directory is read
   exception is a node on port 8024 that has stopped normally, which removes its file.
 
 The file is ignored if it is malformed or a link, if another machine wrote it, if you may not read it, if everyone may write it, or if it
-belongs to neither you, root nor the owner of the directory. A copy of it, and the file of a 0.4 node, can name a token or a key only inside
+belongs to neither you, root nor the owner of the directory. A copy of it can name a token or a key only inside
 the directory. Without the file, commands use \`security/.token\`, unless it is a link or lies outside the directory.
 
 \`start\`, \`config check\`, \`backup restore\` and the commands of plugins run the code that the directory's configuration names. Use them only

@@ -1,5 +1,5 @@
 import type { Cluster, ContextRecord } from '../cluster/index.js'
-import { type Clock, sleep } from '../kernel/index.js'
+import type { Clock } from '../kernel/index.js'
 import {
   isLeadershipError,
   NodeCallError,
@@ -10,13 +10,8 @@ import {
   toWriteError
 } from '../peers/index.js'
 import { unknownContextError } from '../wire/grpc/index.js'
-import { ServerError } from '../wire/index.js'
 
 const POLL_MS = 100
-/** The feature version of `_admin` that follows the one of release 0.4. */
-const UPGRADED_FEATURE_VERSION = 4
-/** A cluster that has just been created or restored needs a moment to agree on its feature version. */
-const UPGRADE_WAIT_MS = 3000
 
 /** Serves and calls rpcs that concern one context. A call to this node runs the handler directly. */
 export class ContextCalls {
@@ -72,25 +67,6 @@ export class ContextCalls {
     return this.callLeader(method, request).catch((error: unknown) => {
       throw error instanceof NodeCallError ? toWriteError('the leader', error, error.isUnprocessed) : error
     })
-  }
-
-  /**
-   * Rejects with AXONIQ-2311 unless all nodes have left release 0.4. A context's own feature version is not enough, because messaging-only
-   * nodes run its plugins too.
-   */
-  async requireUpgradedCluster(subject: string): Promise<void> {
-    for (
-      let waitedMs = 0;
-      this.cluster.admin.featureVersion < UPGRADED_FEATURE_VERSION;
-      waitedMs += POLL_MS
-    ) {
-      if (waitedMs >= UPGRADE_WAIT_MS)
-        throw new ServerError(
-          'AXONIQ-2311',
-          `${subject} cannot be used yet: a node runs an older version of Myelin, or has not reported its version. Nothing was changed. Upgrade and start all nodes ("myelin cluster" lists them)`
-        )
-      await sleep(this.clock, POLL_MS)
-    }
   }
 
   /** Throws AXONIQ-1302 if the context does not exist. */

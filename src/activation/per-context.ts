@@ -14,10 +14,11 @@ import type { Hooks, Role } from '../wire/index.js'
 export interface PerContext<Injected extends Dependency = Dependency> {
   /**
    * The properties of an activation. A `sensitive` one must be set to `secret:NAME`, or to a list of those, and is read from files on each
-   * node. One with `needsUpgradedCluster` cannot be set while a node may still run Myelin 0.4.
+   * node.
    */
   readonly config?: readonly (PropertyDeclaration & {
     readonly required?: boolean
+    /** @deprecated It has no effect. */
     readonly needsUpgradedCluster?: boolean
   })[]
   /** What the activation's `Client` may do in its context. */
@@ -98,14 +99,14 @@ export interface PluginState {
   list(after?: string): Promise<Map<string, string>>
   /**
    * Atomically sets the keys that have no value yet, and returns the value that each key then has. If the condition fails, it changes nothing
-   * and returns an empty map. The condition is checked only once no member of the context runs Myelin 0.4.
+   * and returns an empty map. The condition is checked only once the context has feature version 7.
    */
   putIfAbsent(entries: ReadonlyMap<string, string>, options?: WriteCondition): Promise<Map<string, string>>
   /**
    * Atomically sets the keys. An undefined value deletes its key. If that makes stored events unreadable, pass the caller's name as
    * `erasedBy`, and call `purge` afterwards. The change is then listed by `myelin erasures`. If it completes the rotation of
    * a secret instead, also pass the number of `rotatedKeys`. Returns false if the condition fails, and then changes nothing. A condition is
-   * refused with AXONIQ-2311 while a node may still run Myelin 0.4.
+   * refused with AXONIQ-2311 until the context has feature version 7.
    */
   put(
     entries: ReadonlyMap<string, string | undefined>,

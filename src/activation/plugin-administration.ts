@@ -39,8 +39,7 @@ type Edit = (existing: PluginRecord | undefined, mayHaveState: boolean) => Edite
 const TRY = defineRpc<{ context: string; record: PluginRecord }, { failure?: string | undefined }>(
   '/myelin.Plugins/Try'
 )
-/** A 0.4 node knows neither `plugin` nor `hasState`. */
-const STORED = defineRpc<{ context: string; plugin?: string }, ContextPlugins & { hasState?: boolean }>(
+const STORED = defineRpc<{ context: string; plugin: string }, ContextPlugins & { hasState: boolean }>(
   '/myelin.Plugins/Stored'
 )
 const UNINTERCEPTED =
@@ -64,7 +63,7 @@ export class PluginAdministration implements NodeService {
       this.#calls.serve(TRY, async ({ context, record }) => ({
         failure: await this.#tryLocally(context, record)
       })),
-      this.#calls.serve(STORED, async ({ context, plugin = '' }) => {
+      this.#calls.serve(STORED, async ({ context, plugin }) => {
         const store = cluster.view.eventStore.get(context)
         await store.caughtUp()
         const api = store.feature(pluginFeature)
@@ -79,10 +78,6 @@ export class PluginAdministration implements NodeService {
     target: PluginTarget,
     properties: Readonly<Record<string, string | null>>
   ): Promise<PluginChangeResult> {
-    const plugin = this.deps.plugins.find(({ manifest }) => manifest.name === target.name)
-    for (const { name, needsUpgradedCluster } of (plugin && perContextOf(plugin).config) ?? [])
-      if (needsUpgradedCluster && properties[name])
-        await this.#calls.requireUpgradedCluster(`The property ${name}`)
     return this.#register(target, record => {
       const merged = Object.entries({ ...record.config, ...properties })
       return {

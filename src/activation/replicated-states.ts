@@ -72,8 +72,6 @@ export class ReplicatedStates implements PluginStates, NodeService {
     ) => {
       const request = { context, plugin, entries: encodeEntries(entries), ifAbsent, erasedBy, rotatedKeys }
       if (entries.size === 0) return []
-      if (expected !== undefined && !ifAbsent)
-        await this.#calls.requireUpgradedCluster(`This feature of the plugin ${plugin}`)
       return this.#calls.writeOnLeader(CHANGE, { ...request, expected: expected && encodeEntries(expected) })
     }
     return {

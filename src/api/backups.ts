@@ -23,7 +23,7 @@ export const BackupEntry = Type.Object({
     Type.String({ description: 'The id of its cluster. A restored cluster has a new one.' })
   ),
   takenAtMs: Type.Optional(EpochMs),
-  version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['0.4.0'] })),
+  version: Type.Optional(Type.String({ description: 'The release that wrote it', examples: ['1.0.0'] })),
   bytes: Type.Optional(
     Type.Int64({ description: 'Total size, including the files that it shares with other backups' })
   ),
@@ -50,12 +50,7 @@ export const BackupList = Type.Object({
     Type.Object(
       {
         cron: Type.String({ description: '`myelin.backup.schedule`', examples: ['0 3 * * *'] }),
-        timeZone: Type.Optional(
-          Type.String({
-            description: '`myelin.backup.time-zone`. Absent in release 0.4, which uses UTC',
-            examples: ['UTC']
-          })
-        ),
+        timeZone: Type.String({ description: '`myelin.backup.time-zone`', examples: ['UTC'] }),
         keep: Type.Integer({ description: '`myelin.backup.keep`', examples: [7] }),
         nextAtMs: Type.Optional(EpochMs),
         failure: Type.Optional(

@@ -71,7 +71,7 @@ export const ErasureList = Type.Object({
   checkedAtMs: EpochMs,
   isRecording: Type.Boolean({
     description:
-      'False until all members run release 0.5 or later. Erasures work until then, but leave no record.'
+      'False until all members have reported that they support records. Erasures work until then, but leave no record.'
   }),
   erasures: Type.Array(ErasureStatus, { description: 'Newest first' }),
   copies: Type.Array(OlderCopy, {

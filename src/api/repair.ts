@@ -45,8 +45,7 @@ export const RepairBody = Type.Object(
     context: ContextName,
     from: Type.Optional(Type.String({ maxLength: 4096 })),
     acceptLoss: Type.Optional(Type.Boolean()),
-    forgetDirectories: Type.Optional(Type.Boolean()),
-    forgetFolders: Type.Optional(Type.Boolean({ description: 'Former name of `forgetDirectories`' }))
+    forgetDirectories: Type.Optional(Type.Boolean())
   },
   {
     description:

@@ -66,27 +66,19 @@ function createSubcommand(program: Command, { name, group, summary }: NamedComma
   return subcommand
 }
 
-/** Adds all options of a command. Returns a function that reads their values by long name, both the current and the former one. */
+/** Adds all options of a command. Returns a function that reads their values by long name. */
 function addOptions(subcommand: Command, command: NamedCommand): () => Record<string, unknown> {
   const byName = new Map<string, Option>()
   for (const definition of [
     ...ownOptions(command),
     ...(command.isLocal ? [OUTPUT_OPTION] : COMMON_OPTIONS)
   ]) {
-    const { flags, formerFlags } = definition
+    const { flags } = definition
     // A command's own short flag wins over a common one.
     const isTaken = subcommand.options.some(({ short }) => flags.startsWith(`${short},`))
     const option = toOption(isTaken ? flags.replace(/^-., /, '') : flags, definition)
     subcommand.addOption(option)
     byName.set(option.name(), option)
-    if (formerFlags === undefined) continue
-    const former = new Option(formerFlags).hideHelp()
-    subcommand
-      .addOption(former)
-      .on(`option:${former.name()}`, () =>
-        subcommand.setOptionValue(option.attributeName(), readOption(subcommand, former))
-      )
-    byName.set(former.name(), option)
   }
   return () => Object.fromEntries([...byName].map(([name, option]) => [name, readOption(subcommand, option)]))
 }

@@ -17,8 +17,6 @@ export function parseTimeOrAge(text: string): number | undefined {
 export interface OptionDefinition {
   /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. A `<count>` or a `<duration>` is validated. */
   readonly flags: string
-  /** An earlier spelling, such as `--wait <seconds>`. It still works, but the help and the completion omit it. */
-  readonly formerFlags?: string
   readonly description: string
   /** The environment variable to use if the option is not given. */
   readonly variable?: string

@@ -18,7 +18,7 @@ import type { ClusterDeps, NodeServices } from './metadata/cluster-deps.js'
 import { receiptLimits, storageQuotaBytes } from './metadata/context-properties.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
-import { CHANGE_SCHEMA, type FieldVersions, PEER_FEATURE_VERSION_MIN } from './metadata/schema.js'
+import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
 import { recoverReplica } from './recovery/recover-replica.js'
@@ -187,7 +187,6 @@ export class Cluster {
     })
     const stores = new PreservedStoreHandler({
       ...common,
-      isUpgraded: () => reports.allSupport(PEER_FEATURE_VERSION_MIN + 1),
       hasPreserved: id => metadata().isPreserved(id, undefined) && this.#local.hasRemoved(id)
     })
     this.storeSelector = new InitialStoreSelector({

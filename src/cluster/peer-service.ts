@@ -29,8 +29,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       rpcHandler(ClusterRpc.removal, ({ group, member }, node) => ({
         isRemoved:
           isRemovedOrObsolete(consensus.status(group)?.membership, member, node) ||
-          (group === ADMIN_GROUP && admin.metadata.wasNodeRemoved(node, member)),
-        hasConfiguration: admin.metadata.nodes.length > 0
+          (group === ADMIN_GROUP && admin.metadata.wasNodeRemoved(node, member))
       })),
       rpcHandler(ClusterRpc.clusterIdentity, call => ({
         ...describeRecoveries(call, admin.metadata),

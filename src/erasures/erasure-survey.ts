@@ -10,7 +10,7 @@ import {
 } from '../eventstore/index.js'
 import { type Clock, groupBy, reasonOf } from '../kernel/index.js'
 import { defineRpc, NodeCallError, type NodeService } from '../peers/index.js'
-import { GrpcStatus, ServerError } from '../wire/index.js'
+import { ServerError } from '../wire/index.js'
 import { type CopyListing, type CopySource, listLocalCopies } from './local-copies.js'
 
 export interface ErasureQuery {
@@ -65,16 +65,10 @@ export class ErasureSurvey implements NodeService {
   }
 
   /** Works on any node. Rejects with AXONIQ-1302 if the context does not exist, and with AXONIQ-2100 if it has no leader. */
-  async list(query: ErasureQuery): Promise<ErasureList> {
+  list(query: ErasureQuery): Promise<ErasureList> {
     const ask = () => this.#calls.callLeader(LIST, query)
-    try {
-      // The leader may fail while it waits for the other nodes.
-      return await ask().catch(error => (error instanceof NodeCallError ? ask() : Promise.reject(error)))
-    } catch (error) {
-      if (!isUnimplemented(error)) throw error
-      const nothing = { isRecording: false, erasures: [], copies: [], unchecked: [] }
-      return { context: query.context, checkedAtMs: this.clock.now(), ...nothing }
-    }
+    // The leader may fail while it waits for the other nodes.
+    return ask().catch(error => (error instanceof NodeCallError ? ask() : Promise.reject(error)))
   }
 
   async #survey({ context, before, limit, copies }: ErasureQuery): Promise<ErasureList> {
@@ -200,12 +194,7 @@ function memberStatusOf({ number, compaction }: Erasure, report: MemberReport): 
   return { node, oldContent, eventsLeft, ...(obstacle && { obstacle }) }
 }
 
-function isUnimplemented(error: unknown): boolean {
-  return error instanceof ServerError && error.status === GrpcStatus.UNIMPLEMENTED
-}
-
 function describeSilence(error: unknown): string {
-  if (isUnimplemented(error)) return 'it runs an earlier release'
   return error instanceof ServerError && error.code === 'AXONIQ-1500'
     ? 'it does not respond'
     : reasonOf(error)

@@ -65,8 +65,8 @@ export {
   type RetentionProgress,
   retentionFeature
 } from './features/retention/retention-feature.js'
-export { digestOf, KEY_PREFIX } from './features/schedules/schedule-entries.js'
-export { isDisarmedCopy, REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
+export { digestOf } from './features/schedules/schedule-entries.js'
+export { REFUSAL_RETRY_MS, scheduleFeature } from './features/schedules/schedule-feature.js'
 export { ScheduleClock } from './features/schedules/scheduler.js'
 export { isBlankSnapshot, snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/consumer.js'

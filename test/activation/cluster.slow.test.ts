@@ -164,7 +164,7 @@ t.test('an activation survives a crash, the loss of the journal, and a restore',
 
   t.match(
     await runMyelin(
-      ['backup', 'restore', backup, '--context', 'default', '--as', 'copy', '--into-cluster'],
+      ['backup', 'restore', backup, '--context', 'default', '--into', 'copy', '--into-cluster'],
       server.directory
     ),
     { exitCode: 0 }

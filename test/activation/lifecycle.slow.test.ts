@@ -153,7 +153,7 @@ t.test(
       join(server.directory, 'second'),
       '--context',
       'default',
-      '--as',
+      '--into',
       'copy',
       '--into-cluster'
     ]

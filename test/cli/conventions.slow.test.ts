@@ -149,13 +149,6 @@ await t.test('a time may be an age', async t => {
   ])
 })
 
-await t.test('the former spellings still work, but are not advertised', async t => {
-  t.match(await run('quarantine restore x --as y'), { errors: /cannot connect/ })
-  t.match(await run('events -f -n 0'), usageError('--limit must be'))
-  t.match(await run('rotate-secret --wait soon'), usageError('--timeout must be'))
-  t.notMatch((await run('rotate-secret --help')).output, '--wait')
-})
-
 await t.test('the commands of axonserver-cli keep its behaviour', async t => {
   t.equal(ALL.length - OWN.length, 31)
   for (const { name } of ALL.filter(command => !OWN.includes(command)))

@@ -12,7 +12,7 @@ t.test('no text from a server reaches a terminal with control characters', async
   const bodies: Record<string, unknown> = {
     '/v1/public': [{ name: HOSTILE, hostName: HOSTILE }],
     '/v1/public/me': { contextNames: ['default'] },
-    '/v1/public/verdict': { severity: 'degraded', findings: [finding] }
+    '/v1/public/health-report': { severity: 'degraded', findings: [finding] }
   }
   const url = await listen(t, ({ url = '' }, response) => {
     if (url.startsWith('/v1/search'))

@@ -126,7 +126,6 @@ t.test('only the errors that leave a commit open make an outcome unknown', async
     ['AXONIQ-10003', 'no quorum', true],
     ['AXONIQ-1500', 'a node was lost', true],
     ['AXONIQ-0001', 'something unexpected', true],
-    ['AXONIQ-9100', 'outcome unknown: the entry may or may not be stored', true],
     ['AXONIQ-9100', 'the disk is full', false],
     ['AXONIQ-1900', 'overloaded', false],
     ['AXONIQ-3004', 'rejected', false]

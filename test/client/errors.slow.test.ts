@@ -204,7 +204,7 @@ t.test("an interceptor's refusal is a rejection", async t => {
   t.strictSame(reported, [])
 })
 
-t.test('a HandlerError that code for 0.4 throws arrives unchanged, and is reported once', async t => {
+t.test('a HandlerError that a handler throws arrives unchanged, and is reported once', async t => {
   t.has(await failure(callers.command('deliberate')), {
     name: 'HandlerError',
     code: 'AXONIQ-4002',

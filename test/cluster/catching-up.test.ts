@@ -41,11 +41,6 @@ t.test('a replica that is catching up', async t => {
     await virtualTime.sleep(1500)
     t.equal(readersOf('c'), 'a,b', 'also under the next leader')
 
-    const { reports } = c.cluster
-    await virtualTime.sleep(5000)
-    const groups = [...reports.reportOf('b')!.values()].map(report => ({ ...report, behind: undefined }))
-    reports.receive('b', { groups })
-    t.equal(readersOf('c'), 'a,b', 'also under a leader of release 0.4')
     t.match(await check(), { details: { reason: /default has not caught up/ } })
 
     nodes.network.streamFilter = () => true

@@ -78,7 +78,7 @@ t.test(
   }
 )
 
-/** The schema of release 0.3, as far as its peers can tell. */
+/** The schema of an older release, as far as its peers can tell. */
 const OUTDATED = PEER_FEATURE_VERSION_MIN - 1
 
 t.test('a node that is older than the previous release cannot join', async t => {
@@ -96,5 +96,8 @@ t.test('a node exits if it is upgraded while a member is older than the previous
   const [a] = await nodes.form('a')
   await join(await nodes.start('b'), a!)
   await until('b has exited', () => nodes.fatals.length > 0)
-  t.match(nodes.fatals, { length: 1, 0: /a runs Myelin 0.3 or earlier.*Start this node with 0.4 again/ })
+  t.match(nodes.fatals, {
+    length: 1,
+    0: /a runs a release before Myelin 0.5.*Start this node with 0.5 again/
+  })
 })

@@ -123,7 +123,7 @@ await t.test('a transformation stays incomplete until the context is compacted',
 await t.test(
   'a context that is restored under another name is a copy, and so is an unreadable backup',
   async t => {
-    const restore = 'backup restore backups/second --into-cluster -c default --as staging'
+    const restore = 'backup restore backups/second --into-cluster -c default --into staging'
     t.match(await runMyelin(restore.split(' '), server.directory), { exitCode: 0 })
     const others = async (token: string) => (await list(token)).copies.filter(({ kind }) => kind !== 'backup')
     t.match(await others(auditor), [{ kind: 'restored', context: 'staging', predatesFrom: 2 }])

@@ -61,8 +61,8 @@ async function form(t: Test, roles: Record<string, string>) {
     nodes,
     listings,
     serve,
-    /** Lets a node answer as the previous release does. */
-    downgrade(name: string) {
+    /** Makes a node refuse the calls of the survey. */
+    mute(name: string) {
       nodes.links.methodsOf(name).serve([])
       nodes.links.methodsOf(name).serveNodes(() => nodes.node(name).cluster.service.methods)
     },
@@ -113,8 +113,8 @@ t.test('an erasure is complete only once every member has reported that its disk
   t.not(filesWithSecret(disk.fs).length, 0)
 
   await nodes.start('b', disk)
-  cluster.downgrade('b')
-  t.match((await list()).unchecked, [{ node: 'b', reason: 'it runs an earlier release' }])
+  cluster.mute('b')
+  t.match((await list()).unchecked, [{ node: 'b', reason: /does not implement/ }])
   cluster.serve('b')
   await becomes('a erased, b erased')
   t.same(filesWithSecret(disk.fs), [])
@@ -127,9 +127,6 @@ t.test('an erasure is complete only once every member has reported that its disk
   await until('d has finished', async () => seen.add(await states()).has('a erased, b erased, d erased'))
   t.notOk(seen.has('a erased, b erased'))
   t.ok(seen.size > 1)
-
-  cluster.downgrade('a')
-  t.hasStrict(await list('c'), { isRecording: false }, 'with a leader of the previous release')
 })
 
 t.test('the leader finishes an erase or a shred whose command has not, or reports why it cannot', async t => {

@@ -306,17 +306,14 @@ t.test('a context can ignore deleted events, and then leaves no tombstones', asy
   t.same(await source(store, withTag('n=1')), [])
 })
 
-t.test(
-  'a deletion entry in an upgraded journal has the same effect as in release 0.3.0, and saves no newer fields',
-  async t => {
-    const { store } = await Member.open(dcbDisk())
-    await append(store, [tagged('0', 'n=0'), tagged('1', 'n=0')])
-    await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeSortable(1)))
-    t.same(store.state.save().retention, { expiredBefore: 0, deletedBefore: 1 })
-    t.same(await source(store, withTag('n=0')), ['1'])
-    t.equal((await streamOf(store)).length, 1)
-  }
-)
+t.test('a deletion entry in an upgraded journal leaves no tombstones, and saves no newer fields', async t => {
+  const { store } = await Member.open(dcbDisk())
+  await append(store, [tagged('0', 'n=0'), tagged('1', 'n=0')])
+  await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeSortable(1)))
+  t.same(store.state.save().retention, { expiredBefore: 0, deletedBefore: 1 })
+  t.same(await source(store, withTag('n=0')), ['1'])
+  t.equal((await streamOf(store)).length, 1)
+})
 
 t.test('a long deletion writes checkpoints, so that its tombstones do not pile up in memory', async t => {
   const member = await open(dcbDisk(undefined, { segmentBytesMax: 1024 * 1024 }))

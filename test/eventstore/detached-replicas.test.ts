@@ -6,7 +6,7 @@ import { FaultyFileSystem } from '../../src/storage/testing.js'
 
 const FILE = '00000000000000000000.events'
 
-/** The directories that release 0.4.0 can leave, with their files. */
+/** The directories without a note that a disk may hold, with their files. */
 const LAYOUT: Record<string, Record<string, object | string>> = {
   '_quarantine/orders.member-4': { 'note.json': { reason: 'removed', context: 'orders', atMs: 20 } },
   '_quarantine/orders.member-5': {
@@ -40,7 +40,7 @@ function open() {
   return { fs, detached: new DetachedReplicas(storage, () => '/events/orders.4') }
 }
 
-t.test('every directory that release 0.4.0 can leave is listed, with its reason and time', async t => {
+t.test('every directory without a note is listed, with its reason and time', async t => {
   const { detached } = open()
   const listed = (await detached.list('orders')).map(
     ({ directory, reason, atMs, isPurgeable, isComplete }) => [

@@ -48,11 +48,14 @@ t.test('a staged event passes the first plugin that differs, and those after it'
   t.strictSame(await pluginsFor(stampOf(['a', 'old'], ['b'])), { undo: ['a', 'b'], redo: ['a', 'b'] })
 })
 
-t.test('an event that 0.4 has staged may have passed any plugin, and waits for the upgrade', async t => {
-  t.strictSame(decodeStaged(event), { event })
-  t.strictSame(await pluginsFor(undefined), { undo: ['a', 'b'], redo: ['a', 'b'] })
-  t.equal(await pluginsFor(undefined, 6), undefined)
-})
+t.test(
+  'an event that was staged without a stamp may have passed any plugin, and waits for the upgrade',
+  async t => {
+    t.strictSame(decodeStaged(event), { event })
+    t.strictSame(await pluginsFor(undefined), { undo: ['a', 'b'], redo: ['a', 'b'] })
+    t.equal(await pluginsFor(undefined, 6), undefined)
+  }
+)
 
 t.test("a restored context intercepts its stamped events before it knows its members' versions", async t => {
   t.strictSame(await pluginsFor('', 1), { undo: [], redo: ['a', 'b'] })

@@ -61,7 +61,7 @@ for (const kind of ['clientStream', 'bidiStream'] as const)
     t.same(service!.received, ['1', '(drain)'])
   })
 
-t.test('a method that uses the names of release 0.4 is routed, even if it is a class', async t => {
+t.test('a method that uses the deprecated names is routed, even if it is a class', async t => {
   class OldMethod {
     readonly path = path
     readonly kind = 'clientStream'

@@ -167,14 +167,14 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
         '--field',
         '$.email',
         '--yes',
-        '--wait',
+        '--timeout',
         '0'
       ]
       const { output, errors } = await runInProcess([...command, '-S', server.url])
       return output || errors
     },
     accepted: /^Erased/,
-    refused: /Nothing was changed.*Finish the upgrade first/
+    refused: /Nothing was changed.*Upgrade and start all members/
   },
   {
     name: 'skipping an event of a persistent stream',

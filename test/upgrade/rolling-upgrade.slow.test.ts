@@ -1,10 +1,14 @@
 import semver from 'semver'
 import t, { type Test } from 'tap'
+import { rpcs } from '../../src/client/entry.js'
+import { classicEvent } from '../cli/import-export/fixture.js'
+import { collect } from '../client/support/helpers.js'
 import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
 import { testDirectory } from '../support/test-directory.js'
+import { withClient } from './content/feature.js'
 import {
   checkCluster,
   featuresOf,
@@ -67,6 +71,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
           .map(({ workload, node }) => `${workload.name} on ${node}`)
       await becomes(`no client stalls while ${leader} is leader`, stalled, [])
       await checkGatedFeatures(t, nodes, upgraded, leader)
+      await checkForwardedSchedules(t, nodes)
     }
     await checkCommands(t, nodes, upgraded)
     await checkCommandLine(t, nodes)
@@ -103,6 +108,21 @@ async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: st
   await Promise.all(GATED_FEATURES.map(check))
 }
 
+/** Checks that the first and the last node can forward a Java client's key to each other. The last release uses a path of its own for that. */
+async function checkForwardedSchedules(t: Test, nodes: ClusterProcesses): Promise<void> {
+  const { RescheduleEvent, CancelScheduledEvent } = rpcs.EventScheduler
+  const request = { token: 'key:forwarded', instant: 9e12, event: classicEvent('', 0) }
+  for (const name of [NODES[0], NODES[2]]) {
+    const schedule = () =>
+      withClient(nodes.server(name), 'default', async client => {
+        const [scheduled] = await collect(client.call(RescheduleEvent, [request]))
+        await collect(client.call(CancelScheduledEvent, [scheduled!]))
+        return scheduled!.token
+      })
+    await t.resolves(becomes(`${name} accepts a key`, schedule, request.token))
+  }
+}
+
 /** Checks that three applications, which the cluster spreads across its nodes, can send commands to each other. */
 async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): Promise<void> {
   const applications: Application[] = []
@@ -119,10 +139,9 @@ async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): P
   await Promise.all(applications.map(application => application.close()))
 }
 
-/** Checks that this version's commands work on the node that is upgraded last, also where a name has changed. */
+/** Checks that this version's commands work on the node that is upgraded last. */
 async function checkCommandLine(t: Test, nodes: ClusterProcesses): Promise<void> {
   const status = async () => (await nodes.run(NODES[2], 'status')).output
   await t.resolves(becomes('the contexts that were just created have leaders', status, /^(OK|WARNING) - /))
-  for (const flag of ['--forget-directories', '--forget-folders'])
-    t.match(await nodes.run(NODES[2], 'repair', '-c', 'default', flag), { exitCode: 0 }, flag)
+  t.match(await nodes.run(NODES[2], 'repair', '-c', 'default', '--forget-directories'), { exitCode: 0 })
 }

@@ -64,7 +64,7 @@ t.test(`opens the data of a cluster of release ${LAST_RELEASE}`, async t => {
 t.test(`verifies and restores a backup of release ${LAST_RELEASE}`, async t => {
   const directory = unpack('backup', LAST_RELEASE)
   const env = clockOneDayAfter(join(directory, 'backup'))
-  for (const command of [['verify'], ['restore', '--yes']]) {
+  for (const command of [['verify'], ['restore', '--allow-incomplete']]) {
     const { exitCode, errors } = await runMyelin(['backup', ...command, 'backup'], directory)
     t.equal(exitCode, 0, `backup ${command[0]} ${errors}`)
   }

@@ -80,12 +80,10 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
         {
           flags: '--into <name>',
-          formerFlags: '--as <name>',
           description: 'restore a single context under a new name'
         },
         {
           flags: '--allow-incomplete',
-          formerFlags: '--yes',
           description: 'also restore contexts whose earliest events were deleted by retention'
         },
         {

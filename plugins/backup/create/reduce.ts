@@ -4,8 +4,7 @@ import { childOf } from '../repository/locations.js'
 
 /**
  * Returns the manifest of a backup without the contexts in `names`. The cluster metadata stays as it is, so they do not appear to have been
- * deleted. Each becomes a gap with a cause that 0.4 knows, so that release can still restore its own backups, and does not take them for
- * current.
+ * deleted. Each becomes a gap, so the backup is no longer current.
  */
 export function withoutContexts(manifest: Manifest, names: readonly string[]): Manifest {
   const { contexts, gaps, warnings, removedContexts = [] } = manifest

@@ -46,7 +46,7 @@ export async function laterChangesOf(
   return {
     correct: records => withCurrentEvents(live.store, transformed, records),
     source: live,
-    // A shred by release 0.4 leaves no trace if its compaction fails, so the keys in a backup are never trusted.
+    // Before feature version 7, a shred leaves no trace if its compaction fails, so the keys in a backup are never trusted.
     supplies: feature =>
       feature === pluginFeature || (feature.eventKeyKinds !== undefined && hasErasedSince(then, now)),
     mayLackChanges:
@@ -64,7 +64,7 @@ async function wasRewriting(origin: CopyOrigin, end: number): Promise<boolean> {
   return saved.extent.from < end && lacksChanges(items(), saved, outdatedBefore(origin, end))
 }
 
-/** Compactions count too: they are the only trace of an erased snapshot, and of a shred by release 0.4. */
+/** Compactions count too: they are the only trace of an erased snapshot, and of a shred before feature version 7. */
 export function hasErasedSince(then: Transformations, now: Transformations): boolean {
   return (
     now.version !== then.version || now.erasures !== then.erasures || now.compactions !== then.compactions

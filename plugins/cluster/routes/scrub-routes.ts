@@ -52,9 +52,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
         }
       },
       errors: ['AXONIQ-1302', 'AXONIQ-1900', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100'],
-      async handle({
-        body: { context, from, acceptLoss, forgetFolders, forgetDirectories = forgetFolders }
-      }) {
+      async handle({ body: { context, from, acceptLoss, forgetDirectories } }) {
         const directory = from === undefined ? undefined : resolve(backupLocation, from)
         if (forgetDirectories) await repair.forgetDirectories(context)
         const lost = acceptLoss ? await repair.acceptLoss(context, directory) : []

@@ -1,5 +1,5 @@
 import { batch, effect, type ReadonlySignal, signal } from '@preact/signals'
-import type { SentState, State } from '../state.js'
+import type { State } from '../state.js'
 import { recordHistory } from './history.js'
 import { fetchJson, isHidden, readServerEvents } from './server.js'
 
@@ -52,8 +52,7 @@ async function poll(query: string, stopped: AbortSignal): Promise<void> {
   }
 }
 
-function show(sent: SentState): void {
-  const state = { health: sent.verdict, ...sent }
+function show(state: State): void {
   batch(() => {
     recordHistory(state)
     liveState.value = state

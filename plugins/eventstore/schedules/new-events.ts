@@ -23,7 +23,7 @@ import type { EventServiceOptions } from '../methods.js'
 
 /** The server sets the timestamp of a scheduled event when it publishes the event. */
 const PUBLICATION_TIME_BYTES = 8
-export const TAG_PREFIX = 'myelin.tag.'
+const TAG_PREFIX = 'myelin.tag.'
 
 /** Checks an event that is to be scheduled, and passes it through the write hooks to `commit`, with the key of their plugins. */
 export function admitEvent<Result>(

@@ -1,10 +1,9 @@
-import { type EventStore, KEY_PREFIX, scheduleFeature } from '../../../src/eventstore/index.js'
+import { type EventStore, scheduleFeature } from '../../../src/eventstore/index.js'
 import { InstructionAck } from '../../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../../src/wire/generated/event.js'
 import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
-  FieldReader,
   LastFields,
   type MessageSchema,
   messageSchema,
@@ -12,7 +11,7 @@ import {
   validateMessage
 } from '../../../src/wire/index.js'
 import { type EventServiceOptions, leaderMethod } from '../methods.js'
-import { admitEvent, TAG_PREFIX, withMetadataTags } from './new-events.js'
+import { admitEvent, withMetadataTags } from './new-events.js'
 
 const decodeCancelScheduledEventRequest = requestDecoder(
   'event.CancelScheduledEventRequest',
@@ -86,20 +85,10 @@ export function schedulerService(
       )
     ].map(method => ({
       ...method,
-      extension: { path: `${method.path}WithKeyOrTags`, matches: mayHaveKeyOrTags }
+      // Nodes of release 0.5 forward requests with a key or tags under this path. They serve both paths alike.
+      extension: { path: `${method.path}WithKeyOrTags`, matches: () => false }
     }))
   }
-}
-
-/** The protobuf tag of the token, which is field 1 of each request that has one. */
-const TOKEN_TAG = 10
-
-/** Release 0.4 would ignore both. The request is not validated yet, so this reads only its first field, where encoders put the token. */
-function mayHaveKeyOrTags(request: Buffer): boolean {
-  const reader = new FieldReader(request)
-  const hasKey =
-    reader.next() === TOKEN_TAG && reader.view().toString('latin1', 0, KEY_PREFIX.length) === KEY_PREFIX
-  return hasKey || request.includes(TAG_PREFIX)
 }
 
 function readRequest(

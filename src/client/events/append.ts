@@ -151,7 +151,5 @@ export class Append {
 
 export function isInconclusive(error: unknown): boolean {
   if (!(error instanceof MyelinError)) return true
-  // Release 0.4 uses one code for a full disk, whether it prevented the write or interrupted it.
-  if (error.code === 'AXONIQ-9100') return error.message.includes('outcome unknown')
   return hasCode(error, ...INCONCLUSIVE_CODES)
 }

@@ -8,7 +8,7 @@ const REPORT_TAG = [0xca, 0x3e]
 
 /**
  * Returns a variant of a read rpc that stores the server's history reports in `request.history`, and decodes them as null. The server
- * refuses to resume with that request if the context has been replaced. A node of release 0.4 neither reports nor checks.
+ * refuses to resume with that request if the context has been replaced. Axon Server neither reports nor checks.
  */
 export function trackingHistory<Request, Response>(
   rpc: Rpc<Request, Response>,
@@ -44,6 +44,6 @@ export async function readHistory(session: Session, includes: string, signal?: A
   if (history !== '') return history
   throw new MyelinError(
     'AXONIQ-2311',
-    'Histories and position reports cannot be used yet: the node runs an older version. Upgrade all nodes'
+    'Histories and position reports cannot be used, because the server does not support them. Connect to Myelin'
   )
 }

@@ -36,7 +36,7 @@ export interface NodeObservation extends NodeInfo {
   readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
-  /** Absent if the node is not connected, or runs 0.4. */
+  /** Absent if the node is not connected. */
   readonly hasBackupSchedule?: boolean | undefined
   readonly http?: HttpEndpoint | undefined
   /** The problems of the node's health components. */
@@ -53,7 +53,7 @@ export interface ContextObservation {
   readonly primaries: number
   /** The number of active backups that must acknowledge every append. */
   readonly backupsNeeded: number
-  /** The actual active backups, which may differ from the desired ones. Absent unless the leader reports them, which 0.4 does not. */
+  /** The actual active backups, which may differ from the desired ones. Absent until the leader has reported. */
   readonly gate?: readonly MemberObservation[] | undefined
   /** The highest `min-active-backups` among the members' nodes. Absent until the leader has reported. */
   readonly minActiveBackups?: number | undefined

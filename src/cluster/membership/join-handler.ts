@@ -10,7 +10,6 @@ import { PEER_FEATURE_VERSION_MIN } from '../metadata/schema.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
   CLUSTER_PROTOCOL_VERSION,
-  CLUSTER_PROTOCOL_VERSION_MIN,
   type JoinRequest,
   type JoinResponse,
   type RejoinRequest,
@@ -83,7 +82,7 @@ async function admit(
         ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
         : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
-  if (protocol !== CLUSTER_PROTOCOL_VERSION && protocol !== CLUSTER_PROTOCOL_VERSION_MIN)
+  if (protocol !== CLUSTER_PROTOCOL_VERSION)
     throw new ServerError(
       'AXONIQ-2502',
       `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL_VERSION}. Install the same version on all nodes`

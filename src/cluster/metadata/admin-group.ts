@@ -40,7 +40,7 @@ export type JoinLeaveState =
 
 export type AdminCheckpointPayload = Partial<MetadataState> & {
   readonly here?: JoinLeaveState
-  /** Contexts whose removal was still pending. Found only in an upgraded checkpoint that 0.4 has not replaced yet. */
+  /** Contexts whose removal was still pending. Found only in an old checkpoint that has not been replaced yet. */
   readonly removed?: readonly ContextRecord[]
 }
 

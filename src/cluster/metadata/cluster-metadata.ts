@@ -351,7 +351,7 @@ function settle(state: MetadataState, revisions: ReadonlyMap<number, number>): M
   return pruneRemovedNodes({ ...state, contexts, adminSettled })
 }
 
-/** Upgraded data has no node or group records until 0.4 has written its first checkpoint. The node is then every group's only member. */
+/** Converts a checkpoint without node and group records, which predates clustering. The node is every group's only member. */
 function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   const state = { ...EMPTY_STATE, ...restored }
   if (restored.groups !== undefined) return state

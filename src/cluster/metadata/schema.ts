@@ -21,8 +21,8 @@ type FieldsSince<T> = keyof T extends number
 /** A feature version, or a map from field or kind names to nested schemas. */
 export type FieldVersions = number | { readonly [word: string]: FieldVersions }
 
-/** The feature version of the previous release, 0.4. A node that supports less cannot be in a cluster with this one (ADR 51). */
-export const PEER_FEATURE_VERSION_MIN = 3
+/** The feature version of the previous release. A node that supports less cannot be in a cluster with this one (ADR 51). */
+export const PEER_FEATURE_VERSION_MIN = 4
 
 const NODE = {
   name: 1,

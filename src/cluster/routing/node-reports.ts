@@ -101,7 +101,7 @@ export class NodeReports {
     if (leader === undefined || leader === node) return false
     const status = leader === this.options.node ? consensus.status(group) : undefined
     const report = this.#reports.get(leader)?.get(group)
-    return (status ? nodesBehind(status) : (report?.behind ?? report?.late))?.includes(node) === true
+    return (status ? nodesBehind(status) : report?.behind)?.includes(node) === true
   }
 
   /** Returns whether this node leads a group, or the leader has reported that this node responds and is not behind. */
@@ -251,16 +251,6 @@ export class NodeReports {
     return report !== undefined && (report.rulesMax ?? 1) < version
   }
 
-  /** Returns whether all nodes are known to support a feature version of `_admin`. A new cluster takes a moment to agree on one. */
-  allSupport(version: number): boolean {
-    const { admin, node } = this.options
-    const newestOf = (name: string) =>
-      name === node ? admin.featureVersionMax : (this.#latest.get(name)?.rulesMax ?? 1)
-    return (
-      admin.featureVersion >= version || admin.metadata.nodes.every(({ name }) => newestOf(name) >= version)
-    )
-  }
-
   receive(node: string, report: NodeReport): void {
     if (countCorruptEvents(report.integrity) < countCorruptEvents(this.#latest.get(node)?.integrity))
       this.options.eventStore.integrity.repairer.retryNow()
@@ -365,7 +355,7 @@ export class NodeReports {
     exit(
       'a member of the cluster runs an unsupported release',
       new Error(
-        `${outdated.name} runs Myelin 0.3 or earlier, and this version runs only beside 0.4 and later. Start this node with 0.4 again, and upgrade all nodes to 0.4 first (see docs/how-to/upgrade.md)`
+        `${outdated.name} runs a release before Myelin 0.5, which cannot share a cluster with this one. Start this node with 0.5 again, and upgrade all nodes to 0.5 first (see docs/how-to/upgrade.md)`
       )
     )
   }

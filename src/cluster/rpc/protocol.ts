@@ -15,11 +15,7 @@ export const ClusterRpc = {
   rejoin: defineRpc<RejoinRequest, RejoinResponse>('/myelin.Cluster/Rejoin', WAITS_FOR_LEADER),
   /** Proposes a metadata change, and returns its index in the `_admin` log. */
   change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', WAITS_FOR_LEADER),
-  removal: defineRpc<
-    RemovalStatusRequest,
-    // Release 0.4 believes the removal of the bootstrap member only if `hasConfiguration` is true.
-    { readonly isRemoved: boolean; readonly hasConfiguration: boolean }
-  >('/myelin.Cluster/Standing'),
+  removal: defineRpc<RemovalStatusRequest, { readonly isRemoved: boolean }>('/myelin.Cluster/Standing'),
   store: defineRpc<PreservedStoreRequest, PreservedStoreResponse>('/myelin.Cluster/PreservedStore'),
   /** The timeout is long, because the remote node may have to scan a whole segment. */
   history: defineRpc<TransactionLookupRequest, TransactionLookupResponse>('/myelin.Cluster/History', {
@@ -46,8 +42,6 @@ export const ClusterRpc = {
 
 /** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
 export const CLUSTER_PROTOCOL_VERSION = 2
-/** The version with which a PRIMARY of the previous release asks to join. */
-export const CLUSTER_PROTOCOL_VERSION_MIN = 1
 
 /** Asks a cluster member to admit the calling node. */
 export interface JoinRequest {
@@ -108,8 +102,8 @@ export interface RecoveryStatusResponse {
 export interface AttestRequest {
   readonly cluster: string
   readonly contextId: number
-  /** The rest of the context's identity. Release 0.4 sends neither, and is therefore never told to erase its files. */
-  readonly name?: string
+  /** The rest of the context's identity. */
+  readonly name: string
   readonly uid?: string | undefined
   /** The member id of the caller's former replica. */
   readonly member: number | undefined
@@ -124,7 +118,7 @@ export interface AttestRequest {
 export type AttestResponse =
   /** The node has just verified the range and must retain it. A purge needs `required` attestations, all with the same `revision`. */
   | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
-  /** An operator has decided that the caller's files are erased or preserved. Release 0.4 infers `erase`, and omits `isRecorded`. */
+  /** An operator has decided that the caller's files are erased or preserved. Without `isRecorded`, `erase` is only inferred, and does not count. */
   | { readonly order: 'erase' | 'preserve'; readonly isRecorded?: true }
   /** The node cannot attest. `isPlaceholder` means that the node has only a placeholder for an event that the caller has in full. */
   | { readonly refusal: string; readonly isPlaceholder?: boolean }
@@ -246,7 +240,7 @@ export interface GroupReport {
   /** The unresponsive members (`silent`) and the lagging members (`late`). Reported only by the leader. */
   readonly silent?: readonly string[] | undefined
   readonly late?: readonly string[] | undefined
-  /** The members on which a read would have to wait. Every leader reports it, even if it is empty, except in release 0.4. */
+  /** The members on which a read would have to wait. Reported only by the leader. */
   readonly behind?: readonly string[] | undefined
   /** The number of active backups that must acknowledge every append. Reported only by the leader. */
   readonly backupsNeeded?: number | undefined
@@ -312,7 +306,7 @@ export interface ContextPluginReport {
     readonly reason: string
     readonly isBlocking: boolean
   }[]
-  /** What the running plugins say about themselves. Release 0.4 sends none. */
+  /** What the running plugins say about themselves. */
   readonly notes?: readonly { readonly plugin: string; readonly note: string }[]
 }
 

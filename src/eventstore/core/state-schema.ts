@@ -25,7 +25,7 @@ export interface InstalledSegments {
   readonly directory: string
   /** First token of each segment in the state. */
   readonly segments: readonly number[]
-  /** The subset of `segments` that is taken from the `returned` subdirectory. Only release 0.4.0 writes this. */
+  /** The subset of `segments` that is taken from the `returned` subdirectory. No longer written; see `convertReturnedFiles`. */
   readonly returned?: readonly number[]
 }
 

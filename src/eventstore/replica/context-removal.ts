@@ -40,7 +40,7 @@ export class ContextRemoval {
     const isCertain = await this.#ownsFiles(definition)
     const { files, checkpointer } = this.deps
     const replica = await files.locate(definition)
-    // A store that release 0.4.0 kept for a transfer is still a preserved one. An open replica has converted it already.
+    // A store in the `returned` subdirectory is still a preserved one. An open replica has converted it already.
     if (isCertain && !checkpointer.isBeingRemoved(definition.group) && !hasReceivedData(replica, definition))
       await convertReturnedFiles(replica, definition)
     await this.#remove(definition, () => files.erase(definition, isCertain))

@@ -62,7 +62,7 @@ export interface HandlerJson {
   readonly clientId: string
   readonly streamId: string
   readonly componentName: string
-  /** Absent without access control, and from a node of release 0.4. */
+  /** Absent without access control. */
   readonly caller?: string | undefined
   readonly tags: Readonly<Record<string, string>>
 }

@@ -71,10 +71,9 @@ export class PeerMessaging implements NodeService {
         anyContext: true,
         open: call => this.links.accept(call)
       },
-      rpcHandler(NODE_LOAD_RPC, ({ readsLeaderless }, caller) => ({
+      rpcHandler(NODE_LOAD_RPC, (_, caller) => ({
         counts: countClients(clients),
-        // Release 0.4 would otherwise place the clients that this node sends away on this node again.
-        isLeaving: admission.isLeaving || (!readsLeaderless && leaderless().length > 0),
+        isLeaving: admission.isLeaving,
         leaderless: leaderless(),
         reachesCaller: !served.disconnectedNodes.includes(caller)
       })),

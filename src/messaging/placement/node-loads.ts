@@ -30,14 +30,13 @@ export interface NodeLoad {
   readonly counts: readonly ClientCount[]
   /** Whether the node is about to stop and accepts no new clients. */
   readonly isLeaving: boolean
-  /** Absent in release 0.4. */
-  readonly leaderless?: readonly LeaderlessContext[]
-  /** Whether the node can also connect to the one that asks. Absent in release 0.4. */
-  readonly reachesCaller?: boolean
+  readonly leaderless: readonly LeaderlessContext[]
+  /** Whether the node can also connect to the one that asks. */
+  readonly reachesCaller: boolean
 }
 
-/** The rpc that returns a node's client counts. Release 0.4 sends an empty request. */
-export const NODE_LOAD_RPC = defineRpc<{ readonly readsLeaderless?: true }, NodeLoad>('/myelin.Clients/Load')
+/** The rpc that returns a node's client counts. Without `readsLeaderless`, a leaderless node of release 0.5 claims to be leaving. */
+export const NODE_LOAD_RPC = defineRpc<{ readonly readsLeaderless: true }, NodeLoad>('/myelin.Clients/Load')
 /** How long a redirected client counts toward the load of its target node. After that, the target's own report includes the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
@@ -81,7 +80,7 @@ export class NodeLoads {
 
   /** The nodes that answer this one, but cannot connect to it. Whatever they report by themselves is out of date. */
   get unheard(): string[] {
-    return [...this.#loads].flatMap(([node, { reachesCaller }]) => (reachesCaller === false ? node : []))
+    return [...this.#loads].flatMap(([node, { reachesCaller }]) => (reachesCaller ? [] : node))
   }
 
   /** Returns true if the node has reported its load, is not about to stop, and does not lack the context's leader. */
@@ -97,7 +96,7 @@ export class NodeLoads {
 
   /** Records that a node is about to stop. */
   markLeaving(node: string): void {
-    this.#loads.set(node, { counts: [], isLeaving: true })
+    this.#loads.set(node, { counts: [], isLeaving: true, leaderless: [], reachesCaller: true })
   }
 
   countsOf(node: string): readonly ClientCount[] {
@@ -143,7 +142,7 @@ export class NodeLoads {
     for (const [node, load] of responses) {
       // Ignore a stale response. The node may have announced its shutdown or disconnected while the broadcast waited for other nodes.
       if (this.#loads.get(node) === before.get(node)) this.#loads.set(node, load)
-      if (load.leaderless) this.#leaderless.set(load, new Map(load.leaderless.map(one => [one.context, one])))
+      this.#leaderless.set(load, new Map(load.leaderless.map(one => [one.context, one])))
     }
   }
 }

@@ -160,7 +160,7 @@ export class ProgressMonitor {
     const isIdleElsewhere = (client: ConnectedClient) =>
       streams.classicOf(client).some(stream => stream.context !== context && stream.position === position)
     const isIdle = isComplete && (clients.some(isAtEndOfStream) || clients.some(isIdleElsewhere))
-    // A classic stream that was not polled, as on a node of release 0.4, may be holding back blacklisted events.
+    // A classic stream that was not polled may be holding back blacklisted events.
     const hasKnownStreams = readsExpectedEvents || clients.every(client => streams.isClassicReader(client))
     const needsAllNodes = !isComplete || !(isIdle || hasKnownStreams)
     return { position, isFiltered, isIdle, needsAllNodes, events: readsExpectedEvents ? expected : [] }

@@ -64,7 +64,7 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     })
   }
 
-  /** A client that knows flow control may wait for it whatever the query says, as `myelin/client` 0.4 does. */
+  /** A client that knows flow control may wait for it whatever the query says. */
   get expectsFlowControl(): boolean {
     this.#expectsFlowControl ??= this.#reportsVersion(supportsQueryFlowControl)
     return this.#expectsFlowControl

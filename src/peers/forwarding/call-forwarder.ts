@@ -46,7 +46,7 @@ export class CallForwarder {
   }
 }
 
-/** A plugin may still use the names of release 0.4. Its method may be an instance of a class, whose functions a copy would lose. */
+/** A plugin for release 0.5 may use the deprecated names. Its method may be an instance of a class, whose functions a copy would lose. */
 export function withCurrentNames(method: GrpcMethod): GrpcMethod {
   if (method.place === undefined) return method
   const route = method.place

@@ -43,7 +43,7 @@ export class ReaderFlusher implements NodeService {
     this.#rpc = new RpcClient(deps.calls, deps.clock)
   }
 
-  /** Never rejects. A node that does not respond, or that runs the previous release, is left out. */
+  /** Never rejects. A node that does not respond is left out. */
   flush(context: string): Promise<void> {
     return getOrCreate(this.#pending, context, async () => {
       const { memory, link, clock } = this.deps

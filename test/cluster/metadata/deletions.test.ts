@@ -32,7 +32,7 @@ for (const kind of ['deleteContext', 'purgeContext', 'deleteGroup'] as const)
     t.not(restored.find('orders')?.uid, deleted.uid)
   })
 
-t.test('a deletion that release 0.4 applies too leaves no trace in the replicated state', async t => {
+t.test('a deletion without `isRecorded` leaves no trace in the replicated state', async t => {
   const metadata = initialised()
   metadata.apply(create('orders'))
   const deleted = metadata.find('orders')!
@@ -42,7 +42,7 @@ t.test('a deletion that release 0.4 applies too leaves no trace in the replicate
   t.equal(copyOf(metadata).dispositionOf(deleted, 1), undefined, 'a node that missed it does not')
 })
 
-t.test('the deletion of a context that release 0.4 created is recorded', async t => {
+t.test('the deletion of a context without a uid is recorded', async t => {
   const metadata = initialised()
   metadata.apply(create('orders'))
   const deleted = metadata.find('orders')!

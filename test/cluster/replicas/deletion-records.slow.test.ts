@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
 import type { AccessChange } from '../../../src/access/index.js'
 import { ADMIN_GROUP } from '../../../src/cluster/metadata/names.js'
-import { CHANGE_SCHEMA, PEER_FEATURE_VERSION_MIN } from '../../../src/cluster/metadata/schema.js'
+import { CHANGE_SCHEMA, fieldsNewerThan } from '../../../src/cluster/metadata/schema.js'
 import { ClusterRpc } from '../../../src/cluster/rpc/protocol.js'
 import { scheduleFeature } from '../../../src/eventstore/index.js'
 import { rpcHandler } from '../../../src/peers/index.js'
@@ -16,10 +16,6 @@ import { CONTEXT, eventually, TieredNodes } from '../retention/tiered-nodes.js'
 
 /** Long enough for the quarantine to attempt several purges. */
 const PURGES_MS = 10_000
-/** Makes a node report the feature version of the previous release. */
-const PREVIOUS = JSON.parse(JSON.stringify(CHANGE_SCHEMA), (_, value: unknown) =>
-  typeof value === 'number' ? Math.min(value, PEER_FEATURE_VERSION_MIN) : value
-)
 const ROLES = [
   { node: 'a', role: 'PRIMARY' },
   { node: 'b', role: 'PASSIVE_BACKUP' }
@@ -29,19 +25,22 @@ const eventFiles = ({ fs }: MemoryDisk) => fs.paths.filter(path => path.endsWith
 const findingsOf = (nodes: MemoryNodes) => faultsIn(nodes.node('a').administration.health())
 const untilHealthy = (nodes: MemoryNodes) => until('all is well', () => findingsOf(nodes).length === 0)
 
-/** Forms a cluster in which `a` is the only member of `_admin`. While `isUpgrading`, `b` holds the feature version back. */
+/**
+ * Forms a cluster in which `a` is the only member of `_admin`. With `isUpgrading`, `a` proposes the entries of feature version 3 until it is
+ * restarted. They have no uids, and do not record deletions.
+ */
 async function form(t: Test, { isUpgrading = false } = {}): Promise<MemoryNodes> {
   const nodes = createNodes(t)
-  for (const name of isUpgrading ? ['a', 'b'] : []) nodes.schemas.set(name, PREVIOUS)
   const a = await nodes.start('a')
   await a.administration.initialise([])
   await join(await nodes.start('b'), a, [])
   await nodes.settled()
   const { admin } = a.cluster
   await until('the feature version is agreed', () => admin.featureVersion === admin.featureVersionMax)
-  nodes.schemas.delete('a')
   await nodes.restart('a')
   await nodes.settled()
+  if (isUpgrading)
+    nodes.node('a').cluster.admin.unsupportedFieldsIn = change => fieldsNewerThan(3, change, CHANGE_SCHEMA)
   return nodes
 }
 
@@ -87,7 +86,7 @@ for (const command of ['deleteContext', 'purgeContext', 'deleteGroup'] as const)
     t.strictSame(await b.cluster.quarantine.list(), [])
   })
 
-t.test('during an upgrade, a node erases a context whose deletion it applies', async t => {
+t.test('a node erases a context whose unrecorded deletion it applies', async t => {
   const nodes = await form(t, { isUpgrading: true })
   await createOrders(nodes)
   const [a, b] = [nodes.node('a'), nodes.node('b')]
@@ -107,7 +106,6 @@ t.test('a node that has missed an unrecorded deletion quarantines the context wi
   const disk = nodes.crash('b')
   await nodes.node('a').administration.deleteContext(CONTEXT)
   await compactAdminLog(nodes)
-  nodes.schemas.delete('b')
   const b = await nodes.start('b', disk)
   const entry = await reportedEntry(t, nodes, b)
   t.match(entry, { reason: 'absent', lastToken: 0, keptBecause: /no deletion of it is recorded/ })
@@ -238,7 +236,7 @@ for (const isUserLost of [false, true])
         await change({ kind: 'saveUser', user: { name, password: 'hash', grants: [] } })
       }
       if (isUserLost) await change({ kind: 'deleteUser', name: 'ada' })
-      // Release 0.4 retained only the last few terms.
+      // An old checkpoint has only the last few terms.
       const { eventStore } = nodes.node('a')
       await checkpointed(nodes.node('a'), ADMIN_GROUP)
       const { position, payload } = eventStore.checkpointer.newest(ADMIN_GROUP)!

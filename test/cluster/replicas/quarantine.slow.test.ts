@@ -159,7 +159,14 @@ t.test('a member does not attest events from a different history', async t => {
   const tiered = await filled(t, { a: 'PRIMARY' })
   const { options, admin } = tiered.nodes.node('a').cluster
   const attester = new ReplicaAttester({ ...options, metadata: () => admin.metadata } as never)
-  const request = { cluster: tiered.admin.cluster!, contextId: tiered.group, member: 99, from: 0, to: 20 }
+  const request = {
+    cluster: tiered.admin.cluster!,
+    contextId: tiered.group,
+    name: CONTEXT,
+    member: 99,
+    from: 0,
+    to: 20
+  }
   const last = await findTransactionHeader(19, visit => tiered.store('a').state.segments.scan(10, visit))
   t.match(await attester.attest({ ...request, last }), { attestation: { node: 'a' } })
   t.strictSame(await attester.attest({ ...request, last: { ...last!, logTerm: 99 } }), {

@@ -8,7 +8,7 @@ import { until } from '../memory/memory-nodes.js'
 import { fileOf, write } from '../repair/corruption.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
-// Release 0.4.0 kept the store of a rejoining member in `returned`. Each test leaves a SECONDARY, which has the only copy of the old
+// A rejoining member used to keep its store in `returned`. Each test leaves a SECONDARY, which has the only copy of the old
 // events, as that release would if it were killed at one of its steps.
 
 type Disk = MemoryDisk['fs']
@@ -96,42 +96,39 @@ for (const [step, isCreated, movedBefore] of [
   ['before the transfer', true, 40],
   ['while it moved the event files back', true, 20]
 ] as const)
-  t.test(`a rejoining member recovers the store that 0.4.0 left ${step}`, async t => {
+  t.test(`a rejoining member recovers a returned store that was left ${step}`, async t => {
     const { tiered, store } = await preserve(t)
     const disk = await stopWhileRejoining(tiered, isCreated)
     await putStore(disk.fs, store, segment => (segment < movedBefore ? RETURNED : OWN))
     await untilRecovered(t, tiered, await tiered.nodes.start('s', disk))
   })
 
-t.test(
-  'an install that 0.4.0 had committed takes the files that it reuses, and the others are purged',
-  async t => {
-    const { tiered, store } = await preserve(t)
-    const { eventStore, disk } = tiered.nodes.node('s')
-    const sealed = SEGMENTS.slice(0, -1)
-    const { checkpointer } = eventStore
-    const replace = checkpointer.replace.bind(checkpointer)
-    let isCommitted = false
-    checkpointer.replace = async (group, { position, payload }) => {
-      const checkpoint = payload as ContextCheckpoint
-      const installed = { ...checkpoint.installed, returned: sealed }
-      await replace(group, { position, payload: { ...checkpoint, installed } })
-      isCommitted = true
-      await new Gate().opened
-    }
-    await create(tiered)
-    await until('s has committed the install', () => isCommitted)
-    tiered.nodes.crash('s')
-    // In 0.4.0, a reused file has no stub in the staging directory. Here it has already taken the first file.
-    for (const segment of sealed) disk.fs.put(inDirectory(`${OWN}/incoming-1`, segment), undefined)
-    await putStore(disk.fs, store, segment => (segment === 0 ? OWN : RETURNED))
-    // A later kill can also tear the note for the file that is not reused.
-    await write(disk.fs, `/events/_quarantine/${CONTEXT}.2.replaced/note.unfinished.json`, Buffer.from('{'))
-    await untilRecovered(t, tiered, await tiered.nodes.start('s', disk))
+t.test('a committed install takes the returned files that it reuses, and the others are purged', async t => {
+  const { tiered, store } = await preserve(t)
+  const { eventStore, disk } = tiered.nodes.node('s')
+  const sealed = SEGMENTS.slice(0, -1)
+  const { checkpointer } = eventStore
+  const replace = checkpointer.replace.bind(checkpointer)
+  let isCommitted = false
+  checkpointer.replace = async (group, { position, payload }) => {
+    const checkpoint = payload as ContextCheckpoint
+    const installed = { ...checkpoint.installed, returned: sealed }
+    await replace(group, { position, payload: { ...checkpoint, installed } })
+    isCommitted = true
+    await new Gate().opened
   }
-)
+  await create(tiered)
+  await until('s has committed the install', () => isCommitted)
+  tiered.nodes.crash('s')
+  // A returned file has no stub in the staging directory. Here it has already taken the first file.
+  for (const segment of sealed) disk.fs.put(inDirectory(`${OWN}/incoming-1`, segment), undefined)
+  await putStore(disk.fs, store, segment => (segment === 0 ? OWN : RETURNED))
+  // A later kill can also tear the note for the file that is not reused.
+  await write(disk.fs, `/events/_quarantine/${CONTEXT}.2.replaced/note.unfinished.json`, Buffer.from('{'))
+  await untilRecovered(t, tiered, await tiered.nodes.start('s', disk))
+})
 
-t.test('the store that 0.4.0 left stays whole if its context is preserved during the upgrade', async t => {
+t.test('a returned store stays whole if its context is preserved during the upgrade', async t => {
   const { tiered, store } = await preserve(t)
   const disk = await stopWhileRejoining(tiered, true)
   await putStore(disk.fs, store, segment => (segment < 20 ? RETURNED : OWN))
@@ -142,7 +139,7 @@ t.test('the store that 0.4.0 left stays whole if its context is preserved during
   await untilRecovered(t, tiered, s)
 })
 
-t.test('a replica opens with the store that 0.4.0 left, even if there is no space for a note', async t => {
+t.test('a replica opens with a returned store, even if there is no space for a note', async t => {
   const { tiered, store } = await preserve(t)
   const disk = await stopWhileRejoining(tiered, true)
   await putStore(disk.fs, store, () => RETURNED)
@@ -155,7 +152,7 @@ t.test('a replica opens with the store that 0.4.0 left, even if there is no spac
   await untilRecovered(t, tiered, s)
 })
 
-t.test('the store that 0.4.0 left is preserved if its context is deleted before the transfer', async t => {
+t.test('a returned store is preserved if its context is deleted before the transfer', async t => {
   const { tiered, store } = await preserve(t)
   const disk = await stopWhileRejoining(tiered, true)
   await putStore(disk.fs, store, () => RETURNED)

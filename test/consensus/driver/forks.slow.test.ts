@@ -245,7 +245,7 @@ t.test('a forked primary with a longer log and a higher term does not depose the
   t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
 })
 
-/** Compacts a node's log, and restarts it with only the last `count` term starts. Release 0.4 retained 16. */
+/** Compacts a node's log, and restarts it with only the last `count` term starts. Old checkpoints have 16. */
 async function forgetTerms(world: RollbackCluster, node: TestNode, count: number): Promise<void> {
   await world.compact(node)
   const { log, checkpoint } = world.copyOf(node)

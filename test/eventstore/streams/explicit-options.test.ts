@@ -10,7 +10,7 @@ t.test('a stream that was created and resized during the upgrade locks nobody ou
   t.strictSame(
     Object.keys(record.definition),
     ['name', 'policy', 'parameters', 'filter'],
-    'as in release 0.4'
+    'as in feature version 6'
   )
   const explicit = { from: true, segments: true, policy: true, filter: true }
   t.doesNotThrow(() => checkExplicitOptions(record, streamProperties({ segments: 2 }), explicit))

@@ -283,7 +283,7 @@ t.test('an error text that is under way during an erasure never reaches the log'
   }
 })
 
-t.test('during an upgrade, a record changes only as it does on release 0.4', async t => {
+t.test('during an upgrade, a record changes only as it does in feature version 6', async t => {
   const fixture = await StreamFixture.open({}, {}, 6)
   await fixture.append(1)
   await passSeconds(fixture, 30)

@@ -1,6 +1,5 @@
 import t from 'tap'
 import { findLeaderElsewhere, LeaderlessPeriod } from '../../../src/messaging/placement/cut-off-policy.js'
-import { NODE_LOAD_RPC } from '../../../src/messaging/placement/node-loads.js'
 import { FakeStream } from '../fixtures.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect } from '../platform-fixtures.js'
@@ -226,16 +225,4 @@ t.test('a node learns which others cannot reach it, although it reaches them', a
   cluster.silence('c')
   await pass(1250)
   t.same(cluster.unheard.get('c'), ['a', 'b'])
-})
-
-t.test('a node of release 0.4 is told not to place clients on a node that is cut off', async t => {
-  const { cluster, pass } = await start()
-  const isLeaving = async (request: object) =>
-    (await cluster.finish(cluster.get('b').peers!.rpc.call('c', NODE_LOAD_RPC, request))).isLeaving
-  cluster.leaderless.add('c')
-  await pass(500)
-  t.same([await isLeaving({}), await isLeaving({ readsLeaderless: true })], [true, false])
-  cluster.leaderless.clear()
-  await pass(250)
-  t.notOk(await isLeaving({}))
 })

@@ -325,7 +325,7 @@ t.test('backups of one node', async t => {
     const copy = copyOf('b/good')
     flipBit(join(copy, FIRST))
     t.match(await restore(copy), { exitCode: 1, errors: /is corrupt/ })
-    t.match(await restore(copy, '-c', 'empty', '--as', '../x'), {
+    t.match(await restore(copy, '-c', 'empty', '--into', '../x'), {
       exitCode: 1,
       errors: /is not a valid name/
     })
@@ -379,7 +379,7 @@ t.test('backups of one node', async t => {
       const copy = copyOf('b/good')
       rmSync(join(copy, 'contexts/empty'), { recursive: true })
       t.equal(
-        (await restore(copy, '-c', 'default', '--as', 'state', '--myelin.storage.engine=classic-level'))
+        (await restore(copy, '-c', 'default', '--into', 'state', '--myelin.storage.engine=classic-level'))
           .errors,
         ''
       )

@@ -37,7 +37,7 @@ t.test('a scheduled event survives a restore and a context deletion, and is publ
   await server.stop('SIGKILL')
 
   t.equal(await restore(), '')
-  const asCopy = ['-c', 'default', '--as', 'copy', '--into-cluster']
+  const asCopy = ['-c', 'default', '--into', 'copy', '--into-cluster']
   t.equal(await restore(...asCopy), '')
   t.match(await restore(...asCopy), /already contains a restored context/)
   server = await ServerProcess.start({ directory })

@@ -185,10 +185,10 @@ t.test('a backup from before the previous release is refused, is not pruned, and
   const volume = new BackupVolume()
   const { gaps: _gaps, ...report } = await volume.create(a, '1')
   const { manifest } = await openDirectory(volume.fs, '/backups/1')
-  await writeManifest(volume.fs, '/backups/1', { ...manifest, version: '0.3.0' })
+  await writeManifest(volume.fs, '/backups/1', { ...manifest, version: '0.4.0' })
   await replaceFile(volume.fs, '/backups/_last-backup.json', JSON.stringify(report))
 
-  const refusal = /written by Myelin 0.3.0.*Restore it with Myelin 0.4/
+  const refusal = /written by Myelin 0.4.0.*Restore it with the version that wrote it/
   await t.rejects(verifyDirectory('/backups/1', volume.fs), refusal)
   t.equal((await volume.backupsOf(a)).status.last, undefined)
   t.match(await volume.create(a, '2', { keep: 1 }), { current: true, removed: { length: 0 } })

@@ -245,7 +245,11 @@ t.test('a rotation on three nodes', { timeout: 300_000 }, async t => {
     })()
     t.teardown(() => stop.abort())
     t.not(filesWithKey(directoryOf(leader), adaKey).length, 0)
-    await becomes('the rotation starts', () => rotate('--wait', '0'), /^\d (The rotation continues|All keys)/)
+    await becomes(
+      'the rotation starts',
+      () => rotate('--timeout', '0'),
+      /^\d (The rotation continues|All keys)/
+    )
     // Without a pause, because the whole rotation takes about a second.
     while ((await status()).rewrappedKeys === 0);
     await cluster.kill(leader)

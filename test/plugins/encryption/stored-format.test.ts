@@ -3,7 +3,7 @@ import { findEncryptedFields, replaceFields, unseal } from '../../../plugins/enc
 import { KeyStore } from '../../../plugins/encryption/key-store.js'
 import type { PluginState } from '../../../src/plugin-api.js'
 
-// Written by release 0.4. Events are never rewritten, so every later release must be able to read this.
+// Written by the first release of the plugin. Events are never rewritten, so every later release must be able to read this.
 const SECRET = '0123456789abcdef0123456789abcdef'
 const STATE: Record<string, string> = {
   header: 'ibJ7kkob1eE9DkNfScoq7g:3DLkvwp_NCsneFPxDayn89JfLoQYhvehvQaaM7tAr5I',

@@ -126,7 +126,7 @@ function scheduleOf(schedule: BackupList['schedule']) {
         None. To set one, use <code>myelin.backup.schedule</code>.
       </>
     )
-  const { cron, timeZone = 'UTC', keep, nextAtMs, failure } = schedule
+  const { cron, timeZone, keep, nextAtMs, failure } = schedule
   return (
     <>
       <code>{cron}</code> ({timeZone}), keeping {formatCount(keep, 'backup')}

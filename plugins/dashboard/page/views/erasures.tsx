@@ -51,7 +51,7 @@ function ErasureTables({ context, isRecording, erasures, copies, unchecked }: Er
   if (!isRecording)
     return (
       <p class="callout degraded">
-        Erasures leave no record until all members have reported that they run release 0.5 or later.
+        Erasures leave no record until all members have reported that they support it.
       </p>
     )
   const last = erasures.at(-1)?.number ?? 1

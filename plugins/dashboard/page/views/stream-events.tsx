@@ -33,7 +33,7 @@ export function StuckEvents({ stream, maySteer }: Props) {
 
 /** Shows the first parked events of a stream, if there are any. */
 export function ParkedEvents({ stream, maySteer }: Props) {
-  const { parked = [], parkedCount = 0 } = stream
+  const { parked, parkedCount } = stream
   const title = `Parked events${parked.length < parkedCount ? ` (${parked.length} of ${parkedCount})` : ''}`
   const actions = (row: (typeof parked)[number]) => (
     <div class="row">

@@ -80,8 +80,7 @@ export function formatFinding(
   return escapeLine(line).replace(/ -S '?https:/g, server => options + server)
 }
 
-/** The former path of `/v1/public/health-report`, and the only one that a node of release 0.4 serves. */
-export const HEALTH_REPORT_PATH = '/v1/public/verdict'
+export const HEALTH_REPORT_PATH = '/v1/public/health-report'
 
 async function findings(client: AdminClient): Promise<HealthReport['findings']> {
   try {

@@ -106,7 +106,7 @@ export async function resolveConnection(
     }
     return {
       ...given,
-      unreachable: `${file.path} is a copy, or was written by another user or an earlier release, so your token is not sent to ${server}, which it names. Specify the server with -S, or run the command without -t and MYELIN_TOKEN`
+      unreachable: `${file.path} is a copy, or was written by another user, so your token is not sent to ${server}, which it names. Specify the server with -S, or run the command without -t and MYELIN_TOKEN`
     }
   }
   if (explicit === undefined && file !== undefined)

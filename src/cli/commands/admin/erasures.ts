@@ -1,6 +1,6 @@
 import type { ErasureList, ErasureStatus, OlderCopy } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import { type AdminClient, explainMissingRoute, HttpStatusError } from './admin-client.js'
+import { type AdminClient, HttpStatusError } from './admin-client.js'
 import { GRPC_OPTION, responsesOf } from './grpc-connection.js'
 import { autoWidthTable } from './table.js'
 
@@ -8,7 +8,7 @@ import { autoWidthTable } from './table.js'
 const LIST_MS_MAX = 60_000
 const NAMED_COPIES_MAX = 10
 const NOT_RECORDING =
-  'Erasures and shreds leave no record until all members have reported that they run release 0.5 or later.'
+  'Erasures and shreds leave no record until all members have reported that they support it.'
 const OLD_CONTENT = {
   kept: 'still has the old content',
   erasing: 'is still erasing the old content',
@@ -37,9 +37,7 @@ export const erasures: AdminCommand = {
     const context = args.nonEmpty('context', 'default')
     const page = { limit: args.integer('limit'), before: args.integer('before') }
     if (args.has('compact')) await compact(server, context)
-    const list = await fetchErasures(server, context, page).catch(
-      explainMissingRoute(`The node runs an earlier release. ${NOT_RECORDING}`)
-    )
+    const list = await fetchErasures(server, context, page)
     return `${server.isJson ? JSON.stringify(list) : formatList(list).join('\n')}\n`
   }
 }

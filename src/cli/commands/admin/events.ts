@@ -28,10 +28,9 @@ export const events: AdminCommand = {
     { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },
     {
       flags: '--limit <count>',
-      formerFlags: '-n <count>',
       description: `show at most this many of the newest rows (default: ${DEFAULT_LIMIT})`
     },
-    { flags: '--follow', formerFlags: '-f', description: 'keep printing new events until interrupted' }
+    { flags: '--follow', description: 'keep printing new events until interrupted' }
   ],
   example: `events 'payloadType contains "Paid" | last hour' --follow`,
   run: async (args, client, warn) => show(args, client, warn)

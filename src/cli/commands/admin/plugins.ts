@@ -139,11 +139,9 @@ function queryOf(args: ParsedArguments): string {
   })
 }
 
-/** Prints the warnings of a change, and returns what was changed. A 0.4 node does not name the contexts. */
+/** Prints the warnings of a change, and returns what was changed. */
 function report(done: string, args: ParsedArguments, response: string, warn: (text: string) => void): string {
-  const { contexts = [args.text('context') ?? 'all its contexts'], warnings } = JSON.parse(
-    response
-  ) as PluginChangeResult
+  const { contexts, warnings } = JSON.parse(response) as PluginChangeResult
   for (const warning of warnings) warn(warning)
   if (args.text('output') === 'json') return `${response}\n`
   return `Plugin ${args.required('plugin')} was ${done} in ${contexts.join(', ')}.\n`

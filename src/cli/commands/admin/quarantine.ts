@@ -27,7 +27,6 @@ export const quarantineCommands: readonly AdminCommand[] = [
     options: [
       {
         flags: '--into <name>',
-        formerFlags: '--as <name>',
         description: 'name of the new context',
         isRequired: true
       }

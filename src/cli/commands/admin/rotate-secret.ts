@@ -40,7 +40,6 @@ export const rotateSecret: AdminCommand = {
     { flags: '--check', description: 'change nothing, and only name what still needs a former secret' },
     {
       flags: '--timeout <duration>',
-      formerFlags: '--wait <seconds>',
       description: `how long to wait for the members (default: ${WAIT_SECONDS}s, or 0 with --check)`
     }
   ],
@@ -50,9 +49,7 @@ export const rotateSecret: AdminCommand = {
     const isCheck = args.has('check')
     const deadlineMs = performance.now() + (args.durationMs('timeout') ?? (isCheck ? 0 : 1000 * WAIT_SECONDS))
     const path = `/v1/encryption/rotation?${new URLSearchParams({ context })}`
-    const explain = explainMissingRoute(
-      'The node has not loaded the plugin encryption, or runs an older version of Myelin; see "myelin plugins"'
-    )
+    const explain = explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"')
     if (!isCheck) await client.change('POST', path).catch(explain)
     const poll = () => survey(client, path, context).catch(explain)
     let found = await poll()

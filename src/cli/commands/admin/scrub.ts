@@ -64,7 +64,6 @@ export const repair: AdminCommand = {
     },
     {
       flags: '--forget-directories',
-      formerFlags: '--forget-folders',
       description: 'stop using the directories that earlier commands specified with --from'
     }
   ],
@@ -80,8 +79,7 @@ export const repair: AdminCommand = {
       context,
       from: args.text('from'),
       acceptLoss: args.has('accept-loss'),
-      // A node of release 0.4 knows only this name.
-      forgetFolders: args.has('forget-directories')
+      forgetDirectories: args.has('forget-directories')
     })
     const status = JSON.parse(response) as RepairResult
     const corrupt = status.corrupt.filter(one => one.context === context)

@@ -38,7 +38,6 @@ export const shred: AdminCommand = {
     },
     {
       flags: '--timeout <duration>',
-      formerFlags: '--wait <seconds>',
       description: 'how long to wait for the members, at most 60s (default: 30s)'
     },
     GRPC_OPTION
@@ -63,10 +62,6 @@ export const shred: AdminCommand = {
       .change('POST', `/v1/encryption/shred?${new URLSearchParams({ context })}`, body)
       .catch(explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"'))
     const { outcomes, unfinished, isInactive } = JSON.parse(response) as ShredResult
-    if (inAdvance && outcomes.includes('unknown'))
-      throw new Error(
-        'The node runs an older version of Myelin, which shreds only subjects that have a key. Upgrade all nodes, and repeat the command'
-      )
     if (isInactive)
       warn(`Until the plugin encryption is active in context ${context}, new events are stored unencrypted`)
     const shredded = subjects.filter((_, i) => outcomes[i] !== 'unknown')

@@ -2,7 +2,7 @@ import type { StreamStatus } from '../../../wire/generated/persistent-streams.js
 import type { Suspect } from '../../../wire/generated/stream-control.js'
 import { autoWidthTable, timeColumns } from './table.js'
 
-/** Returns the number of events that the slowest segment has not passed. Release 0.4 reports no `progress`. */
+/** Returns the number of events that the slowest segment has not passed. Axon Server reports no `progress`. */
 export function lagOf(
   { segments, progress }: Pick<StreamStatus, 'segments'> & Partial<StreamStatus>,
   head: number | undefined

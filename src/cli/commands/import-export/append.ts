@@ -57,7 +57,7 @@ export class Appender {
       }
       this.#hasAppendAt = false
       this.warn(
-        `Warning: ${target.name} is not served by Myelin 0.4 or later, so appends cannot be conditional. Nothing else may write to it. If this command is interrupted, wait a minute before you run it again, so that its last append can finish.`
+        `Warning: ${target.name} is not served by Myelin, so appends cannot be conditional. Nothing else may write to it. If this command is interrupted, wait a minute before you run it again, so that its last append can finish.`
       )
     }
     await appendUnconditionally(target, transaction)
@@ -71,7 +71,7 @@ async function appendUnconditionally(
 ): Promise<void> {
   if (areNumberedByToken === false)
     throw new Error(
-      `The events from token ${firstToken} on predate the conversion to DCB, and would lose their sequence numbers in ${target.name}. Import them into Myelin 0.4 or later`
+      `The events from token ${firstToken} on predate the conversion to DCB, and would lose their sequence numbers in ${target.name}. Import them into Myelin`
     )
   try {
     // Sequence numbers that are tokens have gaps, which one transaction may not have.

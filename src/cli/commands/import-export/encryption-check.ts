@@ -6,7 +6,7 @@ import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
 
 /** Takes the place of the paths of encrypted fields that the source cannot list. */
-export const UNKNOWN_PATH = '$'
+const UNKNOWN_PATH = '$'
 const LISTED_FIELDS_MAX = 20
 /** An item of the property `fields`: TYPE:SUBJECT:FIELD. Only the type may contain a colon. */
 const RULE = /^(.+):[^:]+:([^:]+)$/
@@ -69,7 +69,7 @@ export class EncryptionCheck {
 /** Returns the refusal of a source that may have encrypted fields, but does not list them. */
 export function unknownFieldsError({ name }: EventLog): Error {
   return new Error(
-    `Cannot tell which fields of ${name} must be encrypted, because a node of the source runs Myelin 0.4, or a plugin hides them. If the source has used the plugin encryption, activate it in the target with all "fields" that it has ever had. Then add --ignore-plugins`
+    `Cannot tell which fields of ${name} must be encrypted, because the source could not list them. If the source has used the plugin encryption, activate it in the target with all "fields" that it has ever had. Then add --ignore-plugins`
   )
 }
 

@@ -55,9 +55,7 @@ export class FileLog implements EventLog {
       progress.update(count)
     }
     if (first === undefined) throw new Error(`${name} has no events`)
-    if (count > countAtRecord)
-      problem ??=
-        'it has no end record. Either it was cut short, or it comes from Myelin 0.4, whose files also do not say which fields must be encrypted'
+    if (count > countAtRecord) problem ??= 'it has no end record'
     const from = options.renumber ? 0 : (first.token ?? 0)
     const log = new FileLog(input, first.tags !== undefined, { from, to: from + count }, options)
     if (problem === undefined) return log

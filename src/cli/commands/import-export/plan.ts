@@ -73,7 +73,7 @@ export class Planner {
           `The source and the target are both ${source.name}. Choose the target server with -S, or another context with --into`
         )
       const status = source instanceof ServerLog ? await schedulerStatus(source.connection) : undefined
-      // Only Myelin reports a status. Release 0.4 does not, but it cannot recover a context either.
+      // Only Myelin reports a status.
       if (status !== undefined && args.isGiven('until'))
         throw new Error(
           `--until could split a transaction, and would not copy encryption keys. The source is Myelin, so run "myelin recover-context -c ${name} --into NAME --until ${args.text('until')}" there`
@@ -86,8 +86,8 @@ export class Planner {
         throw new Error(
           `${source.name} is a disarmed copy, whose own source may still publish its scheduled events. If it does not, run "myelin arm-context -c ${name}" before --switch-over`
         )
-      if (source instanceof ServerLog && !args.has('ignore-plugins') && (await source.isMyelin())) {
-        if (status === undefined || !(await source.servesExports())) throw unknownFieldsError(source)
+      if (source instanceof ServerLog && !args.has('ignore-plugins') && (await source.servesExports())) {
+        if (status === undefined) throw unknownFieldsError(source)
         const inTarget = target && (await schedulerStatus(target.connection))
         checkInterceptors(
           { context: name, interceptors: status.interceptors },

@@ -8,21 +8,19 @@ import { type ParsedArguments, UsageError } from '../../options.js'
 import { counted, Progress } from '../../progress.js'
 import { type CommandContext, Connections } from './connections.js'
 import { locateCut, parseCut } from './cut.js'
-import { UNKNOWN_PATH } from './encryption-check.js'
 import { formatEndRecord, parseEndRecord } from './end-record.js'
 import { type EventLog, type LogEvent, readAll, type TokenRange } from './event-log.js'
 import { formatLine } from './format-line.js'
 import { fileInput } from './input.js'
 import { type Line, readLines } from './read-lines.js'
 
-/** A partial file of an earlier version is not resumed. The lines of version 1, in release 0.4, do not list their encrypted fields. */
+/** A partial file of another version is not resumed. */
 const FORMAT_VERSION = 2
 
 interface Selection {
   readonly log: EventLog
   readonly range: TokenRange
   readonly isSelected: (event: LogEvent) => boolean
-  readonly format: (event: LogEvent) => string
   readonly progress: Progress
 }
 
@@ -50,12 +48,10 @@ export async function* runExport(
       command.warn(
         `Warning: the events before token ${all.from} have been deleted from ${log.name}, so the export may have only part of an aggregate's history.`
       )
-    const hidesEncryption = !(await log.servesExports()) && (await log.isMyelin())
     const selection: Selection = {
       log,
       range,
       isSelected,
-      format: event => formatLine(hidesEncryption ? { ...event, encrypted: [UNKNOWN_PATH] } : event),
       progress: new Progress(command.terminal, `Exporting ${context}`, 'events')
     }
     // The log finds out which APIs the server has when it first reads an event.
@@ -102,12 +98,12 @@ function filterOf(args: ParsedArguments, log: EventLog): (event: LogEvent) => bo
 
 /** Yields the lines from token `from` on, and then the end record. `total` includes the events of an earlier run, and is kept up to date. */
 async function* chunksOf(
-  { log, range, isSelected, format, progress }: Selection,
+  { log, range, isSelected, progress }: Selection,
   from: number,
   total: { events: number }
 ): AsyncGenerator<Buffer> {
   for await (const events of log.read({ from, to: range.to })) {
-    const lines = events.filter(isSelected).map(event => `${format(event)}\n`)
+    const lines = events.filter(isSelected).map(event => `${formatLine(event)}\n`)
     total.events += lines.length
     yield Buffer.from(lines.join(''))
     progress.update(events.at(-1)!.token + 1 - range.from, range.to - range.from)
@@ -155,15 +151,11 @@ async function findLastLine(path: string, signal: AbortSignal): Promise<Line | u
   return last
 }
 
-async function resumeAfter(
-  { bytes }: Line,
-  { log, range, format }: Selection,
-  path: string
-): Promise<number> {
+async function resumeAfter({ bytes }: Line, { log, range }: Selection, path: string): Promise<number> {
   const token = Number(/^\{"token":(\d+),/.exec(bytes.toString('latin1', 0, 32))?.[1])
   const [event] =
     token >= range.from && token < range.to ? await readAll(log, { from: token, to: token + 1 }) : []
-  if (event !== undefined && format(event) === bytes.toString()) return token + 1
+  if (event !== undefined && formatLine(event) === bytes.toString()) return token + 1
   throw new Error(
     `Cannot resume, because the last event in ${path} is not that of ${log.name}. That file may have events that exist nowhere else. To start again, keep it under another name`
   )

@@ -14,7 +14,7 @@ const { GetStatus, Import, List, SetMode } = rpcs.Schedules
 const { ARMED, DISARMED, HANDED_OVER } = SchedulerMode
 const CONCURRENCY = 32
 
-/** Returns undefined if the server cannot list its scheduled events, as Axon Server and release 0.4 cannot. */
+/** Returns undefined if the server cannot list its scheduled events, as Axon Server cannot. */
 export async function schedulerStatus(connection: Connection): Promise<SchedulerStatus | undefined> {
   const status = await connection.probe(() => connection.get(GetStatus, {}))
   return status instanceof CallError ? undefined : status

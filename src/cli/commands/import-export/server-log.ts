@@ -96,23 +96,13 @@ export class ServerLog implements EventLog {
       : (await this.connection.get(rpcs.EventStore.GetTokenAt, { instant: instantMs })).token
   }
 
-  /** Returns whether the server has `myelin.EventExport`, which Axon Server and release 0.4 lack. */
+  /** Returns whether the server has `myelin.EventExport`, which Axon Server lacks. */
   servesExports(): Promise<boolean> {
     const { connection } = this
     this.#servesExports ??= connection
       .probe(() => connection.list(rpcs.EventExport.Read, {}))
       .then(result => !(result instanceof CallError))
     return this.#servesExports
-  }
-
-  /** Returns whether the server is Myelin. The only rpc that sets release 0.4 apart is an append, so it gets one without events. */
-  async isMyelin(): Promise<boolean> {
-    if (await this.servesExports()) return true
-    const { connection } = this
-    const result = await connection.probe(() =>
-      connection.get(rpcs.EventImport.AppendAt, { firstToken: Number.MAX_SAFE_INTEGER })
-    )
-    return !(result instanceof CallError && result.cause.code === 'AXONIQ-1002')
   }
 
   async *read(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {

@@ -1,9 +1,4 @@
-import {
-  BACKUP_CONTEXT_ID,
-  type ContextStore,
-  isDisarmedCopy,
-  pluginsOfCheckpoint
-} from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID, type ContextStore, pluginsOfCheckpoint } from '../../../eventstore/index.js'
 import {
   findTransactionHeader,
   OfflineSegments,
@@ -22,8 +17,6 @@ import type {
 export interface PreservedStoreHandlerOptions extends ClusterDeps {
   /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
   readonly hasPreserved: (contextId: number) => boolean
-  /** Returns whether all nodes have left release 0.4. */
-  readonly isUpgraded: () => boolean
 }
 
 /** Responds to queries about this node's stores. Peers use the responses to decide whether a preserved store can start a context. */
@@ -32,7 +25,7 @@ export class PreservedStoreHandler {
 
   /** Describes this node's preserved or restored store with this name. Rejects with AXONIQ-2107 while the context is being deleted. */
   async store({ name, contextId }: PreservedStoreRequest): Promise<PreservedStoreResponse> {
-    const { eventStore, hasPreserved, isUpgraded } = this.options
+    const { eventStore, hasPreserved } = this.options
     const isFromBackup = contextId === BACKUP_CONTEXT_ID
     if (!isFromBackup && !hasPreserved(contextId))
       throw new ServerError('AXONIQ-2107', `Context ${name} is still being deleted`)
@@ -40,12 +33,6 @@ export class PreservedStoreHandler {
     if (replica === undefined) return {}
     try {
       const { contextId, dcb, logEnd, checkpoint } = await eventStore.detachedReader.manifest(replica)
-      // After an error with any other code, the asking node would create an empty context.
-      if (isDisarmedCopy(checkpoint) && !isUpgraded())
-        throw new ServerError(
-          'AXONIQ-9000',
-          `The copy in ${replica.directory} cannot be kept disarmed yet: a node runs an older version of Myelin, or has not reported its version. Nothing was changed. Upgrade and start all nodes, and try again`
-        )
       const plugins = isFromBackup ? pluginsOfCheckpoint(checkpoint) : undefined
       return { store: { contextId, dcb, logEnd, ...(plugins && { plugins }) } }
     } catch (error) {

@@ -334,6 +334,7 @@ export class QuarantineManager {
         .catch((error: unknown) => ({ refusal: reasonOf(error) }))
       if ('order' in response) {
         if (response.order === 'preserve' || response.isRecorded) return response.order
+        // The node may be in the entry's former cluster, which can run any release.
         reasons.push('a node that runs an earlier release no longer has the context')
         continue
       }

@@ -35,7 +35,7 @@ export class ReplicaAttester {
   async attest(request: AttestRequest): Promise<AttestResponse> {
     const { metadata } = this.options
     if (request.cluster !== metadata().cluster) return { refusal: 'it is not in the same cluster' }
-    const { contextId, name = '', uid, member } = request
+    const { contextId, name, uid, member } = request
     const order = metadata().dispositionOf({ contextId, name, uid }, member)
     if (order !== undefined) return { order, isRecorded: true }
     return this.#mutex

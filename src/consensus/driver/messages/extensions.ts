@@ -45,7 +45,7 @@ export interface HeartbeatReport {
   readonly isDiskStalled: boolean
   /** The number of groups that the member's node leads, as counted for balancing. */
   readonly ledGroups: number
-  /** Undefined if the member requires no active backup. Release 0.4 does not report it. */
+  /** Undefined if the member requires no active backup. */
   readonly reach?: BackupReach | undefined
 }
 

@@ -28,7 +28,7 @@ export interface ValueChange {
   readonly ifAbsent: boolean
   /** The requester's name, if the change destroys keys. Such a change is recorded as an erasure. */
   readonly erasedBy?: string | undefined
-  /** The id of the erasure, chosen by the leader. Absent if the leader runs release 0.4, in which case no record is written. */
+  /** The id of the erasure, chosen by the leader. An entry from before feature version 7 may lack it, and leaves no record. */
   readonly erasureId?: string
   /** The number of rewrapped keys, if the erasure completes the rotation of a secret. */
   readonly rotatedKeys?: number | undefined
@@ -128,7 +128,7 @@ export class PluginFeatureState implements FeatureState<SavedPlugins | undefined
   ): (string | null)[] {
     const { current, holds } = this.#prepared ?? assert.fail('prepare() must be called before apply()')
     this.#prepared = undefined
-    // Release 0.4 knows no conditions, and every member must reach the same state.
+    // Entries of earlier feature versions were applied unconditionally, and a replay must reach the same state.
     if (!holds && this.context.featureVersion >= CONDITION_FEATURE_VERSION) return []
     const kind = rotatedKeys === undefined ? 'shred' : 'rotation'
     const count = rotatedKeys ?? entries.length

@@ -45,7 +45,7 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
   /** The entries that this node is proposing. Other features have cached their work under the original inner buffer. */
   readonly proposed = new InFlightMap<Buffer, ClaimedEntry>()
   onReceipt = () => {}
-  /** Whether any entry of this feature has been applied. Until then, checkpoints keep the format of release 0.4. */
+  /** Whether any entry of this feature has been applied. Until then, checkpoints have nothing about receipts. */
   #isUsed = false
   #prepared: { body: ClaimedEntry; header: EntryHeader; outcome: ClaimOutcome } | undefined
 

@@ -313,13 +313,8 @@ export const scheduleFeature = defineFeature({
   recover: recoverSchedules
 })
 
-/** Returns a checkpoint whose context starts as a disarmed copy. Release 0.4 cannot read it. */
+/** Returns a checkpoint whose context starts as a disarmed copy. */
 export function asDisarmedCopy(checkpoint: PortableCheckpoint): PortableCheckpoint {
   const saved = expandSaved(checkpoint.schedules as SavedSchedules)
   return { ...checkpoint, schedules: { ...saved, isDisarmedCopy: true } }
-}
-
-/** Returns `ScheduleApi.isDisarmedCopy` as of a checkpoint. */
-export function isDisarmedCopy(checkpoint: PortableCheckpoint): boolean {
-  return expandSaved(checkpoint.schedules as SavedSchedules).isDisarmedCopy === true
 }

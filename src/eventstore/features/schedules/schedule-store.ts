@@ -30,7 +30,7 @@ export interface ScheduledEvent extends StagedEvent {
   readonly scheduledAtMs?: number | undefined
 }
 
-/** The number of pending schedules. An armed context saves only that, as release 0.4 does. */
+/** The number of pending schedules. An armed context saves only that. */
 export type SavedSchedules = number | SchedulerSummary
 
 interface SchedulerSummary {

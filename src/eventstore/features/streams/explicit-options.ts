@@ -33,7 +33,7 @@ export function checkExplicitOptions(
     )
   if (explicit.policy && !known.has(policyOption(sequencingPolicy?.policyName, sequencingPolicy?.parameter)))
     throw refuse('policy', 'another sequencing policy', 'subscribe under a new name')
-  // Release 0.4 did not record how a stream was created, so any difference may be an operator's doing.
+  // A record from before `STALL_FEATURE_VERSION` does not say how its stream was created, so any difference may be an operator's doing.
   if (initial === undefined) return
   if (explicit.segments && segments !== initial.segments && !known.has(`segments=${segments}`))
     throw refuse('segments', `a segment count of ${positions.length}`, 'run "myelin streams resize" first')

@@ -127,7 +127,7 @@ export class StreamState implements FeatureState<number | undefined> {
   }
 
   #replaceErrors(beforeToken: number, text: string): void {
-    // Release 0.4 keeps the texts, and every member must reach the same state.
+    // Earlier feature versions keep the texts, and a replay must reach the same state.
     if (this.context.featureVersion < STALL_FEATURE_VERSION) return
     for (const record of this.records.values()) {
       const changed = withErrorsReplaced(record, beforeToken, text)

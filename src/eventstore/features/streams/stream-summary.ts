@@ -44,8 +44,8 @@ export interface SegmentStatus {
   readonly suspect: Suspect | undefined
 }
 
-/** A summary of a persistent stream for operators. Nodes exchange it as JSON, and release 0.4 omits the optional members. */
-export interface PersistentStreamSummary extends Partial<StreamProgress> {
+/** A summary of a persistent stream for operators. Nodes exchange it as JSON. */
+export interface PersistentStreamSummary extends StreamProgress {
   readonly context: string
   readonly id: string
   readonly name: string
@@ -54,12 +54,10 @@ export interface PersistentStreamSummary extends Partial<StreamProgress> {
   readonly filter: string
   readonly clients: number
   readonly segmentCount: number
-  /** The lag of the slowest segment, in events. */
-  readonly lag: number
   readonly isInError: boolean
   /** Per-segment details. Empty if the leader has too many segments to send. */
   readonly segments: readonly SegmentStatus[]
-  readonly parkedCount?: number
+  readonly parkedCount: number
   /** The first few parked events. */
-  readonly parked?: readonly ParkedEvent[]
+  readonly parked: readonly ParkedEvent[]
 }

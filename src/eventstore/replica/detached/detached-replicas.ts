@@ -25,7 +25,7 @@ export const UNFINISHED_NOTE_FILE = 'note.unfinished.json'
  * note, but a label, and an id that ends with the reason.
  */
 const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
-/** Matches the directories of superseded files that predate the quarantine. Release 0.4.0 moves them there, but may have failed to. */
+/** Matches the directories of superseded files that predate the quarantine. They remain if moving them there has failed. */
 const SUPERSEDED_DIRECTORY = /\.superseded-\d+$/
 
 export type QuarantineReason =
@@ -337,7 +337,7 @@ export class DetachedReplicas {
     return { ...note, id, directory, atMs: 0, isPurgeable: true, isComplete: true }
   }
 
-  /** Describes a replica outside the quarantine. Its location gives its reason and name, because release 0.4.0 wrote no note there. */
+  /** Describes a replica outside the quarantine. Its location gives its reason and name, because it may have no note. */
   async #readRetained(directory: string, { reason, context }: Note): Promise<DetachedReplica> {
     const { fs } = this.storage
     const isComplete = await new PreservedState({ fs, directory }).isComplete()

@@ -23,7 +23,7 @@ export const BACKUP_SUFFIX = '.events'
 /** Subdirectory of a context's directory. To replace lost offloaded segments, operators copy event files from a backup into it. */
 export const RESTORED_DIRECTORY = 'restored'
 
-/** Subdirectory of a context's directory, in which release 0.4.0 kept the preserved store of a rejoining member. */
+/** Subdirectory of a context's directory, in which a rejoining member used to keep its preserved store. No longer written. */
 export const RETURNED_DIRECTORY = 'returned'
 
 /** Appended to the path of a context's directory. A rejoining member keeps its store there until it has received some of the context. */

@@ -15,9 +15,9 @@ import { finishInstall } from '../transfer/segment-install.js'
 import { hasReceivedData } from './directory-checks.js'
 
 /**
- * Sets aside or quarantines the preserved store that release 0.4.0 kept for a member's first state transfer, if there is one. That release
- * renamed the state to `returned`, moved the event files in, and took some of them back when it installed the transfer. It may have stopped
- * at any point. The replica must not be open. Safe to retry after a crash.
+ * Sets aside or quarantines the preserved store in the `returned` subdirectory, if there is one. A rejoining member used to rename its
+ * preserved state to `returned`, move the event files in, and take some of them back when it installed its first state transfer. It may have
+ * stopped at any point. The replica must not be open. Safe to retry after a crash.
  */
 export async function convertReturnedFiles(
   replica: StorageLocation & Pick<CoreDeps, 'sequencer'> & { readonly checkpointer: Checkpointer },
@@ -33,7 +33,7 @@ export async function convertReturnedFiles(
   const newest = isRemoving ? undefined : checkpointer.newest(group)
   if (newest !== undefined) await finishInstall(replica, newest.payload as ContextCheckpoint)
   if (isRemoving || hasReceivedData(replica, { group })) {
-    // The member has received a newer state. The stem is that of 0.4.0, so that this finishes a move which that release began.
+    // The member has received a newer state. The stem has never changed, so this also finishes an interrupted move.
     await detached.quarantineFiles(stem, note, await detached.eventFiles(returned.path))
     return returned.remove()
   }

@@ -27,7 +27,7 @@ export interface ReceiverInventory {
   readonly ranges: readonly KeyRangeDigest[]
 }
 
-/** The format that this build sends, and the highest that it accepts. The previous release also sends formats 2 and 3. */
+/** The format that this build sends, and the highest that it accepts. */
 export const MANIFEST_FORMAT = 4
 
 /** Maximum number of ranges in an inventory. The keys of any further ranges are sent again. */

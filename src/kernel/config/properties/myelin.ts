@@ -257,12 +257,6 @@ export const MYELIN_PROPERTIES = [
       { min: 0, max: 64 }
     ),
     dataSize(
-      '.event.index-cache-size',
-      '32MB',
-      'Size of the cache for the locations of older aggregate events.',
-      { noEffect: 'All readers share one cache; see myelin.event.read-cache-size.' }
-    ),
-    dataSize(
       '.event.aggregate-filter-size',
       '64MB',
       'Maximum memory for the Bloom filters that detect new aggregates, shared by all contexts. Each aggregate takes 2 to 4 bytes. `0` disables the filters.',

@@ -200,7 +200,7 @@ t.test('every copy has the parts that the table shows', async t => {
     t,
     'New name',
     'restored',
-    `backup restore ${backup} -c original --into restored --into-cluster --yes`
+    `backup restore ${backup} -c original --into restored --into-cluster --allow-incomplete`
   )
 
   await remove('original', ' --preserve-event-store')
@@ -221,6 +221,11 @@ t.test('every copy has the parts that the table shows', async t => {
   await remove('original')
   await check(t, 'Same name', 'original', 'quarantine restore second --into original')
   await remove('original')
-  await check(t, 'Same name', 'original', `backup restore ${backup} -c original --into-cluster --yes`)
+  await check(
+    t,
+    'Same name',
+    'original',
+    `backup restore ${backup} -c original --into-cluster --allow-incomplete`
+  )
   t.strictSame([...unchecked], [], 'every column is checked')
 })

@@ -52,8 +52,6 @@ export class Copies {
   readonly dcbSnapshots = new Map<string, StoredItem>()
   /** With their new content. */
   readonly scheduled: StoredItem[] = []
-  /** False if the node is too old to list its scheduled events and DCB snapshots. */
-  isComplete = true
 
   get snapshotCount(): number {
     return this.snapshots.size + this.dcbSnapshots.size
@@ -77,13 +75,8 @@ export async function findCopies(
   })
 
   const request = { withSnapshots: masking?.values.isEmpty === false, withDcbSnapshots: true }
-  try {
-    for await (const item of client.call(rpcs.Erasure.ListCopies, [request], { signal }))
-      INSPECTORS[item.content!.$case](item, search, copies)
-  } catch (error) {
-    if (!(error instanceof MyelinError && error.code === 'AXONIQ-1002')) throw error
-    copies.isComplete = false
-  }
+  for await (const item of client.call(rpcs.Erasure.ListCopies, [request], { signal }))
+    INSPECTORS[item.content!.$case](item, search, copies)
   return copies
 }
 

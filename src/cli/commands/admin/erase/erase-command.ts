@@ -5,7 +5,7 @@ import { type Transformation, TransformationState } from '../../../../wire/gener
 import type { Terminal } from '../../../cli-command.js'
 import { type ParsedArguments, UsageError } from '../../../options.js'
 import { counted, Progress } from '../../../progress.js'
-import { type AdminClient, explainMissingRoute } from '../admin-client.js'
+import type { AdminClient } from '../admin-client.js'
 import { describeRecord, fetchErasures } from '../erasures.js'
 import { responsesOf } from '../grpc-connection.js'
 import { confirmName } from '../prompts.js'
@@ -73,7 +73,7 @@ export async function eraseCommand(
     })
   const context = args.nonEmpty('context', 'default')
   const waitMs = args.durationMs('timeout') ?? DEFAULT_TIMEOUT_MS
-  if (fields.length > 0 || subjects[0]?.key !== undefined) await requireUpgrade(server, context)
+  if (fields.length > 0 || subjects[0]?.key !== undefined) await requireRecording(server, context)
   const client = await server.connect(context)
   try {
     const run = new EraseRun({
@@ -93,13 +93,12 @@ export async function eraseCommand(
   }
 }
 
-async function requireUpgrade(server: AdminClient, context: string): Promise<void> {
-  const problem =
-    'Nothing was changed, because --field and --tag need release 0.5 or later on all members. Finish the upgrade first'
-  const list = await fetchErasures(server, context, { limit: 1, copies: false }).catch(
-    explainMissingRoute(problem)
-  )
-  if (!list.isRecording) throw new Error(problem)
+async function requireRecording(server: AdminClient, context: string): Promise<void> {
+  const { isRecording } = await fetchErasures(server, context, { limit: 1, copies: false })
+  if (!isRecording)
+    throw new Error(
+      'Nothing was changed, because not all members have reported that they support --field and --tag. Upgrade and start all members'
+    )
 }
 
 function readSubjects(args: ParsedArguments): Subject[] {

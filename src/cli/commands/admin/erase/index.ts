@@ -31,7 +31,6 @@ export const erase: AdminCommand = {
     { flags: '--keep-snapshots', description: 'leave the snapshots as they are' },
     {
       flags: '--timeout <duration>',
-      formerFlags: '--wait <seconds>',
       description: 'how long to wait for the members to clean their disks (default: 60s)'
     },
     { flags: '--cancel', description: 'discard an interrupted erasure that has not begun to change events' },

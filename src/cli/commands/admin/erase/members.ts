@@ -45,7 +45,7 @@ export async function fetchMemberProgress(
   )
 }
 
-/** Serves while the context has no leader, and for a transformation without a record, as during the upgrade from release 0.4. */
+/** Serves while the context has no leader, and for a transformation without a record. */
 async function fetchFromDashboard(
   server: AdminClient,
   context: string,

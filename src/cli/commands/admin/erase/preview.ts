@@ -78,9 +78,7 @@ export function remainderWarnings({ copies, search: { masking, remaining } }: Fi
     remaining.size > 0 &&
       `These may hold the same data, and stay as they are (-o json lists all):${list([...remaining])}`,
     values?.isIncomplete === true &&
-      'There are too many different values to look for all of them in snapshots, scheduled events and tags. Erase fewer people at once.',
-    !copies.isComplete &&
-      'Scheduled events and DCB snapshots were not searched, because the node runs an older version. Repeat the command after the upgrade.'
+      'There are too many different values to look for all of them in snapshots, scheduled events and tags. Erase fewer people at once.'
   ].flatMap(warning => (warning ? `Warning: ${warning}` : []))
 }
 
