@@ -36,7 +36,7 @@ groups:
           summary: "Only {{ $value | humanizePercentage }} of {{ $labels.path }} is free on {{ $labels.axonserver }}"
           runbook: "docs/how-to/handle-a-failing-volume.md#free-a-full-disk"
       - alert: MyelinCriticalFinding
-        expr: max by (job, kind, node) (myelin_status_finding{severity="critical", kind!~"noMajority|copiesLost|disksFull|quotaReached"})
+        expr: max by (job, kind, node) (myelin_status_finding{severity="critical", kind!~"noMajority|copiesLost|disksFull|quotaLow"})
         for: 1m
         labels:
           severity: critical
@@ -44,7 +44,7 @@ groups:
           summary: "myelin status reports {{ $labels.kind }} {{ $labels.node }}"
           runbook: "docs/reference/findings.md#{{ $labels.kind | toLower }}"
       - alert: MyelinWarningFinding
-        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!~"disksFull|quotaNearlyReached|backupFailed"})
+        expr: max by (job, kind, node) (myelin_status_finding{severity="warning", kind!~"disksFull|quotaLow|backupFailed"})
         for: 5m
         labels:
           severity: warning
@@ -87,7 +87,7 @@ groups:
   - name: myelin-applications
     rules:
       - alert: MyelinQuotaReached
-        expr: max by (job, context) (myelin_status_finding{kind="quotaReached"})
+        expr: max by (job, context) (myelin_status_finding{kind="quotaLow", severity="critical"})
         for: 1m
         labels:
           severity: critical
@@ -95,7 +95,7 @@ groups:
           summary: "Context {{ $labels.context }} has reached its storage quota, and rejects appends"
           runbook: "docs/how-to/isolate-tenants.md#monitor-the-quota"
       - alert: MyelinQuotaNearlyReached
-        expr: max by (job, context) (myelin_status_finding{kind="quotaNearlyReached"})
+        expr: max by (job, context) (myelin_status_finding{kind="quotaLow", severity="warning"})
         for: 5m
         labels:
           severity: warning

@@ -68,7 +68,7 @@ function lowSpace({ path, free }: Space, thresholdBytes: number): Problem {
 
 function unreadable(path: string, { message }: Error): Problem {
   return {
-    kind: 'directoryUnreadable',
+    kind: 'storageFailed',
     severity: 'broken',
     isDown: true,
     title: `The directory ${path} cannot be read`,

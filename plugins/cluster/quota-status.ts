@@ -53,7 +53,7 @@ function storageShortage({ name: context, quota }: ContextStore): Problem[] {
   const usage = `It uses ${Math.floor((100 * usedBytes) / quotaBytes)}% of its ${quotaBytes.toLocaleString('en')} bytes`
   return [
     {
-      kind: isFull ? 'quotaReached' : 'quotaNearlyReached',
+      kind: 'quotaLow',
       severity: isFull ? 'broken' : 'degraded',
       context,
       title: `Context ${context} ${isFull ? 'has reached' : 'is close to'} its storage quota`,

@@ -30,7 +30,7 @@ export function retentionHealth({ retention }: Cluster): HealthCheck {
 
 function blocked(context: string, reason: string): Problem {
   return {
-    kind: 'retentionBlocked',
+    kind: 'changeFailing',
     severity: 'degraded',
     context,
     symptomOf: {},

@@ -110,7 +110,7 @@ export function processorHealth({
       )
       const stalled = progress.stalled().map(
         ({ context, name, progress: { lag, nextToken } }): Problem => ({
-          kind: 'processorStalled',
+          kind: 'processorFailing',
           severity: 'degraded',
           context,
           isClusterWide: true,

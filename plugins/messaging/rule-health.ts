@@ -29,7 +29,7 @@ export function ruleHealth(
           const rule = idempotencyRuleFor(served.rules(context), name)
           if (rule === undefined) continue
           problems.set(context, {
-            kind: 'commandUnprotected',
+            kind: 'ruleIneffective',
             severity: 'degraded',
             context,
             isClusterWide: true,
@@ -41,7 +41,7 @@ export function ruleHealth(
       }
       const mismatches = ruleMonitor.mismatches().map(
         ({ context, rule, meaning }): Problem => ({
-          kind: 'ruleUnmatched',
+          kind: 'ruleIneffective',
           severity: 'degraded',
           context,
           isClusterWide: true,

@@ -17,7 +17,7 @@ export function peersHealth(network: PeerNetwork): HealthCheck {
 
 function disconnected({ node }: { readonly node: string }): Problem {
   return {
-    kind: 'peerDisconnected',
+    kind: 'nodeCutOff',
     severity: 'degraded',
     symptomOf: { node },
     title: `The connection to ${node} is down`,

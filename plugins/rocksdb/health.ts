@@ -3,7 +3,7 @@ import type { EngineStore } from './engine-store.js'
 
 const ANY_KEY = Buffer.from([0])
 const FAILING = {
-  kind: 'stateStoreFailing',
+  kind: 'storageFailed',
   remedy: 'Check the volume of axoniq.axonserver.controldb-path for free space and I/O errors'
 } as const
 const FALLBACK: Problem = {

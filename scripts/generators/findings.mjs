@@ -8,13 +8,7 @@ const dist = process.env.MYELIN_DIST
 
 export async function outputs() {
   const { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } = await import(new URL('src/kernel/index.js', dist).href)
-  const blocks = [
-    introduction,
-    '## Nodes and replicas',
-    ...entries(CLUSTER_FINDING_KINDS),
-    '## Health components',
-    ...entries(PROBLEM_KINDS)
-  ]
+  const blocks = [introduction, ...entries({ ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS })]
   return [{ path: 'docs/reference/findings.md', content: `${blocks.join('\n\n')}\n` }]
 }
 
@@ -27,6 +21,7 @@ shows the findings of the whole cluster in \`myelin status\`, on the standard er
 caller sees the findings about a context only if it has a role in that context. Nodes also log when a context loses its leader, once a minute
 while it cannot store events, and when it can again.
 
+Findings of the same kind have the same remedy.
 The metric \`myelin.status.finding\` has the kind as a label, and programs can read the findings from \`GET /v1/public/health-report\`:
 
 \`\`\`json
@@ -41,5 +36,5 @@ token in \`MYELIN_TOKEN\`, but a node without data knows only its own system tok
 function entries(kinds) {
   return Object.entries(kinds)
     .sort(([left], [right]) => left.localeCompare(right, 'en'))
-    .map(([kind, { meaning, remedy }]) => `### ${kind}\n\n${meaning}\n\n**What to do:** ${remedy}`)
+    .map(([kind, { meaning, remedy }]) => `## ${kind}\n\n${meaning}\n\n**What to do:** ${remedy}`)
 }

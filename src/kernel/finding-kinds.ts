@@ -44,10 +44,6 @@ export const CLUSTER_FINDING_KINDS = {
     remedy:
       'Add nodes with `myelin add-node-to-context`, or [accept the risk](../concepts/node-roles.md#accept-lower-redundancy).'
   },
-  plannedNodeMissing: {
-    meaning: 'The cluster template gives a role to a node that has never joined.',
-    remedy: 'Start the node. To do without it, remove it with `myelin unregister-node`.'
-  },
   propertyIneffective: {
     meaning:
       "A context's property has no effect: its value is invalid, deletion by age is enabled beside a `SECONDARY` or without a retention time, or a retention time [neither offloads nor deletes](../concepts/retention.md).",
@@ -67,13 +63,13 @@ export const CLUSTER_FINDING_KINDS = {
   },
   nodeCutOff: {
     meaning:
-      'A node cannot reach the leader of a context, although other nodes can. It asks its applications to move to those nodes. Critical while some remain, and in the status of that node itself.',
+      'A node is running, but has no connection to another running node. If it cannot reach the leader of a context although other nodes can, it asks its applications to move to those nodes. That is critical while some remain, and in the status of that node itself.',
     remedy:
-      'Repair the network between the nodes, in both directions. Give applications the addresses of all nodes. See [Network partitions](../concepts/network-partitions.md).'
+      'Repair the network between the nodes, in both directions, and check the firewall and the TLS settings of the internal port. Give applications the addresses of all nodes. See [Network partitions](../concepts/network-partitions.md).'
   },
   nodeSilent: {
     meaning:
-      'A node is unreachable. It is down, or [cut off](../concepts/network-partitions.md) with the applications that can reach no other node.',
+      'A node is unreachable. It is down, or [cut off](../concepts/network-partitions.md) with the applications that can reach no other node. Also reported if the cluster template gives a role to a node that has never joined.',
     remedy:
       'Start the node, or repair its network. If it is [permanently lost](../how-to/handle-node-failures.md), remove it with `myelin unregister-node`.'
   },
@@ -81,8 +77,9 @@ export const CLUSTER_FINDING_KINDS = {
     meaning: 'A node is running without its data, and is not in a cluster.',
     remedy: 'Mount its volume and restart it. If its data is lost, add it again with `myelin register-node`.'
   },
-  copyStopped: {
-    meaning: 'A node is reachable, but its replica is not following the leader.',
+  replicaUnhealthy: {
+    meaning:
+      'A node is reachable, but its replica is not following the leader. Also reported if a node finds that its replica has no leader, has stopped or is corrupt, and no other finding explains why.',
     remedy: "Fix the cause that the finding or the node's log names."
   },
   copyLate: {
@@ -98,18 +95,14 @@ export const CLUSTER_FINDING_KINDS = {
     remedy: 'Wait for the verification. If the store was rejected, the finding lists your options.'
   },
   oldEventsMissing: {
-    meaning: 'Every reachable replica is missing some offloaded events, so replays may fail.',
-    remedy:
-      'Bring back a node that has the events, or restore them from a backup. See [tiered storage](../how-to/set-up-tiered-storage.md).'
-  },
-  appendsNeedOldEvents: {
     meaning:
-      'Some appends to a DCB context fail, because its leader needs offloaded events to check them, and no reachable replica has those. See [Retention](../concepts/retention.md#while-no-secondary-is-running).',
-    remedy: 'Start a SECONDARY of the context.'
+      'Every reachable replica is missing some offloaded events, so replays may fail. So do some appends to a DCB context, if its leader [needs those events to check them](../concepts/retention.md#while-no-secondary-is-running).',
+    remedy:
+      'Bring back a node that has the events, such as a `SECONDARY`, or restore them from a backup. See [tiered storage](../how-to/set-up-tiered-storage.md).'
   },
   changeFailing: {
     meaning:
-      'A node keeps failing to complete work on a context: a replica or membership change, an erasure, retention or a transformation. A membership change is reported after three failed state transfers in a row, ten seconds of failed proposals, or a minute without progress (five while other members must first fetch old events), but never while a transfer makes progress. It is reported at once if it needs another PRIMARY. Retention is reported after three failed rounds in a row, or if events are due to be deleted or offloaded and none have been for two hours (twice the retention time if that is shorter, but at least two minutes). A transformation is reported after two failures in a row, or a minute of waiting for anything but a backup or a state transfer. An erase or a shred is reported if the context cannot be compacted a minute after it.',
+      'A node keeps failing to complete work on a context: a replica or membership change, an erasure, retention or a transformation. A membership change is reported after three failed state transfers in a row, ten seconds of failed proposals, or a minute without progress (five while other members must first fetch old events), but never while a transfer makes progress. It is reported at once if it needs another PRIMARY. Retention is reported after three failed rounds in a row, or if events are due to be deleted or offloaded and none have been for two hours (twice the retention time if that is shorter, but at least two minutes), or if a node cannot offload, fetch or delete old events and no other finding explains why. A transformation is reported after two failures in a row, or a minute of waiting for anything but a backup or a state transfer. An erase or a shred is reported if the context cannot be compacted a minute after it.',
     remedy: 'Fix the cause that the finding names. The node keeps retrying.'
   },
   dataQuarantined: {
@@ -125,9 +118,10 @@ export const CLUSTER_FINDING_KINDS = {
       '[Recover the events](../how-to/recover-a-data-directory.md#recover-a-context-that-the-configuration-has-lost), or move the directory elsewhere and restart the node.'
   },
   storageFailed: {
-    meaning: "An I/O error in a node's event storage has stopped its replica.",
+    meaning:
+      'A volume of a node is failing: an I/O error in the event storage has stopped a replica, a data directory cannot be read, or the state store in `axoniq.axonserver.controldb-path` rejects writes or cannot be read.',
     remedy:
-      'Repair or remount the volume. See [Handle a failing volume](../how-to/handle-a-failing-volume.md).'
+      'Check the volume for I/O errors, free space and permissions, and repair or remount it. See [Handle a failing volume](../how-to/handle-a-failing-volume.md).'
   },
   splitCluster: {
     meaning: 'Split brain: a node belongs to one cluster while another cluster lists it as a member.',
@@ -169,8 +163,14 @@ export const CLUSTER_FINDING_KINDS = {
   }
 } satisfies Record<string, KindDescription>
 
-/** The kinds of problem that health components report. */
+const { changeFailing, nodeCutOff, replicaUnhealthy, storageFailed } = CLUSTER_FINDING_KINDS
+
+/** The kinds of problem that health components report. They share a kind with the cluster where the remedy is the same. */
 export const PROBLEM_KINDS = {
+  changeFailing,
+  nodeCutOff,
+  replicaUnhealthy,
+  storageFailed,
   componentUnhealthy: {
     meaning:
       "A health component, such as a plugin's, reports a problem that has no kind of its own, or its check fails or hangs. Critical if the component is DOWN.",
@@ -196,15 +196,6 @@ export const PROBLEM_KINDS = {
     meaning: 'A volume of a node has less free space than `management.health.diskspace.threshold`.',
     remedy: 'Free up space, or enlarge the volume, before the node rejects writes.'
   },
-  directoryUnreadable: {
-    meaning: 'A node cannot read one of its data directories.',
-    remedy:
-      'Mount the volume, or correct its permissions. See [Handle a failing volume](../how-to/handle-a-failing-volume.md).'
-  },
-  stateStoreFailing: {
-    meaning: "A node's state store rejects writes, or cannot be read. The latter is critical.",
-    remedy: 'Check the volume of `axoniq.axonserver.controldb-path` for free space and I/O errors.'
-  },
   stateStoreFallback: {
     meaning:
       "A node's state store uses LevelDB, because RocksDB was not available when the store was created. It cannot be converted. LevelDB is tested far less, and its metadata can retain a few aggregate identifiers after an erasure.",
@@ -213,12 +204,7 @@ export const PROBLEM_KINDS = {
   },
   certificateExpiring: {
     meaning:
-      "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter.",
-    remedy:
-      '[Replace the file](../how-to/renew-certificates.md) that the finding names. By default, the node loads it within a minute, without a restart.'
-  },
-  certificateExpired: {
-    meaning: 'A certificate that a port depends on has expired, so new connections fail.',
+      "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter. Critical once it has expired, because new connections then fail.",
     remedy:
       '[Replace the file](../how-to/renew-certificates.md) that the finding names. By default, the node loads it within a minute, without a restart.'
   },
@@ -227,32 +213,23 @@ export const PROBLEM_KINDS = {
       "A port's updated certificate files are invalid or inconsistent. The node still serves the previous certificate, but could not restart.",
     remedy: 'Correct the files. The node loads them without a restart.'
   },
-  ruleUnmatched: {
+  ruleIneffective: {
     meaning:
-      'For a minute, a rule has named a command, query, event processor or persistent stream that no application has, or has not listed exactly the events that its processor reads.',
+      "A rule does not fit its application. For a minute, it has named a command, query, event processor or persistent stream that no application has, or has not listed exactly the events that its processor reads. Or a retry could apply an idempotent command twice, because its handler's events do not refer to it, or its callers do not send the rule's key.",
     remedy:
-      'Start the application, or correct the rule with `myelin update-context`. Until then, its messages can be unprotected or time out.'
-  },
-  processorStalled: {
-    meaning:
-      'An event processor has work and is not paused, but its slowest segment has not advanced for a minute.',
-    remedy:
-      'Look for a handler that fails or hangs, or a segment that nobody claims. `myelin processors segments` shows each instance.'
+      'Start or correct the application, or correct the rule with `myelin update-context`. Until then, its messages can be unprotected or time out. See [Make retries safe](../how-to/make-retries-safe.md#check-that-it-works).'
   },
   processorFailing: {
-    meaning: 'An application reports that one of its event processors is in error.',
-    remedy: 'Fix the cause in the application. `myelin processors segments` shows the error of each segment.'
+    meaning:
+      'An application reports that one of its event processors is in error. Or a processor has work and is not paused, but its slowest segment has not advanced for a minute.',
+    remedy:
+      'Look in the application for a handler that fails or hangs, or a segment that nobody claims. `myelin processors segments` shows the instance and the error of each segment.'
   },
   streamFailing: {
-    meaning: 'An application reports an error for a segment of a persistent stream.',
-    remedy:
-      'Fix the cause in the application, or [skip the event](../how-to/unblock-a-persistent-stream.md). The error stays until the segment advances, or the stream is reset or deleted.'
-  },
-  streamStalled: {
     meaning:
-      'A segment of a persistent stream has work, and has not advanced for `myelin.streams.stall-timeout`. Axon Framework does not report why.',
+      "An application reports an error for a segment of a persistent stream. Or a segment has work and has not advanced for `myelin.streams.stall-timeout`, in which case only the application's log says why.",
     remedy:
-      "Look for the event in the application's log. Fix the cause, or [skip the event](../how-to/unblock-a-persistent-stream.md)."
+      'Fix the cause in the application, or [skip the event](../how-to/unblock-a-persistent-stream.md). An error stays until the segment advances, or the stream is reset or deleted.'
   },
   streamAbandoned: {
     meaning: 'A persistent stream has had no client for `myelin.streams.stall-timeout`.',
@@ -270,12 +247,6 @@ export const PROBLEM_KINDS = {
     remedy:
       'Raise `receipts.max`, or shorten `receipts.window`. See [Make retries safe](../how-to/make-retries-safe.md#size-the-receipts).'
   },
-  commandUnprotected: {
-    meaning:
-      "An idempotency rule names a command, but a retry could apply it twice: its handler's events do not refer to it, or its callers do not send the rule's key.",
-    remedy:
-      'Correct the application or the rule. See [Make retries safe](../how-to/make-retries-safe.md#check-that-it-works).'
-  },
   backupFailed: {
     meaning:
       "The node's last backup failed, is not current, or could not remove older ones. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",
@@ -287,14 +258,9 @@ export const PROBLEM_KINDS = {
       'No node has backed up a context within `myelin.backup.age-max`, or there has never been a backup.',
     remedy: 'Check the backup job, and [back up](../how-to/back-up.md) a node that stores the context.'
   },
-  quotaNearlyReached: {
-    meaning: 'A context uses at least 90% of its [storage quota](../how-to/isolate-tenants.md).',
-    remedy:
-      'Raise `storage.quota` with `myelin update-context`, or [delete old events](../how-to/delete-old-events.md) once they are backed up.'
-  },
-  quotaReached: {
+  quotaLow: {
     meaning:
-      'A context has reached its [storage quota](../how-to/isolate-tenants.md). Appends are rejected, but reads still work.',
+      'A context uses at least 90% of its [storage quota](../how-to/isolate-tenants.md). Critical once it has reached the quota: appends are then rejected, but reads still work.',
     remedy:
       'Raise `storage.quota` with `myelin update-context`, or [delete old events](../how-to/delete-old-events.md) once they are backed up.'
   },
@@ -344,19 +310,6 @@ export const PROBLEM_KINDS = {
       'The nodes run different releases. Features of the newer release stay unavailable until all nodes run it.',
     remedy: 'Upgrade the remaining nodes, one at a time.'
   },
-  peerDisconnected: {
-    meaning: 'Two nodes are running, but have no connection to each other.',
-    remedy: 'Check the network, the firewall and the TLS settings of the internal port on both nodes.'
-  },
-  retentionBlocked: {
-    meaning: 'A node cannot offload, fetch or delete old events, and no other finding explains why.',
-    remedy: 'Fix the cause that the finding names. The node keeps retrying.'
-  },
-  replicaUnhealthy: {
-    meaning:
-      'A node reports that its replica has no leader, has stopped or is corrupt, and no other finding explains why.',
-    remedy: "Fix the cause that the finding or the node's log names."
-  },
   insecureConfiguration: {
     meaning:
       "A node's configuration enables a security feature but leaves a way to bypass it, has a [protection without effect](../concepts/security.md#settings-fail-closed), or lacks the access control or mutual TLS that other nodes enforce. The last two are shown only to callers with a role in `_admin`.",
@@ -366,5 +319,8 @@ export const PROBLEM_KINDS = {
 
 export type ProblemKind = keyof typeof PROBLEM_KINDS
 
-/** The names of the kinds are part of the HTTP API, and are metric labels and anchors in the manual. */
+/**
+ * A kind stands for one remedy, and the text of each finding says what happened. The names are part of the HTTP API, and are metric labels
+ * and anchors in the manual.
+ */
 export type FindingKind = keyof typeof CLUSTER_FINDING_KINDS | ProblemKind

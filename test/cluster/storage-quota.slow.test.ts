@@ -64,10 +64,13 @@ t.test(
         { name: 'myelin.context.storage.rejected', value: 190 }
       ]
     )
-    t.match(await health(), { status: 'WARN', problems: [{ kind: 'quotaReached', context: CONTEXT }] })
+    t.match(await health(), {
+      status: 'WARN',
+      problems: [{ kind: 'quotaLow', severity: 'broken', context: CONTEXT }]
+    })
     await setQuota('115KB')
     const [problem] = (await health()).problems!
-    t.match(problem, { kind: 'quotaNearlyReached', severity: 'degraded' })
+    t.match(problem, { kind: 'quotaLow', severity: 'degraded' })
     await setQuota(problem!.command!.at(-1)!.split('=')[1]!)
     t.match(await health(), { status: 'UP' })
     await appendTo('raised')

@@ -11,12 +11,16 @@ export function streamHealth(eventStore: Pick<EventStore, 'stores'>): HealthChec
   return {
     name: 'persistentStreams',
     check: () => {
-      const problems = eventStore
-        .stores()
-        .flatMap(store =>
-          [...store.feature(streamFeature).records.values()].flatMap(record => problemOf(store, record) ?? [])
-        )
-      return healthOf(problems, { inError: problems.filter(({ kind }) => kind === 'streamFailing').length })
+      const problems: Problem[] = []
+      let inError = 0
+      for (const store of eventStore.stores())
+        for (const record of store.feature(streamFeature).records.values()) {
+          const problem = problemOf(store, record)
+          if (problem === undefined) continue
+          problems.push(problem)
+          if (problem.kind === 'streamFailing' && Object.values(record.errors).some(Boolean)) inError++
+        }
+      return healthOf(problems, { inError })
     }
   }
 }
@@ -47,8 +51,8 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
       'Start its application, or pause or delete the stream'
     )
   const remedy = 'Fix the cause in the application, or skip the event'
-  if (failing !== undefined) return problem('streamFailing', 'is in error', cause, remedy)
-  if (stuck !== undefined) return problem('streamStalled', 'is stalled', cause, remedy)
+  if (stuck !== undefined)
+    return problem('streamFailing', failing === undefined ? 'is stalled' : 'is in error', cause, remedy)
   if (parked.length === 0) return undefined
   return problem(
     'eventsParked',

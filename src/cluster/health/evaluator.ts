@@ -17,10 +17,25 @@ export interface ComponentProblem extends ProblemReport {
   readonly nodes: readonly string[]
 }
 
-/** The kinds of problem that add nothing once the cluster reports the given, more specific kind about the same node. */
+/** The problems of the `diskSpace` component that add nothing once the cluster reports the given kind about the same node. */
 const SUPERSEDED_BY: Readonly<Record<string, FindingKind>> = {
   diskSpaceLow: 'disksFull',
-  directoryUnreadable: 'storageFailed'
+  storageFailed: 'storageFailed'
+}
+
+/** The kinds of problem that nodes of release 0.5 report, and the kinds into which they have been merged. */
+const MERGED_INTO: Readonly<Record<string, FindingKind>> = {
+  certificateExpired: 'certificateExpiring',
+  commandUnprotected: 'ruleIneffective',
+  directoryUnreadable: 'storageFailed',
+  peerDisconnected: 'nodeCutOff',
+  processorStalled: 'processorFailing',
+  quotaNearlyReached: 'quotaLow',
+  quotaReached: 'quotaLow',
+  retentionBlocked: 'changeFailing',
+  ruleUnmatched: 'ruleIneffective',
+  stateStoreFailing: 'storageFailed',
+  streamStalled: 'streamFailing'
 }
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
@@ -121,20 +136,26 @@ function findComponentProblems(
   const isExplained = ({ symptomOf, context }: ProblemReport, node: string) =>
     symptomOf !== undefined &&
     (affected.has(symptomOf.node ?? node) || (context !== undefined && contexts.has(context)))
-  const isSuperseded = ({ kind }: ProblemReport, node: string) =>
-    kind in SUPERSEDED_BY &&
+  const isSuperseded = ({ component, kind }: ProblemReport, node: string) =>
+    component === 'diskSpace' &&
     causes.some(cause => cause.kind === SUPERSEDED_BY[kind] && cause.nodes.includes(node))
+  const all = nodes.flatMap(({ name, problems = [] }) =>
+    problems.map(problem => ({
+      node: name,
+      problem: { ...problem, kind: MERGED_INTO[problem.kind] ?? problem.kind }
+    }))
+  )
   // Replicas differ slightly in size, so one may be at the quota while another is only close to it.
   const atQuota = new Set(
-    nodes.flatMap(({ problems = [] }) =>
-      problems.filter(({ kind }) => kind === 'quotaReached').map(({ context }) => context)
+    all.flatMap(({ problem: { kind, severity, context } }) =>
+      kind === 'quotaLow' && severity === 'broken' ? [context] : []
     )
   )
-  const reports = nodes.flatMap(({ name, problems = [] }) =>
-    problems
-      .filter(problem => !isExplained(problem, name) && !isSuperseded(problem, name))
-      .filter(({ kind, context }) => kind !== 'quotaNearlyReached' || !atQuota.has(context))
-      .map(problem => ({ node: name, problem }))
+  const isMerelyClose = ({ kind, severity, context }: ProblemReport) =>
+    kind === 'quotaLow' && severity === 'degraded' && atQuota.has(context)
+  const reports = all.filter(
+    ({ node, problem }) =>
+      !isExplained(problem, node) && !isSuperseded(problem, node) && !isMerelyClose(problem)
   )
   const byKey = groupBy(reports, ({ node, problem: { component, kind, context, text, isClusterWide } }) =>
     JSON.stringify([component, kind, context, text?.title, isClusterWide ? null : node])

@@ -36,7 +36,7 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   const others = `Applications on the other nodes can append and read events${risk}`
   if (hasClients && kind === 'nodeSilent')
     return `${others}. If ${node} is running, its applications exchange no commands and queries with those on ${facts.node}, and are sent away unless it reaches the leader`
-  if (hasClients && (kind === 'copyStopped' || kind === 'copyLate'))
+  if (hasClients && (kind === 'replicaUnhealthy' || kind === 'copyLate'))
     return `${others}. Those on ${node} may be delayed`
   return `Service is not affected${risk}`
 }

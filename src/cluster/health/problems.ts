@@ -16,7 +16,7 @@ export interface HealthProblem {
   readonly nodes: readonly string[]
   /** Whether the context is still available, but would not survive one more node failure. */
   readonly isAtRisk?: boolean
-  /** Distinguishes problems that need different remedies, so that they are never merged into one finding. */
+  /** Distinguishes problems that need different texts, so that they are never merged into one finding. */
   readonly variant?: string
   /** Set if the problem is a protection that is not in force. It is never the cause or the consequence of another problem. */
   readonly lapse?: Lapse
@@ -25,7 +25,7 @@ export interface HealthProblem {
 const KINDS: Partial<Record<MemberState, FindingKind>> = {
   lagging: 'copyLate',
   diskFull: 'disksFull',
-  stopped: 'copyStopped',
+  stopped: 'replicaUnhealthy',
   catchingUp: 'copyIncomplete',
   empty: 'nodeEmpty',
   unreachable: 'nodeSilent'
@@ -159,7 +159,7 @@ function withCutOffNodes(
   const isSymptom = ({ kind, nodes }: HealthProblem) =>
     kind === 'noLeader' || kind === 'noMajority'
       ? isCutOff(self)
-      : (kind === 'copyStopped' || kind === 'copyLate') && nodes.every(isCutOff)
+      : (kind === 'replicaUnhealthy' || kind === 'copyLate') && nodes.every(isCutOff)
   return [...found, ...problems.filter(problem => !isSymptom(problem))]
 }
 
@@ -184,12 +184,11 @@ export function areWritesBlocked(facts: ContextObservation): boolean {
  */
 function missingOldEvents(facts: ContextObservation): HealthProblem[] {
   const { context, leader, members, lacksOldEvents, appendsNeedOldEvents } = facts
-  if (lacksOldEvents && appendsNeedOldEvents && leader !== null)
-    return [{ ...degraded('appendsNeedOldEvents', leader), context }]
+  if (!lacksOldEvents || leader === null) return []
+  const problem = { ...degraded('oldEventsMissing', leader), context }
+  if (appendsNeedOldEvents) return [{ ...problem, variant: 'appends fail' }]
   const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'unreachable')
-  return lacksOldEvents && leader !== null && !isAway
-    ? [{ ...degraded('oldEventsMissing', leader), context }]
-    : []
+  return isAway ? [] : [problem]
 }
 
 /**

@@ -182,7 +182,7 @@ function checkPlannedNodes(
   const first = planned?.find(({ node }) => !nodes.some(({ name }) => name === node))
   if (first === undefined) return undefined
   return {
-    kind: 'plannedNodeMissing',
+    kind: 'nodeSilent',
     title: `${first.node} has not taken up its role ${first.role}`,
     meaning: 'The cluster template gives it that role, but the node has never joined',
     remedy: `Start ${first.node}, or see its log for why it cannot join. To do without it`,

@@ -364,19 +364,19 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
   const where = `of ${formatList(contexts)} on ${node}`
   switch (kind) {
     case 'oldEventsMissing':
+      if (doAppendsFail(contexts, facts))
+        return {
+          title: `Some appends to ${formatList(contexts)} fail, because offloaded events are unavailable`,
+          meaning: `Appends are affected. The leader ${node} needs offloaded events to check some of them, usually because its tag index is incomplete, and no reachable node has those events. Such appends fail at once with AXONIQ-7000. Replays and reads of old events may fail too`,
+          remedy:
+            'Start a SECONDARY, or restore its event files from a backup (see docs/how-to/set-up-tiered-storage.md)'
+        }
       return {
         title: `No reachable node has all offloaded events of ${formatList(contexts)}`,
         meaning:
           'Every reachable replica has offloaded some of its events. Appends are not affected, but replays and reads of old aggregates may fail',
         remedy:
           'Bring back a node that has the offloaded events, or restore the event files from a backup (see docs/how-to/set-up-tiered-storage.md)'
-      }
-    case 'appendsNeedOldEvents':
-      return {
-        title: `Some appends to ${formatList(contexts)} fail, because offloaded events are unavailable`,
-        meaning: `Appends are affected. The leader ${node} needs offloaded events to check some of them, usually because its tag index is incomplete, and no reachable node has those events. Such appends fail at once with AXONIQ-7000. Replays and reads of old events may fail too`,
-        remedy:
-          'Start a SECONDARY, or restore its event files from a backup (see docs/how-to/set-up-tiered-storage.md)'
       }
     case 'deletionSuspended':
       return {
@@ -390,7 +390,7 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
         meaning: risk,
         remedy: emptyNodeRemedy(node, hasBrokenFinding ? 'again once a quorum is available' : 'again', facts)
       }
-    case 'copyStopped':
+    case 'replicaUnhealthy':
       return {
         title: `The replica ${where} is not following the leader`,
         meaning: risk,
@@ -444,9 +444,12 @@ function suspensions(contexts: readonly string[], facts: ClusterObservation): st
 
 /** Begins a sentence about a SECONDARY that is out of service. */
 function describeAppends(contexts: readonly string[], facts: ClusterObservation): string {
+  return doAppendsFail(contexts, facts) ? 'Some appends fail, because' : 'Appends are not affected, but'
+}
+
+/** Returns whether appends to one of these contexts fail for lack of offloaded events. */
+function doAppendsFail(contexts: readonly string[], facts: ClusterObservation): boolean {
   return findContexts(contexts, facts).some(one => one.lacksOldEvents && one.appendsNeedOldEvents)
-    ? 'Some appends fail, because'
-    : 'Appends are not affected, but'
 }
 
 function isSecondary(node: string, context: string, facts: ClusterObservation): boolean {

@@ -6,7 +6,8 @@ import {
   PROBLEMS_PER_KIND_MAX
 } from '../../../src/cluster/health/component-monitor.js'
 import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
-import type { ClusterObservation } from '../../../src/cluster/health/observation.js'
+import type { ClusterObservation, NodeObservation } from '../../../src/cluster/health/observation.js'
+import type { ProblemReport } from '../../../src/cluster/rpc/protocol.js'
 import { type HealthCheck, healthOf, ManualClock, type Problem } from '../../../src/kernel/index.js'
 
 function problem(changes: Partial<Problem> = {}) {
@@ -105,12 +106,53 @@ t.test(
 )
 
 t.test('a symptom becomes a finding only if it lasts and has no known cause', async t => {
-  const symptom = problem({ kind: 'peerDisconnected', symptomOf: { node: 'c' } })
+  const symptom = problem({ kind: 'nodeCutOff', symptomOf: { node: 'c' } })
   const evaluator = new HealthEvaluator()
   const kinds = (facts: ClusterObservation, nowMs: number) =>
     evaluator.evaluate(facts, nowMs).findings.map(({ kind }) => kind)
   for (const nowMs of [0, 60_000])
     t.same(kinds(observe({ a: [], b: [symptom], c: undefined }), nowMs), ['nodeSilent'])
   t.same(kinds(observe({ a: [], b: [symptom], c: [] }), 61_000), [])
-  t.same(kinds(observe({ a: [], b: [symptom], c: [] }), 66_000), ['peerDisconnected'])
+  t.same(kinds(observe({ a: [], b: [symptom], c: [] }), 66_000), ['nodeCutOff'])
+})
+
+/** Returns the findings about problems in the form in which they arrive from other nodes, where any kind is possible. */
+function findingsAbout(byNode: Record<string, ProblemReport[]>, failing: NodeObservation['failing'] = []) {
+  const facts = observe({ a: [], b: [] })
+  const nodes = facts.nodes.map(node => ({
+    ...node,
+    problems: byNode[node.name] ?? [],
+    failing: node.name === 'a' ? failing : []
+  }))
+  return new HealthEvaluator().evaluate({ ...facts, nodes }, 0).findings
+}
+
+t.test('a kind that a node of release 0.5 reports is shown as the kind that has replaced it', async t => {
+  const text = { title: 'The stream is stalled', meaning: 'Why', remedy: 'Fix it' }
+  const stalled = {
+    component: 'test',
+    severity: 'degraded',
+    context: 'x',
+    isClusterWide: true,
+    text
+  } as const
+  t.match(
+    findingsAbout({ a: [{ ...stalled, kind: 'streamFailing' }], b: [{ ...stalled, kind: 'streamStalled' }] }),
+    { length: 1, 0: { kind: 'streamFailing', title: text.title } },
+    'both releases report the same problem'
+  )
+  t.match(findingsAbout({ b: [{ component: 'test', kind: 'quotaReached', severity: 'broken' }] }), [
+    { kind: 'quotaLow', severity: 'broken', remedy: 'findings.md#quotalow' }
+  ])
+})
+
+t.test('a failed replica explains an unreadable directory, but not a failing state store', async t => {
+  const problems = ['diskSpace', 'db'].map(
+    component => ({ component, kind: 'storageFailed', severity: 'broken' }) as const
+  )
+  const findings = findingsAbout({ a: problems }, [{ context: 'x', work: 'storage', reason: 'EIO' }])
+  t.same(
+    findings.map(({ kind, component = 'cluster' }) => `${kind} ${component}`),
+    ['storageFailed db', 'storageFailed cluster']
+  )
 })

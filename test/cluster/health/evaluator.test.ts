@@ -58,7 +58,7 @@ t.test('the cluster is healthy only if every member is healthy', async t => {
   const others: Partial<Record<MemberState, string>> = {
     unreachable: 'nodeSilent',
     empty: 'nodeEmpty',
-    stopped: 'copyStopped',
+    stopped: 'replicaUnhealthy',
     lagging: 'copyLate',
     diskFull: 'disksFull',
     catchingUp: 'copyIncomplete'

@@ -110,9 +110,7 @@ t.test(
       - { name: other, roles: [{ node: a, role: PRIMARY }], contexts: [{ name: scratch, ${accepted} }] }`
     await a.administration.applyTemplate((await readTemplate('template', text, a.describe()))!.template)
     for (const name of ['b', 'c']) await join(await nodes.start(name), a, [])
-    t.match(await untilFindings(nodes, 'b', 'plannedNodeMissing orders'), [
-      { remedy: /unregister-node -n d/ }
-    ])
+    t.match(await untilFindings(nodes, 'b', 'nodeSilent orders'), [{ remedy: /unregister-node -n d/ }])
     await a.administration.removeNode('d')
     await untilFindings(nodes, 'b')
   }
@@ -139,7 +137,7 @@ t.test('a node that was renamed to a name in the template is not to be unregiste
     replicationGroups: [{ name: _admin, roles: [{ node: a, role: PRIMARY }, { node: b, role: PRIMARY }] }]`
   await a.administration.applyTemplate((await readTemplate('template', text, a.describe()))!.template)
   await join(await nodes.start('typo'), a, [])
-  await untilFindings(nodes, 'a', 'plannedNodeMissing _admin')
+  await untilFindings(nodes, 'a', 'nodeSilent _admin')
   const { member, internalHost, internalPort } = a.cluster.admin.metadata.nodes[1]!
   nodes.crash('typo')
   await a.cluster.changes.send({ kind: 'moveNode', member, name: 'b', internalHost, internalPort })

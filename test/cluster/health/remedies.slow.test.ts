@@ -38,7 +38,8 @@ t.test(
       commands: [],
       version: '0'
     } as unknown as CliEnvironment
-    for (const [kind, situation] of Object.entries(SITUATIONS)) {
+    for (const [name, situation] of Object.entries(SITUATIONS)) {
+      const { kind = name } = situation
       const { findings } = new HealthEvaluator().evaluate(observe(situation, addressOf), 0)
       const { meaning, remedy } = findings.find(finding => finding.kind === kind)!
       const reached: string[] = []
@@ -48,14 +49,14 @@ t.test(
         })
           .trimEnd()
           .split('\n')
-        const token = `${kind}-${reached.length}`
+        const token = `${name}-${reached.length}`
         const asksFirst = ['repair', 'continue-alone'].includes(argv[0]!) ? ['--yes'] : []
         await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
         reached.push(
           `${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`
         )
       }
-      t.same(reached, situation.commands, kind)
+      t.same(reached, situation.commands, name)
     }
   }
 )
@@ -69,15 +70,15 @@ t.test(
       grpcInternalPort: 2,
       httpPort: 1
     })
-    const findingsOf = (reports: Record<string, { kind: string; commandNode?: string }>) => {
-      const nodes = Object.entries(reports).map(([node, { kind, commandNode }]) => {
-        const text = { title: kind, meaning: '', remedy: 'Run', command: ['fix', node], commandNode }
+    const findingsOf = (
+      reports: Record<string, { kind: string; severity?: string; commandNode?: string }>
+    ) => {
+      const nodes = Object.entries(reports).map(([node, { kind, severity = 'degraded', commandNode }]) => {
+        const text = { title: severity, meaning: '', remedy: 'Run', command: ['fix', node], commandNode }
         return [
           node,
           {
-            problems: [
-              { component: 'test', kind, severity: 'degraded', context: 'x', isClusterWide: true, text }
-            ]
+            problems: [{ component: 'test', kind, severity, context: 'x', isClusterWide: true, text }]
           }
         ]
       })
@@ -90,7 +91,7 @@ t.test(
     const kind = 'backupOverdue'
     t.same(findingsOf({ a: { kind }, c: { kind, commandNode: 'c' } }), ['Run: myelin fix c -S http://c:1'])
     t.same(
-      findingsOf({ a: { kind: 'quotaNearlyReached' }, b: { kind: 'quotaReached' } }),
+      findingsOf({ a: { kind: 'quotaLow' }, b: { kind: 'quotaLow', severity: 'broken' } }),
       ['Run: myelin fix b -S http://b:1'],
       'a context at its quota is not also close to it'
     )

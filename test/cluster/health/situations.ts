@@ -8,6 +8,8 @@ import type { CLUSTER_FINDING_KINDS } from '../../../src/kernel/index.js'
 
 /** What distinguishes a situation from a healthy cluster, in which `x` is on a, b and c. The observer is a; `_admin` is on d. */
 export interface Situation {
+  /** The kind of its finding, if that is not the name of the situation. */
+  readonly kind?: keyof typeof CLUSTER_FINDING_KINDS
   readonly cluster?: Partial<ClusterObservation>
   readonly context?: Partial<ContextObservation>
   readonly members?: Readonly<Record<string, Partial<MemberObservation>>>
@@ -27,7 +29,9 @@ const fork = {
   peerHead: { index: 6, term: 3 },
   isOutdated: false
 }
-export const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> = {
+type SituationName = keyof typeof CLUSTER_FINDING_KINDS | 'plannedNodeMissing' | 'appendsNeedOldEvents'
+
+export const SITUATIONS: Record<SituationName, Situation> = {
   notJoined: {
     cluster: { notJoined: 'Start the peers, or run "myelin init-cluster"' },
     commands: ['init-cluster a', ...VERIFY]
@@ -59,6 +63,7 @@ export const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> =
     commands: ['update-context d']
   },
   plannedNodeMissing: {
+    kind: 'nodeSilent',
     context: { planned: [{ group: 'x', node: 'c', role: 'PRIMARY' }] },
     nodes: { c: { name: 'e' } },
     commands: ['unregister-node d']
@@ -75,7 +80,7 @@ export const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> =
   nodeCutOff: { members: { c: { cutOff: { isCertain: true, clients: 0 } } }, commands: VERIFY },
   nodeSilent: { nodes: { c: DOWN }, commands: ['unregister-node d'] },
   nodeEmpty: { nodes: { c: { ...DOWN, isEmpty: true } }, commands: ['register-node c'] },
-  copyStopped: { members: { b: { state: 'stopped' } }, commands: VERIFY },
+  replicaUnhealthy: { members: { b: { state: 'stopped' } }, commands: VERIFY },
   copyLate: { members: { b: { state: 'lagging' } }, commands: VERIFY },
   copyIncomplete: { members: { b: { state: 'catchingUp' } }, commands: ['contexts d'] },
   storeHeld: {
@@ -83,7 +88,11 @@ export const SITUATIONS: Record<keyof typeof CLUSTER_FINDING_KINDS, Situation> =
     commands: VERIFY
   },
   oldEventsMissing: { context: { lacksOldEvents: true }, commands: VERIFY },
-  appendsNeedOldEvents: { context: { lacksOldEvents: true, appendsNeedOldEvents: true }, commands: VERIFY },
+  appendsNeedOldEvents: {
+    kind: 'oldEventsMissing',
+    context: { lacksOldEvents: true, appendsNeedOldEvents: true },
+    commands: VERIFY
+  },
   changeFailing: {
     nodes: { b: { failing: [{ context: 'x', reason: 'see "myelin quarantine"' }] } },
     commands: ['quarantine b']

@@ -130,8 +130,8 @@ t.test('the commands of every kind of finding work as printed', options, async t
       ))
         if (!succeeded.has(line)) await run(t, line)
   }
-  const followSituations = async (t: Test, ...kinds: (keyof typeof SITUATIONS)[]) => {
-    for (const kind of kinds) await followMadeUp(t, SITUATIONS[kind], kind)
+  const followSituations = async (t: Test, ...names: (keyof typeof SITUATIONS)[]) => {
+    for (const name of names) await followMadeUp(t, SITUATIONS[name], SITUATIONS[name].kind ?? name)
   }
   const append = async (context: string, count: number, bytes: number) => {
     const client = new BytesClient(cluster.server('c').address, context, {
@@ -191,7 +191,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
       'notJoined',
       'noLeader',
       'disksFull',
-      'copyStopped',
+      'replicaUnhealthy',
       'copyLate',
       'copyIncomplete',
       'storeHeld'
@@ -223,15 +223,13 @@ t.test('the commands of every kind of finding work as printed', options, async t
   })
 
   await t.test('a quota, which the tenant cannot raise', async t => {
-    for (const [kind, quota] of [
-      ['quotaNearlyReached', '1650KB'],
-      ['quotaReached', '1MB']
-    ] as const) {
+    // The context is first close to its quota, and then beyond it.
+    for (const quota of ['1650KB', '1MB']) {
       await api('a').change('PATCH', '/v1/context/solo', { 'storage.quota': quota })
-      const [line] = await printedBy(t, 'b', kind)
+      const [line] = await printedBy(t, 'b', 'quotaLow')
       t.match(await shell(line!, { token: TENANT_TOKEN }), { output: /403 Forbidden/ })
       await run(t, line!)
-      await untilGone('b', kind)
+      await untilGone('b', 'quotaLow')
     }
     await t.resolves(append('solo', 1, 10))
   })

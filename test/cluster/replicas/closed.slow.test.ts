@@ -100,7 +100,7 @@ t.test('the other nodes report why a replica is closed', async t => {
   const findings = () => nodes.node('a').administration.health().findings
   await restartWithoutEvents(nodes, 'c')
   await until('a reports the reason', () => findings().some(({ remedy }) => MISSING.test(remedy)))
-  t.match(findings(), [{ kind: 'copyStopped', severity: 'degraded', nodes: ['c'] }])
+  t.match(findings(), [{ kind: 'replicaUnhealthy', severity: 'degraded', nodes: ['c'] }])
 
   nodes.crash('b')
   const quorumLoss = () => findings().find(({ severity }) => severity === 'broken')

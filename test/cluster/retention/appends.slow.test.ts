@@ -95,13 +95,11 @@ t.test('a write that does need an offloaded event fails at once, until the SECON
     'an append': () => store.feature(aggregateFeature).append([ofType(LONG_TYPE, event('hashed', 6))])
   }
   for (const [what, write] of Object.entries(writes)) await failsFast(t, what, write)
-  await until('the status reports it', () =>
-    /appendsNeedOldEvents: Appends are affected/.test(status(tiered))
-  )
+  await until('the status reports it', () => /oldEventsMissing: Appends are affected/.test(status(tiered)))
   await startSecondary()
   t.equal(await change, 1, 'a transformation waits for it, as a read does')
   for (const write of Object.values(writes)) await eventually<unknown>(write)
-  await until('the status is clear', () => !/appendsNeedOldEvents/.test(status(tiered)))
+  await until('the status is clear', () => !/oldEventsMissing/.test(status(tiered)))
 })
 
 t.test('the status says that appends are affected while the leader cannot rebuild its tag index', async t => {
@@ -112,7 +110,7 @@ t.test('the status says that appends are affected while the leader cannot rebuil
     await fs.syncDirectory(`${tiered.store('a').options.directory}/tags`)
   })
   await until('the status reports it before any append fails', () =>
-    /appendsNeedOldEvents/.test(status(tiered))
+    /oldEventsMissing: Appends are affected/.test(status(tiered))
   )
   t.notMatch(status(tiered), 'not affected')
   const store = tiered.store('a')

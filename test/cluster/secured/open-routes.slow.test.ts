@@ -65,7 +65,7 @@ t.test('no route or rpc reveals a tenant to a caller without a token', { timeout
   t.teardown(stopLoad)
   await until('there are findings about the tenant', async () => {
     const { findings } = await administer<HealthReport>('GET', '/v1/public/health-report')
-    return ['quotaReached', 'processorFailing', 'backupOverdue'].every(kind =>
+    return ['quotaLow', 'processorFailing', 'backupOverdue'].every(kind =>
       findings.some(one => one.kind === kind)
     )
   })

@@ -16,7 +16,7 @@ async function passSeconds(fixture: StreamFixture, seconds: number): Promise<voi
 async function findings({ member }: StreamFixture): Promise<string> {
   await runPendingWork()
   const { problems = [] } = await streamHealth({ stores: () => [member.store] }).check()
-  return problems.map(({ kind, meaning }) => `${kind}: ${meaning}`).join()
+  return problems.map(({ kind, title, meaning }) => `${kind}: ${title}. ${meaning}`).join()
 }
 
 async function change({ streams }: StreamFixture, change: ChangeStreamRequest['change']): Promise<void> {
@@ -64,7 +64,7 @@ t.test('a batch that fails silently is narrowed down, and only its culprit is sk
     if (token < 3) client.acknowledgeAll()
   }
   await passSeconds(fixture, 70)
-  t.match(await findings(fixture), /^streamStalled: .* stuck at event 3 \(/)
+  t.match(await findings(fixture), /^streamFailing: .* is stalled: .* stuck at event 3 \(/)
   t.match(await statusOf(fixture), {
     progress: { lag: 7, lagMs: fixture.member.clock.now() - 3, isStalled: true }
   })
@@ -303,7 +303,7 @@ t.test(
     client.send({ $case: 'error', value: { segment: 0, error: '', suspect } })
     await passSeconds(fixture, 70)
     t.same(client.closed, [])
-    t.match(await findings(fixture), /^streamStalled/)
+    t.match(await findings(fixture), /^streamFailing: .* is stalled/)
     for (const value of [true, false]) await change(fixture, { $case: 'paused', value })
     t.equal(await findings(fixture), '')
   }

@@ -8,7 +8,7 @@ import { at, dcbStream, ProgressCluster } from './fixtures.js'
 async function findingsAfter(cluster: ProgressCluster, seconds = 70): Promise<string[]> {
   await cluster.pass(seconds * 1000)
   const { problems = [] } = await processorHealth(cluster.get('a')).check()
-  return problems.map(({ kind, meaning }) => `${kind}: ${meaning}`)
+  return problems.map(({ kind, title, meaning }) => `${kind}: ${title}. ${meaning}`)
 }
 
 const progressOf = (cluster: ProgressCluster) =>
@@ -23,7 +23,7 @@ t.test(
     cluster.events.push('Wanted')
     processor.info = at(10, 9)
     t.same(await findingsAfter(cluster, 50), [])
-    t.match(await findingsAfter(cluster, 20), [/processorStalled.*event 10/])
+    t.match(await findingsAfter(cluster, 20), [/processorFailing.*is stalled.*event 10/])
     t.match(progressOf(cluster), { lag: 1, lagMs: 140_000 })
     const metrics = [...processorMetrics(cluster.get('b')).measurements()]
     t.match(metrics.slice(-2), [
@@ -55,7 +55,7 @@ t.test('a segment that is released after each failure is stalled, although the o
     processor.info = at(cluster.events.push('Wanted') - 1, i % 2 === 0 ? 4 : undefined)
     await cluster.pass(10_000)
   }
-  t.match(await findingsAfter(cluster, 0), [/processorStalled.*event 5/])
+  t.match(await findingsAfter(cluster, 0), [/processorFailing.*is stalled.*event 5/])
 })
 
 for (const rule of [undefined, { events: 'Wanted' }])
@@ -90,7 +90,7 @@ t.test("another client's idle stream does not hide a stall", async t => {
   cluster.processor('hung', at(10))
   cluster.processor('idle', { ...at(10), processorName: 'q' })
   cluster.streams = [dcbStream('idle', 10), dcbStream('hung', cluster.events.push('Other'), 'Other')]
-  t.match(await findingsAfter(cluster), { length: 1, 0: /processorStalled/ })
+  t.match(await findingsAfter(cluster), { length: 1, 0: /processorFailing.*is stalled/ })
 })
 
 t.test('the old version of a projection is not stalled at an event that only the new one reads', async t => {
@@ -109,5 +109,5 @@ t.test('while a node cannot be polled, a stall needs a stream on another node', 
   cluster.processor('one', at(5))
   t.same(await findingsAfter(cluster), [])
   cluster.streams = [{ context: 'default', reader: readerKey({ clientId: 'one' }), position: 10 }]
-  t.match(await findingsAfter(cluster), [/processorStalled/])
+  t.match(await findingsAfter(cluster), [/processorFailing.*is stalled/])
 })

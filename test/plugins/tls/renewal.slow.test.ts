@@ -180,7 +180,7 @@ t.test(
     const later = { ...systemClock, now: () => Date.now() + 11 * day }
     t.match(await tlsHealth(ports, later).check(), {
       status: 'WARN',
-      problems: [{ kind: 'certificateExpired', severity: 'broken', title: /Authority ca/ }]
+      problems: [{ kind: 'certificateExpiring', severity: 'broken', title: /Authority ca/ }]
     })
   }
 )
@@ -209,7 +209,7 @@ t.test('reports an intermediate certificate that expires before the certificate 
     (await tlsHealth(ports, { ...systemClock, now: () => Date.now() + days * day }).check()).problems ?? []
   const expected = { title: /Intermediate for the grpc and internal ports/, remedy: /node\.pem/ }
   t.match(await problemsAfter(0), [{ ...expected, kind: 'certificateExpiring', severity: 'degraded' }])
-  t.match(await problemsAfter(6), [{ ...expected, kind: 'certificateExpired', severity: 'broken' }])
+  t.match(await problemsAfter(6), [{ ...expected, kind: 'certificateExpiring', severity: 'broken' }])
   t.same(await problemsAfter(-10), [])
 })
 

@@ -13,7 +13,6 @@ const FINDING_KINDS: readonly FindingKind[] = [
   'copiesLost',
   'copyIncomplete',
   'copyLate',
-  'copyStopped',
   'historyForked',
   'noLeader',
   'noMajority',

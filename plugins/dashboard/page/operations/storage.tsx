@@ -9,12 +9,10 @@ import { CorruptFiles, ScrubTable } from './scrub.js'
 
 const FINDING_KINDS: readonly FindingKind[] = [
   'corruptEvents',
-  'directoryUnreadable',
   'disksFull',
   'diskSpaceLow',
   'eventsUnreadable',
   'scrubFailing',
-  'stateStoreFailing',
   'stateStoreFallback',
   'storageFailed'
 ]

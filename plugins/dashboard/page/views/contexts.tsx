@@ -77,7 +77,7 @@ interface QuotaTileProps {
 
 function QuotaTile({ name, usedBytes, quotaBytes, state }: QuotaTileProps) {
   const finding = state.health.findings.find(
-    ({ kind, contexts }) => kind.startsWith('quota') && contexts.includes(name)
+    ({ kind, contexts }) => kind === 'quotaLow' && contexts.includes(name)
   )
   const percent = formatPercent(usedBytes, quotaBytes)
   return (

@@ -93,7 +93,7 @@ export function FindingCard({ finding, state }: FindingProps) {
 
 /** Renders a button for each remedy that is a cluster change. Other remedies must be applied by an operator on the node itself. */
 function Remedies({ finding: { kind, nodes, contexts }, state }: FindingProps) {
-  if (kind === 'nodeSilent' && state.health.severity !== 'broken')
+  if (kind === 'nodeSilent' && nodes.length > 0 && state.health.severity !== 'broken')
     return <RemoveNode label={`Remove ${nodes[0]}`} name={nodes[0]!} />
   if (kind !== 'backupMissing') return null
   return state.groups

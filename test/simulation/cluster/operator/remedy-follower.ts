@@ -115,7 +115,7 @@ export class RemedyFollower {
     if (/move each directory out of the event storage/.test(remedy))
       return this.#moveUnclaimed(named[0]!, finding)
     if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!, finding)
-    if (finding.kind === 'copyStopped') return this.#readLog(named[0]!)
+    if (finding.kind === 'replicaUnhealthy') return this.#readLog(named[0]!)
   }
 
   /** Makes a node other than `replaced` a primary of one of the finding's contexts. */
