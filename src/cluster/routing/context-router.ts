@@ -6,19 +6,9 @@ import {
   unknownContextError
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, type NodeAndRole, storesEvents } from '../metadata/records.js'
-import type { NodeReports } from './node-reports.js'
-
-/** What the router needs to know about the cluster. Every member reflects the current state. */
-export interface ClusterView
-  extends Pick<ClusterDeps, 'node' | 'metadata' | 'connected' | 'consensus' | 'eventStore' | 'cutOff'> {
-  /** This node's name in the metadata. After a rename, it remains the old name until the change is recorded. */
-  readonly ownName: () => string | undefined
-  readonly local: { has(context: string): boolean }
-  readonly reports: NodeReports
-}
+import { type ClusterView, hasCompleteReplica, isFitToRead } from './read-checks.js'
 
 export interface ContextRouterOptions extends ClusterView {
   /** Whether backup nodes also route messages (`force-connection-to-primary-or-messaging-node=false`). */
@@ -40,13 +30,8 @@ export class ContextRouter implements RouteResolver, ContextGate {
     if (this.#isCorruptAndAlone(record)) return this.node
     const leader = this.options.reports.leaderOf(record.group)
     if (route === 'leader') return leader
-    const isHere = this.#storesHere(record)
-    const { consensus, eventStore, reports } = this.options
-    const isUsable = isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)
-    const isLeftBehind =
-      this.options.cutOff?.(this.node, context)?.isCertain === true ||
-      reports.isBehind(this.node, record.group)
-    if (isUsable && !isLeftBehind && !this.#lacksPlugins(this.node, record)) return this.node
+    if (isFitToRead(this.options, record)) return this.node
+    const isHere = hasCompleteReplica(this.options, record)
     return this.#otherReplica(record, isHere, route) ?? (isHere ? this.node : leader)
   }
 
@@ -66,7 +51,12 @@ export class ContextRouter implements RouteResolver, ContextGate {
       const leader = reports.leaderOf(group)
       if (leader === undefined) return false
       // Reads from a stuck or incomplete replica are forwarded, so it does not matter whether that replica follows the leader.
-      if (!consensus.isInContact(group) && this.#storesHere(record) && !consensus.isStuck(group)) return false
+      if (
+        !consensus.isInContact(group) &&
+        hasCompleteReplica(this.options, record) &&
+        !consensus.isStuck(group)
+      )
+        return false
       // A member without a log is not told when its leader steps down.
       return leader === this.node || (reachable.includes(leader) && reports.claimsToLead(leader, group))
     }
@@ -131,7 +121,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
 
   /** A departing member serves events until its removal completes, because it may have to remain leader until the others can take over. */
   #servesEvents(record: ContextRecord): boolean {
-    return this.#roleOf(record) !== undefined || this.#storesHere(record)
+    return this.#roleOf(record) !== undefined || hasCompleteReplica(this.options, record)
   }
 
   /** Picks another primary, round-robin. One that is stuck, behind or cut off is chosen only if all are, and this node has no replica. */
@@ -165,12 +155,5 @@ export class ContextRouter implements RouteResolver, ContextGate {
     if (!local.has(record.name) || consensus.membershipOf(record.group) !== undefined) return false
     const members = metadata().membersOf(record)
     return members.filter(({ role }) => storesEvents(role)).length === 1
-  }
-
-  /** Returns whether this node has a complete replica. A new replica may lack events until its member has been added to the group. */
-  #storesHere({ name, group }: ContextRecord): boolean {
-    if (!this.options.local.has(name)) return false
-    const membership = this.options.consensus.membershipOf(group)
-    return membership?.members.some(({ id }) => id === membership.self) ?? false
   }
 }

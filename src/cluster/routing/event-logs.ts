@@ -6,7 +6,8 @@ import {
   matchesName,
   readerKey
 } from '../../messaging/index.js'
-import type { ClusterView, ContextRouter } from './context-router.js'
+import type { ContextRouter } from './context-router.js'
+import type { ClusterView } from './read-checks.js'
 
 /** Cancels a search once its caller has timed out, so that repeated polls cannot pile up searches. */
 const SEARCH_MS_MAX = 2000

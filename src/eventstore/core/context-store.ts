@@ -11,7 +11,7 @@ import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import { type ApiServices, type QuotaRule, throwIfServerError } from './feature.js'
+import type { ApiServices, QuotaRule } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { FENCED_OFF, type InterceptorFence, pluginsChangedError } from './interceptor-fence.js'
 import { type Cancellable, SearchScheduler, TimeSlicer } from './pacing/time-slicer.js'
@@ -20,6 +20,7 @@ import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
 import { StorageQuota } from './storage-quota.js'
+import { checkWrite } from './write-checks.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
 const FEATURE_VERSION_WAIT_MS = 5000
@@ -45,11 +46,7 @@ export class ContextStore implements ApiServices {
   #firstFeatureVersion: Promise<void> | undefined
   #appendRefusedMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    state: ContextState,
-    /** Returns the reason why writes are currently rejected, such as a nearly full disk, or undefined if they are accepted. */
-    private readonly refuseWrites: () => string | undefined
-  ) {
+  constructor(state: ContextState) {
     this.options = state.options
     this.name = state.options.name
     this.stats = new ContextStats(state.options.clock, state.options.metricsWindowMs)
@@ -215,6 +212,11 @@ export class ContextStore implements ApiServices {
     this.endStreams()
   }
 
+  /** The `reason` of `closeStreams`, once that has been called. */
+  get closedReason(): string | undefined {
+    return this.#state.refusal?.message
+  }
+
   /** Ends every open stream; clients receive AXONIQ-1400. Appends are still accepted until another node becomes leader. */
   endStreams(): void {
     this.#streams.abort()
@@ -249,16 +251,21 @@ export class ContextStore implements ApiServices {
   }
 
   async propose(entry: Buffer, rule: QuotaRule = 'limited'): Promise<unknown> {
-    throwIfServerError(this.#state.refusal)
-    const refusal = this.refuseWrites()
-    if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
+    for (let refusal = checkWrite(this, rule); refusal !== undefined; refusal = checkWrite(this, rule)) {
+      if (refusal instanceof ServerError) throw refusal
+      await refusal
+    }
+    const { sequencer, group } = this.options
+    const countedBytes = rule === 'exempt' ? 0 : entry.length
+    this.quota.pendingBytes += countedBytes
     try {
-      const { sequencer, group } = this.options
-      const result = await this.quota.admit(entry.length, rule, () => sequencer.propose(group, entry))
+      const result = await sequencer.propose(group, entry)
       if (result === FENCED_OFF) throw pluginsChangedError(this.name)
       return result
     } catch (error) {
       throw toWriteError(error)
+    } finally {
+      this.quota.pendingBytes -= countedBytes
     }
   }
 

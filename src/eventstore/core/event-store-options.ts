@@ -144,6 +144,8 @@ export interface ContextOptions extends CoreOptions, CoreDeps, ReadResources, Co
   dcb?: boolean
   readonly indexMemory: IndexMemory
   readonly manager: ReplicaManager
+  /** Its `refusal` is set while a disk of this node is nearly full. */
+  readonly diskGuard: { readonly refusal: string | undefined }
   readonly readOffloaded: OffloadedReader
   readonly tail: TailNotifier
   /**

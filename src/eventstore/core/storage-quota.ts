@@ -1,6 +1,5 @@
 import { type Clock, Mutex, reasonOf, sleep, yieldToEventLoop } from '../../kernel/index.js'
 import type { KeyRange, KeyValueStore } from '../../storage/index.js'
-import { ServerError } from '../../wire/index.js'
 import type { ContextState } from './context-state.js'
 import type { CoreDeps } from './event-store-options.js'
 import type { QuotaRule } from './feature.js'
@@ -19,8 +18,9 @@ const HEADROOM_BYTES_MIN = 1024 * 1024
 export class StorageQuota {
   /** The number of writes that this node has rejected. */
   rejections = 0
+  /** The size of the proposals in flight, except for exempt ones. */
+  pendingBytes = 0
   #usage: StorageUsage | undefined
-  #pendingBytes = 0
   /** The usage when the context was found at its quota. It is far above the quota if the operator has lowered the quota. */
   #full: { readonly quotaBytes: number; readonly usedBytes: number } | undefined
 
@@ -38,25 +38,22 @@ export class StorageQuota {
     return quotaBytes === undefined ? this.#currentUsage.fileBytes : this.#currentUsage.totalBytes(quotaBytes)
   }
 
-  /** Calls `propose` for an entry of `bytes` bytes, or rejects with AXONIQ-1900 if the quota does not allow it. */
-  admit(bytes: number, rule: QuotaRule, propose: () => Promise<unknown>): Promise<unknown> {
+  /** Returns why the quota does not allow an entry, and counts that rejection. Returns a promise while the usage is first measured. */
+  refusal(rule: QuotaRule): string | Promise<void> | undefined {
     const { quotaBytes } = this
-    if (quotaBytes === undefined || rule === 'exempt') return propose()
+    if (quotaBytes === undefined || rule === 'exempt') return undefined
     const usage = this.#currentUsage
-    const usedBytes = usage.totalBytes(quotaBytes) + this.#pendingBytes
-    if (usage.firstMeasurement !== undefined)
-      return usage.firstMeasurement.then(() => this.admit(bytes, rule, propose))
-    if (usedBytes < quotaBytes) this.#full = undefined
-    else {
-      if (this.#full?.quotaBytes !== quotaBytes) this.#full = { quotaBytes, usedBytes }
-      const headroomBytes = Math.max(HEADROOM_BYTES_MIN, HEADROOM_RATIO * quotaBytes)
-      if (rule === 'limited' || usedBytes >= this.#full.usedBytes + headroomBytes)
-        return Promise.reject(this.#reject(usedBytes, quotaBytes))
+    const usedBytes = usage.totalBytes(quotaBytes) + this.pendingBytes
+    if (usage.firstMeasurement !== undefined) return usage.firstMeasurement
+    if (usedBytes < quotaBytes) {
+      this.#full = undefined
+      return undefined
     }
-    this.#pendingBytes += bytes
-    return propose().finally(() => {
-      this.#pendingBytes -= bytes
-    })
+    if (this.#full?.quotaBytes !== quotaBytes) this.#full = { quotaBytes, usedBytes }
+    const headroomBytes = Math.max(HEADROOM_BYTES_MIN, HEADROOM_RATIO * quotaBytes)
+    if (rule === 'headroom' && usedBytes < this.#full.usedBytes + headroomBytes) return undefined
+    this.rejections++
+    return `Context ${this.store.state.options.name} has reached its storage quota of ${quotaBytes} bytes (context property ${STORAGE_QUOTA_PROPERTY}): it uses ${usedBytes} bytes. Nothing was stored, and reads still work. Ask an administrator to raise the quota, or to let old events expire once they are backed up`
   }
 
   /** A state transfer replaces the state, which must then be measured anew. */
@@ -64,14 +61,6 @@ export class StorageQuota {
     const { state, streamsEnded } = this.store
     if (this.#usage?.state !== state) this.#usage = new StorageUsage(state, streamsEnded)
     return this.#usage
-  }
-
-  #reject(usedBytes: number, quotaBytes: number): ServerError {
-    this.rejections++
-    return new ServerError(
-      'AXONIQ-1900',
-      `Context ${this.store.state.options.name} has reached its storage quota of ${quotaBytes} bytes (context property ${STORAGE_QUOTA_PROPERTY}): it uses ${usedBytes} bytes. Nothing was stored, and reads still work. Ask an administrator to raise the quota, or to let old events expire once they are backed up`
-    )
   }
 }
 

@@ -366,6 +366,7 @@ export class EventStore {
       directory,
       indexMemory: this.indexMemory,
       manager,
+      diskGuard: this.#guard,
       readOffloaded: read => manager.readOffloaded(definition, read),
       onStorageFailure: error => this.#fail(definition, error),
       tail: new TailNotifier(deps.clock)
@@ -377,7 +378,6 @@ export class EventStore {
       checkpointer: this.checkpointer,
       integrity: this.integrity,
       isCopying: () => this.#isCopying,
-      refuseWrites: () => this.#guard.refusal ?? manager.writeSuspension(),
       purge: this.#purger.purge
     })
   }

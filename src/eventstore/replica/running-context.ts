@@ -16,6 +16,7 @@ import type { BackgroundServices, LeaderTask } from '../core/feature.js'
 import type { FeatureSet } from '../core/feature-set.js'
 import { alternateKeySpace } from '../core/state/keys.js'
 import type { ContextCheckpoint } from '../core/state-schema.js'
+import { shouldTransferLeadership } from '../core/write-checks.js'
 import { detachedBeside, NOTE_FILE, quarantineFiles } from './detached/detached-replicas.js'
 import { SET_ASIDE_SUFFIX } from './directory/context-directories.js'
 import { PreservedState } from './directory/preserved-state.js'
@@ -32,8 +33,6 @@ export interface RunningContextOptions extends Pick<BackgroundServices, 'isCopyi
   /** Whether the directory holds anything other than segments and a label. */
   readonly hasOtherFiles: boolean
   readonly checkpointer: Checkpointer
-  /** Returns the reason why writes to all contexts are currently rejected, or undefined if they are accepted. */
-  readonly refuseWrites: () => string | undefined
   /** Deletes the keys of a previous state. Purges are batched across contexts, so that startup opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
 }
@@ -65,7 +64,7 @@ export class RunningContext implements StateMachine {
     this.featureVersionMax = features.featureVersionMax
     this.transfer = new ContextTransfer(this, options)
     this.#participant = new ContextCheckpointer(definition.group, state, restored)
-    this.store = new ContextStore(state, () => this.#writeRefusal)
+    this.store = new ContextStore(state)
     this.files = new OnlineReplicaFiles(definition, this.store, checkpointer)
   }
 
@@ -117,7 +116,7 @@ export class RunningContext implements StateMachine {
   /** True while the disk is nearly full, corruption blocks the next entry, or a plugin is missing. A leader then transfers its leadership. */
   get cannotWrite(): boolean {
     const { options } = this.state
-    return this.#writeRefusal !== undefined || this.#awaitsRepair || options.manager.lacksPlugins(options)
+    return shouldTransferLeadership(this.store) || this.#awaitsRepair || options.manager.lacksPlugins(options)
   }
 
   useFeatureVersion(version: number): void {
@@ -201,16 +200,6 @@ export class RunningContext implements StateMachine {
     await this.transfer.close()
     await this.state.close()
     await this.#purging
-  }
-
-  get #writeRefusal(): string | undefined {
-    const { applyThrottle, options } = this.state
-    return (
-      this.options.refuseWrites() ??
-      (applyThrottle.isBehind
-        ? `The disk that holds ${options.directory} is full. Free up disk space`
-        : undefined)
-    )
   }
 
   /** Writes a checkpoint, unless the context is still replaying its log and is not yet part of checkpoints. */
