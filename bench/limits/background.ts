@@ -23,8 +23,8 @@ const DASHBOARDS = 10
 export function scrub(run: Run): Promise<void> {
   return withAppends(run, { events: 1_000_000, inFlight: 16 }, async (myelin, load) => {
     const scrubAll = async () => {
-      await request(myelin, '/v1/scrub', { method: 'POST' })
-      while ((await json<ScrubStatus>(myelin, '/v1/scrub')).state === 'requested') await delay(POLL_MS)
+      await request(myelin, '/internal/scrub', { method: 'POST' })
+      while ((await json<ScrubStatus>(myelin, '/internal/scrub')).state === 'requested') await delay(POLL_MS)
     }
     // As in production, the baseline includes the throttled background scrub.
     run.atMost('p99 ratio', await ratioDuring(run, load, 'a scrub', 'p99Ms', scrubAll), 1.5)
@@ -52,7 +52,7 @@ export function backupToBucket(run: Run): Promise<void> {
 
 async function backUp(myelin: Myelin, target: object): Promise<void> {
   const headers = { 'Content-Type': 'application/json' }
-  await request(myelin, '/v1/backups', { method: 'POST', headers, body: JSON.stringify(target) })
+  await request(myelin, '/internal/backups', { method: 'POST', headers, body: JSON.stringify(target) })
   for (;;) {
     const { running, failed } = await json<BackupStatus>(myelin, '/v1/backups')
     if (failed !== undefined) throw new Error(failed.reason)

@@ -7,7 +7,7 @@ import type { BackupService } from './backup-service.js'
 import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
 import { parseBucketUrl } from './repository/locations.js'
 
-const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
+const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
 /** Returns the routes behind `myelin backup create` and `list`. A backup can take hours, so POST only starts it and GET reports its progress. */
 export function backupRoutes(
@@ -19,6 +19,7 @@ export function backupRoutes(
   return [
     defineRoute({
       ...COMMON,
+      path: '/internal/backups',
       method: 'POST',
       summary: 'Start a backup of this node, or resume an interrupted one',
       details:
@@ -43,6 +44,7 @@ export function backupRoutes(
     }),
     defineRoute({
       ...COMMON,
+      path: '/v1/backups',
       method: 'GET',
       summary: 'Get the running and the last backup of this node, and the backup age of each context',
       responses: {
@@ -56,7 +58,7 @@ export function backupRoutes(
     }),
     defineRoute({
       ...COMMON,
-      path: '/v1/backups/list',
+      path: '/internal/backups/list',
       method: 'GET',
       summary: "List the backups on this node's disk, and in `myelin.backup.destination`",
       details: 'Reads only the manifests. `myelin backup verify` checks the other files.',

@@ -20,7 +20,7 @@ export interface RouteDeps {
 const Status = Type.Object({
   phase: Type.StringEnum(['none', 'not-started', 'rewrapping', 'done'], {
     description:
-      '`none` means that there is no former secret. With `done`, no key needs one. /v1/erasures then shows which copies still do.',
+      '`none` means that there is no former secret. With `done`, no key needs one. `myelin erasures` then shows which copies still do.',
     examples: ['done']
   }),
   secret: Type.Optional(Type.String({ description: 'The configured `key`', examples: ['secret:master-2'] })),
@@ -41,8 +41,7 @@ const Status = Type.Object({
 })
 
 const COMMON = {
-  path: '/v1/encryption/rotation',
-  group: 'Plugins',
+  path: '/internal/encryption/rotation',
   anyContext: true,
   headers: ContextHeader,
   responses: { 200: { description: 'What still needs a former secret', schema: Status } }

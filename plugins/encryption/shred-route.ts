@@ -43,9 +43,8 @@ const Result = Type.Object({
 export function shredRoute({ states, activations }: RouteDeps): HttpRoute {
   return defineRoute({
     method: 'POST',
-    path: '/v1/encryption/shred',
+    path: '/internal/encryption/shred',
     operation: 'APPLY_TRANSFORMATION',
-    group: 'Plugins',
     summary: 'Destroy the keys of data subjects',
     details:
       'Their encrypted fields then read as null, or as their replacements. This cannot be undone, but can safely be repeated.',

@@ -30,8 +30,7 @@ const Query = Type.Object({
 export function scheduleRoute(clients: Clients): HttpRoute {
   return defineRoute({
     method: 'GET',
-    group: 'Events',
-    path: '/v1/scheduled-events',
+    path: '/internal/scheduled-events',
     operation: 'LIST_EVENTS',
     summary: 'List the scheduled events of a context, earliest first',
     headers: ContextHeader,

@@ -27,7 +27,6 @@ const EXAMPLE: StreamStatus = {
 }
 const TOKEN = { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, examples: [42] }
 const COMMON = {
-  group: 'Persistent streams',
   headers: ContextHeader,
   errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-2311']
 } as const
@@ -56,7 +55,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/persistent-streams',
+      path: '/internal/persistent-streams',
       operation: 'LIST_PERSISTENT_STREAMS',
       summary: 'List the persistent streams of a context',
       responses: {
@@ -72,7 +71,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
     defineRoute({
       ...CHANGE,
       method: 'PATCH',
-      path: '/v1/persistent-streams/:id',
+      path: '/internal/persistent-streams/:id',
       summary: 'Change the segment count or the name of a persistent stream',
       query: Type.Object({
         segments: Type.Optional(
@@ -105,7 +104,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
     defineRoute({
       ...CHANGE,
       method: 'POST',
-      path: '/v1/persistent-streams/:id/reset',
+      path: '/internal/persistent-streams/:id/reset',
       summary: 'Reset the position of a persistent stream',
       query: Type.Object({
         to: Type.String({
@@ -123,7 +122,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
     defineRoute({
       ...CHANGE,
       method: 'POST',
-      path: '/v1/persistent-streams/:id/skip',
+      path: '/internal/persistent-streams/:id/skip',
       summary: 'Park the event at which a segment of a persistent stream is stuck',
       query: Type.Object({
         segment: Type.Integer({ description: 'The segment', minimum: 0, maximum: INT32_MAX, examples: [0] }),
@@ -139,7 +138,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
       defineRoute({
         ...CHANGE,
         method: 'POST',
-        path: `/v1/persistent-streams/:id/${action}`,
+        path: `/internal/persistent-streams/:id/${action}`,
         summary: `${action === 'retry' ? 'Retry' : 'Discard'} parked events of a persistent stream`,
         query: Type.Object({
           event: Type.Integer({
@@ -160,7 +159,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
       defineRoute({
         ...CHANGE,
         method: 'POST',
-        path: `/v1/persistent-streams/:id/${action}`,
+        path: `/internal/persistent-streams/:id/${action}`,
         summary: `${action === 'pause' ? 'Pause' : 'Resume'} a persistent stream`,
         async handle(request) {
           const change = { $case: 'paused', value: action === 'pause' } as const
@@ -172,7 +171,7 @@ export function streamRoutes(clients: Clients): HttpRoute[] {
     defineRoute({
       ...CHANGE,
       method: 'DELETE',
-      path: '/v1/persistent-streams/:id',
+      path: '/internal/persistent-streams/:id',
       summary: 'Delete a persistent stream and its positions',
       async handle(request) {
         await call(DeleteStream, { streamId: request.params.id }, request)

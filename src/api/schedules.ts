@@ -1,4 +1,4 @@
-/** An event in the response of `GET /v1/scheduled-events`. The dashboard imports this file, so it must not depend on Node.js. */
+/** An event in the response of `GET /internal/scheduled-events`. The dashboard imports this file, so it must not depend on Node.js. */
 export interface ScheduledEventJson {
   /** `key:KEY` if the event has a key. */
   readonly token: string

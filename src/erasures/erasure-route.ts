@@ -7,9 +7,8 @@ import type { ErasureSurvey } from './erasure-survey.js'
 export function erasureRoute(survey: ErasureSurvey): HttpRoute {
   return defineRoute({
     method: 'GET',
-    path: '/v1/erasures',
+    path: '/internal/erasures',
     operation: 'LIST_ERASURES',
-    group: 'Events',
     summary: 'List the erasures and shreds of a context, and where their old content may remain',
     details:
       'Any node serves this, while the context has a leader. For the next page, pass the `number` of the last erasure as `before`, until that number is 1.',

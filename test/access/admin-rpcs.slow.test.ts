@@ -83,7 +83,7 @@ t.test(
     stream.send({ $case: 'eventProcessorInfo', value: processorInfo() })
     await eventually(
       'the event processor is listed',
-      async () => (await call(`${server.url}/v1/processors`)).text !== '[]'
+      async () => (await call(`${server.url}/internal/processors`)).text !== '[]'
     )
     const connected = (contextName: string) =>
       ask(

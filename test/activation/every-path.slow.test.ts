@@ -152,7 +152,7 @@ t.test('a classic context', async () => {
   await call(client, rpcs.Schedules.SetMode, [{ mode: 1 }])
   await call(client, rpcs.Schedules.Import, [{ content, token: 'copy' }])
   await read(client, rpcs.Schedules.List, [{}], 3)
-  await readHttp('/v1/scheduled-events', 3)
+  await readHttp('/internal/scheduled-events', 3)
   await readHttp('/v1/events?aggregateId=a', 2)
   await readHttp('/v1/snapshots?aggregateId=a', 1)
   await readHttp('/internal/dashboard/events?aggregate=a', 2)

@@ -10,6 +10,7 @@ import { isThisMachine } from '../../src/cli/commands/admin/this-machine.js'
 import { createNodes, isSettled, until } from '../cluster/memory/memory-nodes.js'
 import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
 import { runInProcess, runMyelin } from '../support/command-line.js'
+import { listen } from '../support/http-servers.js'
 import { repository } from '../support/repository.js'
 
 const spawned = new Set<string>()
@@ -135,6 +136,34 @@ t.test('times out on a server that accepts the connection but never responds', a
     new RegExp(`${url} did not respond within 0.1 s. The server may be hung`)
   )
   await t.rejects(call.get('/v1/backups', 200), /within 0.2 s/, 'a command can wait longer')
+})
+
+t.test('a change goes to its former path only if the node lacks the route', async t => {
+  const requests: string[] = []
+  let answer: readonly [status: number, body: string]
+  const server = await listen(t, ({ url = '' }, response) => {
+    requests.push(url)
+    const [status, body] = url.startsWith('/v1/') ? [200, 'done'] : answer
+    response.writeHead(status).end(body)
+  })
+  const client = new AdminClient({
+    server,
+    tls: { rejectUnauthorized: true },
+    token: undefined,
+    isJson: false
+  })
+  const missing = '{"message":"Not Found"}'
+  for (const [path, status, body, ...repeated] of [
+    ['/internal/scrub?context=a', 404, missing, '/v1/scrub?context=a'],
+    ['/internal/scrub', 404, '[AXONIQ-1302] The context a does not exist'],
+    ['/internal/quarantine/a', 404, '{"message":"There is no such entry"}'],
+    ['/internal/scrub', 502, missing],
+    ['/internal/moons', 404, missing]
+  ] as const) {
+    answer = [status, body]
+    await client.change('POST', path).catch(() => {})
+    t.strictSame(requests.splice(0), [path, ...repeated], `${path}: ${status} ${body}`)
+  }
 })
 
 t.test('`stream` yields each event as `name` and `data`, which the commands of plugins rely on', async t => {

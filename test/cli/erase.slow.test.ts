@@ -68,7 +68,7 @@ const typesOf = async (client: Client, id: string) =>
 const newest = async (client: Client) => (await all(client.call(Transformations, [{}])))[0]
 
 async function convert(client: Client, context: string): Promise<void> {
-  await administer('PUT', `/v1/context/${context}/dcb`)
+  await administer('PUT', `/internal/context/${context}/dcb`)
   await until('the context serves DCB calls', () =>
     all(client.events.source([{ tags: { none: 'none' } }])).then(
       () => true,

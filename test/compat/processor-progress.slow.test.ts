@@ -133,7 +133,7 @@ async function deploy(t: Test, nodes: ClusterProcesses, { project, mode, isDcb }
   t.teardown(() => client.close())
   const java = [JAVA_21, ...JAVA_OPTIONS, '-cp', await javaProject(project), TALLY, address, context]
   const listed = async (name: string) =>
-    ((await (await fetch(`${url}/v1/processors`)).json()) as ProcessorJson[]).find(
+    ((await (await fetch(`${url}/internal/processors`)).json()) as ProcessorJson[]).find(
       one => one.context === context && one.name === name
     )
   // Version 4 blacklists by type and revision, and expects none.

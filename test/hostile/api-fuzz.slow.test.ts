@@ -24,7 +24,9 @@ t.test(
       await server.remove()
     })
     await events.append('kept', 0, 3, 10)
-    const { paths } = (await call(`${server.url}/v3/api-docs`)).body as { paths: Record<string, object> }
+    const { paths } = (await call(`${server.url}/internal/api-docs`)).body as {
+      paths: Record<string, object>
+    }
     const finished = await run([python, join(programs, 'fuzz.py'), server.url, `${cases}`, `${seed}`], {
       cwd: server.directory,
       deadlineMs

@@ -24,7 +24,7 @@ t.test("the errors of an activation's handlers leave the node without its secret
   await server.activate('careless', { token: 'secret:token' })
   await server.client.events.append([{ type: 'Noted' }])
   const streamError = async () =>
-    /[^"]* was refused/.exec(await (await fetch(`${server.url}/v1/persistent-streams`)).text())?.[0]
+    /[^"]* was refused/.exec(await (await fetch(`${server.url}/internal/persistent-streams`)).text())?.[0]
   await becomes('the stream is in error', streamError, '****** was refused')
   await t.rejects(server.client.commands.dispatch({ type: 'Fail' }), { message: /\*{6} was refused/ })
   t.match(JSON.stringify(server.log), /at fail [^}]*plugin's handler failed/)

@@ -104,6 +104,6 @@ export class StreamClient {
 
 /** Returns the segments of the first stream in the `default` context, or none while the node cannot report them. */
 export async function listedSegments(url: string): Promise<StreamStatus['segments']> {
-  const response = await fetch(`${url}/v1/persistent-streams`)
+  const response = await fetch(`${url}/internal/persistent-streams`)
   return response.ok ? (((await response.json()) as StreamStatus[])[0]?.segments ?? []) : []
 }

@@ -65,7 +65,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   {
     name: 'changing a persistent stream',
     since: '0.3.0',
-    attempt: server => rest(server, 'DELETE', '/v1/persistent-streams/any'),
+    attempt: server => rest(server, 'DELETE', '/internal/persistent-streams/any'),
     accepted: /^$/,
     refused: /runs an older version|may run another version|may be running a different version/
   },
@@ -90,7 +90,8 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   {
     name: 'setting the role of a node',
     since: '0.4.0',
-    attempt: server => rest(server, 'PUT', '/v1/cluster/node-2/role', { role: 'PRIMARY', futureOnly: true }),
+    attempt: server =>
+      rest(server, 'PUT', '/internal/cluster/node-2/role', { role: 'PRIMARY', futureOnly: true }),
     accepted: /"success":true/,
     refused: /Nothing was changed.*setNodeRole.*upgrade .*node-3/
   },
@@ -141,7 +142,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     name: 'shredding in advance',
     since: '0.5.0',
     attempt: server =>
-      rest(server, 'POST', '/v1/encryption/shred?context=personal', {
+      rest(server, 'POST', '/internal/encryption/shred?context=personal', {
         subjects: ['late'],
         inAdvance: true,
         waitSeconds: 0
@@ -179,7 +180,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
   {
     name: 'skipping an event of a persistent stream',
     since: '0.5.0',
-    attempt: server => rest(server, 'POST', '/v1/persistent-streams/any/skip?segment=0&event=0'),
+    attempt: server => rest(server, 'POST', '/internal/persistent-streams/any/skip?segment=0&event=0'),
     accepted: /has no persistent stream/,
     refused: /older version|different version|another version/
   },

@@ -5,7 +5,7 @@ import { isUrl, parseBucketUrl } from '../repository/locations.js'
 import { describeContext, joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
-const PATH = '/v1/backups'
+const STATUS_PATH = '/v1/backups'
 const ADVICE = 'Run the same command again to resume the backup'
 
 /** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
@@ -20,17 +20,19 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
   }
   const waitFor = (folder: string) =>
     pollUntilEnded<BackupStatus>(server, warn, {
-      path: PATH,
+      path: STATUS_PATH,
       advice: ADVICE,
       progressOf: ({ running }) => (running?.folder === folder ? describeBytes(running) : undefined)
     })
   // If a backup is running under the same prefix, the node would answer with that one, which lacks the latest events.
-  const { running } = isUrl(target) ? await server.get<BackupStatus>(PATH) : {}
+  const { running } = isUrl(target) ? await server.get<BackupStatus>(STATUS_PATH) : {}
   if (running !== undefined) {
     warn(`Waiting for the node to finish ${running.folder}`)
     await waitFor(running.folder)
   }
-  const { folder, warning } = JSON.parse(await server.change('POST', PATH, request)) as BackupStarted
+  const { folder, warning } = JSON.parse(
+    await server.change('POST', '/internal/backups', request)
+  ) as BackupStarted
   if (warning !== undefined) warn(warning)
   const { last, failed } = await waitFor(folder)
   if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)

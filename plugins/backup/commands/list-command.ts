@@ -16,7 +16,7 @@ export async function listCommand(
   const [operand] = options.operands
   const list: Omit<BackupList, 'node'> & { node?: string } =
     operand === undefined
-      ? await server.get<BackupList>('/v1/backups/list', TIMEOUT_MS)
+      ? await server.get<BackupList>('/internal/backups/list', TIMEOUT_MS)
       : await new BackupCatalog(await locate(operand, () => prepareKernel([]))).list()
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list

@@ -5,7 +5,7 @@ import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } fro
 import { disarmedNotice, joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
-const PATH = '/v1/backups/recovery'
+const PATH = '/internal/backups/recovery'
 const ADVICE = 'Run the command again'
 
 /** Implements `myelin recover-context`: starts a recovery on the node, and polls until it has finished. */

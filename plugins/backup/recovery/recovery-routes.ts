@@ -2,7 +2,7 @@ import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import type { RecoveryService } from './recovery-service.js'
 import { RecoveryRequest, RecoveryStatus } from './schemas.js'
 
-const COMMON = { path: '/v1/backups/recovery', operation: 'CREATE_CONTEXT', group: 'Backups' } as const
+const COMMON = { path: '/internal/backups/recovery', operation: 'CREATE_CONTEXT' } as const
 
 /** Returns the routes behind `myelin recover-context`. */
 export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
@@ -11,7 +11,8 @@ export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
       ...COMMON,
       method: 'POST',
       summary: 'Start copying a context up to a point in time',
-      details: 'Poll `GET /v1/backups/recovery` until it has finished, and then create the context `into`.',
+      details:
+        'Poll `GET /internal/backups/recovery` until it has finished, and then create the context `into`.',
       body: RecoveryRequest,
       responses: {
         202: { description: 'The recovery is running', schema: RecoveryStatus },

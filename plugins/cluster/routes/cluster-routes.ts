@@ -108,7 +108,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
     defineRoute({
       ...COMMON,
       method: 'PUT',
-      path: '/v1/cluster/:node/role',
+      path: '/internal/cluster/:node/role',
       operation: 'ADD_NODE_TO_CLUSTER',
       summary: 'Give a node one role in all replication groups',
       details:
@@ -127,7 +127,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/cluster/:node/check',
+      path: '/internal/cluster/:node/check',
       operation: 'REMOVE_NODE_FROM_CLUSTER',
       summary: 'Check whether the data of a node can be replaced',
       params: Type.Object({ node: NodeParameter }),

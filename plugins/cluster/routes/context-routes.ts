@@ -191,7 +191,7 @@ export function contextRoutes(
     defineRoute({
       ...CHANGE_CONTEXT,
       method: 'PUT',
-      path: '/v1/context/:context/dcb',
+      path: '/internal/context/:context/dcb',
       operation: 'CREATE_CONTEXT',
       summary: 'Convert a context to a DCB context',
       details: `${CONVERSION_RISKS} \`GET /v1/components/clients\` lists the connected applications, and \`GET /v1/backups\` gives the age of the last backup. The context stays available, and serves DCB calls once its events are indexed by tag.`,

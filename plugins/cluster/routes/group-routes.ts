@@ -120,7 +120,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'POST',
-      path: '/v1/replicationgroups/:group/transfer-leadership',
+      path: '/internal/replicationgroups/:group/transfer-leadership',
       operation: 'RAFT_STEPDOWN',
       summary: 'Transfer the leadership of every context in a replication group',
       params: Type.Object({ group: GroupParameter }),

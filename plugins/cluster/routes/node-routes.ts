@@ -18,10 +18,6 @@ export interface NodeRoutesOptions {
   readonly pluginsEnabled: boolean
 }
 
-const HEALTH_REPORT_ROUTES = {
-  '/v1/public/health-report': 'Get the health report of the cluster',
-  '/v1/public/verdict': 'Get the health report of the cluster (former path of /v1/public/health-report)'
-}
 const READ = { method: 'GET', operation: 'AUTHENTICATED' } as const
 const LIST_NODES = {
   ...READ,
@@ -100,19 +96,17 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
         return { json }
       }
     }),
-    ...Object.entries(HEALTH_REPORT_ROUTES).map(([path, summary]) =>
-      defineRoute({
-        ...READ,
-        path,
-        group: 'Cluster',
-        summary,
-        responses: { 200: { description: 'The findings, most severe first', schema: HealthReportJson } },
-        async handle({ rights }) {
-          await options.refreshHealth()
-          return { json: administration.health(context => rights.may(context)) }
-        }
-      })
-    ),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/health-report',
+      group: 'Cluster',
+      summary: 'Get the health report of the cluster',
+      responses: { 200: { description: 'The findings, most severe first', schema: HealthReportJson } },
+      async handle({ rights }) {
+        await options.refreshHealth()
+        return { json: administration.health(context => rights.may(context)) }
+      }
+    }),
     defineRoute({
       ...READ,
       path: '/v1/public/me',

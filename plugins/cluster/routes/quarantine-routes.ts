@@ -2,7 +2,7 @@ import { QuarantineId, QuarantineRestoreResult, QuarantineStatus, Type } from '.
 import type { QuarantineManager } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
-const COMMON = { group: 'Cluster', operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
+const COMMON = { operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
 
 /** Returns the routes behind `myelin quarantine`. Each node has its own quarantine. */
 export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
@@ -10,7 +10,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/quarantine',
+      path: '/internal/quarantine',
       summary: 'List the event files in quarantine on this node',
       responses: { 200: { description: 'The entries, sorted by ID', schema: Type.Array(QuarantineStatus) } },
       handle: async () => ({ json: await quarantine.list() })
@@ -18,7 +18,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'POST',
-      path: '/v1/quarantine/:id/restore',
+      path: '/internal/quarantine/:id/restore',
       summary: 'Restore a quarantine entry as the event store of a new context',
       details:
         "Reads all of the entry's files. To use the restored events, create the context afterwards with this node as a member.",
@@ -34,7 +34,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'DELETE',
-      path: '/v1/quarantine/:id',
+      path: '/internal/quarantine/:id',
       summary: 'Permanently delete a quarantine entry',
       details: 'This cannot be undone, and the entry may hold the last copy of some events.',
       params: Type.Object({ id: QuarantineId }),

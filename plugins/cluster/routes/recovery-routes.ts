@@ -2,7 +2,7 @@ import { ContextName, EpochMs, NodeName, Type } from '../../../src/api/index.js'
 import type { QuorumRecovery } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
-const COMMON = { group: 'Cluster', operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
+const COMMON = { operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
 const ERRORS = ['AXONIQ-1302', 'AXONIQ-2108', 'AXONIQ-2311'] as const
 
 const ClusterId = Type.String({
@@ -29,7 +29,7 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/recoveries/preview',
+      path: '/internal/recoveries/preview',
       summary: 'Preview what a quorum-loss recovery on this node would keep and lose',
       query: Scope,
       responses: {
@@ -50,7 +50,7 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'POST',
-      path: '/v1/recoveries',
+      path: '/internal/recoveries',
       summary: "Recover from a permanent loss of quorum, using this node's replicas",
       details:
         'Events that exist only on other nodes will be lost. The request is rejected if a quorum still exists.',
@@ -71,7 +71,7 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/recoveries',
+      path: '/internal/recoveries',
       summary: 'List past quorum-loss recoveries',
       responses: {
         200: {

@@ -4,7 +4,7 @@ import type { ClusterRepair } from '../../../src/cluster/index.js'
 import { formatRanges } from '../../../src/eventstore/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
-const COMMON = { group: 'Cluster', operation: 'ADMINISTER_NODE' } as const
+const COMMON = { operation: 'ADMINISTER_NODE' } as const
 const STATUS = {
   200: { description: 'The progress of the scrub, and the files that are still corrupt', schema: ScrubStatus }
 }
@@ -15,7 +15,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
     defineRoute({
       ...COMMON,
       method: 'GET',
-      path: '/v1/scrub',
+      path: '/internal/scrub',
       summary: 'Get the scrub status of this node',
       responses: STATUS,
       handle: () => ({ json: repair.status })
@@ -23,7 +23,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
     defineRoute({
       ...COMMON,
       method: 'POST',
-      path: '/v1/scrub',
+      path: '/internal/scrub',
       summary: 'Start verifying all data on this node',
       details: 'Returns immediately. The pass is complete when `state` is no longer `requested`.',
       query: Type.Object({
@@ -39,7 +39,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
     defineRoute({
       ...COMMON,
       method: 'POST',
-      path: '/v1/repair',
+      path: '/internal/repair',
       summary: 'Repair the corrupt files of a context from a backup, or accept the loss of events',
       details:
         'With `acceptLoss`, events that are not intact on any member are replaced by placeholders. This cannot be undone.',

@@ -154,7 +154,7 @@ export function processorRoutes({
   return [
     defineRoute({
       ...LIST,
-      path: '/v1/processors',
+      path: '/internal/processors',
       summary: 'List all event processors',
       responses: clusterWideResponse(LIST_NOTE, Type.Array(ProcessorJson)),
       handle: ({ rights }) =>

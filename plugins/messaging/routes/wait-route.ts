@@ -6,9 +6,8 @@ import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 /** Returns the route with which scripts and tests wait for a projection. */
 export function waitRoute({ waits, served }: Messaging): HttpRoute {
   return defineRoute({
-    group: 'Event processors',
     method: 'GET',
-    path: '/v1/processors/:processor/wait',
+    path: '/internal/processors/:processor/wait',
     operation: 'GET_EVENT_PROCESSORS',
     summary: 'Wait until an event processor or a persistent stream has caught up',
     params: Type.Object({

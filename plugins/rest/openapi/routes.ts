@@ -5,9 +5,28 @@ import { HTML_RESPONSE_DOC, redirect } from '../page-route.js'
 import { openApiDocument } from './document.js'
 
 const DOCUMENTATION = { method: 'GET', operation: 'OPEN', group: 'Documentation' } as const
+/** The paths below `/internal`, except for Axon Server's. Only the dashboard and the command line call them (ADR 24). */
+const PRIVATE_PATH = /^\/internal\/(?!raft\/|context\/:context\/stepdown$)/
 const DOCUMENTS = [
-  { path: '/v3/api-docs', root: '..', prefix: '/', summary: 'Get the OpenAPI document of this port' },
-  { path: '/v3/api-docs/api', root: '../..', prefix: '/v1/', summary: 'Get the OpenAPI document of /v1' }
+  {
+    path: '/v3/api-docs',
+    root: '..',
+    includes: (path: string) => !PRIVATE_PATH.test(path),
+    summary: 'Get the OpenAPI document of this port'
+  },
+  {
+    path: '/v3/api-docs/api',
+    root: '../..',
+    includes: (path: string) => path.startsWith('/v1/'),
+    summary: 'Get the OpenAPI document of /v1'
+  },
+  // The fuzzers and the tests of access control find the routes in this one.
+  {
+    path: '/internal/api-docs',
+    root: '..',
+    includes: () => true,
+    summary: 'Get the OpenAPI document of all routes, including the internal ones'
+  }
 ]
 const SWAGGER_CONFIG = { url: '../v3/api-docs', validatorUrl: '' }
 
@@ -16,8 +35,8 @@ export function openApiRoutes(
   { product, version }: { readonly product: string; readonly version: string },
   allRoutes: () => readonly HttpRoute[]
 ): HttpRoute[] {
-  const documents = DOCUMENTS.map(({ path, root, prefix, summary }) => {
-    const routes = () => allRoutes().filter(route => route.path.startsWith(prefix))
+  const documents = DOCUMENTS.map(({ path, root, includes, summary }) => {
+    const routes = () => allRoutes().filter(route => includes(route.path))
     let body: Buffer | undefined
     return defineRoute({
       ...DOCUMENTATION,

@@ -201,7 +201,7 @@ export async function createMixedContext(t: Test, server: ServerProcess, name: s
   const classic = await Context.create(t, server, name)
   await classic.append(classicEvent('a', 0, plain), classicEvent('a', 1, plain), classicEvent('', 0, plain))
   await classic.append(classicEvent('b', 0), classicEvent('a', 2), classicEvent('b', 1, plain))
-  await fetch(`${server.url}/v1/context/${name}/dcb`, { method: 'PUT' })
+  await fetch(`${server.url}/internal/context/${name}/dcb`, { method: 'PUT' })
   const context = await Context.open(t, server, name, true)
   await until('the context is converted', () =>
     context.call(rpcs.DcbEventStore.GetHead, {}).then(Boolean, () => false)

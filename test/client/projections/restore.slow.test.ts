@@ -55,7 +55,7 @@ t.test('a reader continues after a restore, unless it has applied lost events', 
   }
 
   await sell('backed up')
-  await send('/v1/backups', { folder: 'b/1' })
+  await send('/internal/backups', { folder: 'b/1' })
   await until('the backup ends', async () => !Object(await (await send('/v1/backups')).json()).running)
   await restore('first')
   await sell('lost')

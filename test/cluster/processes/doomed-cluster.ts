@@ -150,7 +150,7 @@ export class DoomedCluster {
       stream.releaseClosed()
       if (!stream.tokens.includes(STREAM_POSITION + 1)) return false
       stream.acknowledge(0, STREAM_POSITION)
-      return (await this.get('/v1/persistent-streams')).includes(`"position":${STREAM_POSITION}`)
+      return (await this.get('/internal/persistent-streams')).includes(`"position":${STREAM_POSITION}`)
     }).finally(() => {
       call?.cancel()
       client.close()

@@ -43,7 +43,7 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
     await processes.serving()
     // Their clients have been closed, so they would become findings.
     for (const id of streamIds.splice(0))
-      await nodes[0]!.admin.change('DELETE', `/v1/persistent-streams/${id}`)
+      await nodes[0]!.admin.change('DELETE', `/internal/persistent-streams/${id}`)
     await until(
       'all nodes are healthy',
       async () => (await Promise.all(nodes.map(findings))).flat().length === 0
@@ -60,7 +60,10 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
     })
     const victim = nodes[Math.max(0, hosts.indexOf(true))]!
     const leader = role === 'leader' ? victim : nodes.find(node => node !== victim)!
-    await leader.admin.change('POST', `/v1/replicationgroups/default/transfer-leadership?node=${leader.name}`)
+    await leader.admin.change(
+      'POST',
+      `/internal/replicationgroups/default/transfer-leadership?node=${leader.name}`
+    )
     await tellJava('write', 'written')
     return { victim, leader }
   }

@@ -23,7 +23,7 @@ t.test(
       exitCode: 0,
       output: /would recover/
     })
-    t.equal(await cluster.get('/v1/recoveries'), '[]')
+    t.equal(await cluster.get('/internal/recoveries'), '[]')
     await manual.runNext({ typed: 'node-1' })
     await cluster.storesEvents()
     t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
@@ -43,7 +43,7 @@ t.test(
     const [, property] = /^start --(.+)=/.exec(manual.takeNext())!
     await cluster.check()
 
-    const [{ lostCluster }] = JSON.parse(await cluster.get('/v1/recoveries'))
+    const [{ lostCluster }] = JSON.parse(await cluster.get('/internal/recoveries'))
     const rescued = await nodes.start('rescued', {
       directory: join(rescue, 'node-2'),
       properties: { [property!]: lostCluster }

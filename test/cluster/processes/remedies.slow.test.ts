@@ -167,7 +167,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
   await t.test('backups', async t => {
     await follow(t, 'c', 'backupOverdue')
     // This backup is not current, because c does not store `default`.
-    await api('c').change('POST', '/v1/backups', { folder: 'partial' })
+    await api('c').change('POST', '/internal/backups', { folder: 'partial' })
     await follow(t, 'b', 'backupFailed')
   })
 
@@ -213,7 +213,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
   })
 
   await t.test('a backup node that lacks contexts', async t => {
-    await api('a').change('PUT', '/v1/cluster/c/role', { role: 'PASSIVE_BACKUP', futureOnly: true })
+    await api('a').change('PUT', '/internal/cluster/c/role', { role: 'PASSIVE_BACKUP', futureOnly: true })
     const [clear, add] = await printedBy(t, 'b', 'backupLacksContext')
     await run(t, add!)
     await untilGone('b', 'backupLacksContext')
@@ -258,12 +258,12 @@ t.test('the commands of every kind of finding work as printed', options, async t
     const file = join(directory, readdirSync(directory).find(name => name.endsWith('.events'))!)
     const corrupt = async () => {
       writeFileSync(file, readFileSync(file).fill(0, 100_000, 100_100), { flag: 'r+' })
-      await api('c').change('POST', '/v1/scrub?context=solo')
+      await api('c').change('POST', '/internal/scrub?context=solo')
       return printedBy(t, 'b', 'eventsUnreadable')
     }
     t.match(await run(t, (await corrupt())[0]!), /Repaired tokens 0/)
     await untilGone('b', 'eventsUnreadable')
-    await api('c').change('POST', '/v1/repair', { context: 'solo', forgetDirectories: true })
+    await api('c').change('POST', '/internal/repair', { context: 'solo', forgetDirectories: true })
     t.match(await run(t, (await corrupt())[1]!, 'solo'), /Type solo to confirm.*placeholder events/s)
     await api('a').change('DELETE', '/v1/context/solo')
   })

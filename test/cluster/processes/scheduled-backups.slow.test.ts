@@ -22,7 +22,7 @@ t.test(
     }
     const get = async <T>(node: string, path: string) =>
       (await (await fetch(nodes.server(node).url + path)).json()) as T
-    const list = () => get<BackupList>('x', '/v1/backups/list')
+    const list = () => get<BackupList>('x', '/internal/backups/list')
     const status = async () => (await nodes.run('a', 'status')).output
 
     await t.rejects(

@@ -75,7 +75,7 @@ t.test(
     t.teardown(() => events.close())
     await appendOnce(events, 'order', 0, 20)
     await until('both clients have reported', async () =>
-      /idle.*busy/.test((await call(`${a.url}/v1/processors`)).text)
+      /idle.*busy/.test((await call(`${a.url}/internal/processors`)).text)
     )
     for (const { url } of [a, b])
       await becomes(

@@ -204,7 +204,7 @@ t.test('every node of a real cluster reports the true status', async t => {
       client.close()
       events.close()
     }
-    await fetch(`${a.url}/v1/persistent-streams/mail`, { method: 'DELETE' })
+    await fetch(`${a.url}/internal/persistent-streams/mail`, { method: 'DELETE' })
     await untilKinds(urls[1], '')
   })
 

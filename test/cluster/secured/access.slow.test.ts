@@ -148,7 +148,10 @@ t.test(
         const untilStatus = (method: string, path: string, status: number) =>
           until(`${method} ${path} returns ${status}`, async () => {
             const headers = { 'AxonIQ-Access-Token': token }
-            return (await fetch(`${url}/v1/persistent-streams${path}`, { method, headers })).status === status
+            return (
+              (await fetch(`${url}/internal/persistent-streams${path}`, { method, headers })).status ===
+              status
+            )
           })
         const open = () => StreamClient.over(client).open('mail', streamProperties({ segments: 2 }))
         let stream = open()

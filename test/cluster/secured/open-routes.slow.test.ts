@@ -74,7 +74,7 @@ t.test('no route or rpc reveals a tenant to a caller without a token', { timeout
   t.ok(JSON.stringify(components).match(TENANT_NAMES), 'an administrator sees the names')
 
   await t.test('HTTP', async t => {
-    const { paths } = await administer<{ paths: Record<string, object> }>('GET', '/v3/api-docs')
+    const { paths } = await administer<{ paths: Record<string, object> }>('GET', '/internal/api-docs')
     const request = async (method: string, path: string, headers: Record<string, string> = {}) => {
       const response = await fetch(server.url + path, { method, headers, redirect: 'manual' })
       const shown = [...response.headers].filter(([name]) => name !== 'date')

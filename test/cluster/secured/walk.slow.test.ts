@@ -126,7 +126,7 @@ t.test('only public methods and routes work without credentials', { timeout: 120
 
 /** Lists every route that the server has mounted, from its OpenAPI document. */
 async function listRoutes(url: string): Promise<{ method: string; path: string; operation: string }[]> {
-  const { paths } = (await (await fetch(`${url}/v3/api-docs`)).json()) as {
+  const { paths } = (await (await fetch(`${url}/internal/api-docs`)).json()) as {
     paths: Record<string, Record<string, { 'x-operation': string }>>
   }
   return Object.entries(paths).flatMap(([path, methods]) =>

@@ -18,6 +18,7 @@ ADMIN GET /actuator/loggers/ROOT
 ADMIN POST /actuator/loggers/com.acme {"configuredLevel":"DEBUG"}
 ADMIN GET /actuator/env
 ADMIN GET /actuator/env/server.port
+NONE GET /internal/api-docs
 NONE GET /v3/api-docs
 NONE GET /v3/api-docs/api
 NONE GET /v3/api-docs/swagger-config
@@ -50,10 +51,10 @@ ADMIN POST /v1/plugins/status?name=webhook&version=1.0.0&targetContext=orders&ac
 ADMIN DELETE /v1/plugins/context?name=webhook&version=1.0.0&targetContext=orders
 ADMIN POST /v1/plugins/configuration {"name":"webhook","context":"orders","properties":{}}
 ADMIN DELETE /v1/plugins?name=webhook&version=1.0.0
-TRANSFORM_ADMIN POST /v1/encryption/shred?context=orders {"subjects":["customer-7"]}
-TRANSFORM|TRANSFORM_ADMIN|VIEW_CONFIGURATION|ADMIN GET /v1/erasures?context=orders
-ADMIN GET /v1/encryption/rotation?context=orders
-ADMIN POST /v1/encryption/rotation?context=orders => 400
+TRANSFORM_ADMIN POST /internal/encryption/shred?context=orders {"subjects":["customer-7"]}
+TRANSFORM|TRANSFORM_ADMIN|VIEW_CONFIGURATION|ADMIN GET /internal/erasures?context=orders
+ADMIN GET /internal/encryption/rotation?context=orders
+ADMIN POST /internal/encryption/rotation?context=orders => 400
 ANY GET /v1/roles/user
 ANY GET /v1/roles/application
 ANY GET /v1/replicationgroups/roles
@@ -74,7 +75,7 @@ CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/spl
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/merge?PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/0/move?PROCESSOR&target=one
 CONTEXT_ADMIN|USE_CONTEXT GET /v1/processors/view/clients?PROCESSOR
-CONTEXT_ADMIN|USE_CONTEXT GET /v1/processors/view/wait?context=orders&position=99&timeoutMs=1 => 504
+CONTEXT_ADMIN|USE_CONTEXT GET /internal/processors/view/wait?context=orders&position=99&timeoutMs=1 => 504
 CONTEXT_ADMIN|USE_CONTEXT|ADMIN GET /v1/processors/loadbalance/strategies
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/processors/view/loadbalance?PROCESSOR&strategy=threadNumber
 CONTEXT_ADMIN|USE_CONTEXT PUT /v1/processors/view/autoloadbalance?PROCESSOR&strategy=default
@@ -94,7 +95,7 @@ PUBLISH_EVENTS|WRITE POST /v1/snapshots {"aggregateIdentifier":"h","aggregateTyp
 PUBLISH_EVENTS POST /v1/snapshot {"aggregateIdentifier":"h","aggregateType":"A","payload":{}}
 READ_EVENTS|READ GET /v1/events?aggregateId=h
 READ_EVENTS|READ GET /v1/events?trackingToken=0&maxEvents=1
-READ_EVENTS|READ GET /v1/scheduled-events?context=orders
+READ_EVENTS|READ GET /internal/scheduled-events?context=orders
 READ_EVENTS|READ GET /v1/snapshots?aggregateId=h
 READ_EVENTS|READ GET /v1/search?query=&clientToken=page&context=orders
 CONTEXT_ADMIN|USE_CONTEXT GET /v1/local/events
@@ -140,10 +141,10 @@ ADMIN POST /v1/context/new/two?role=PRIMARY => 202
 ADMIN GET /internal/context/new/stepdown
 ADMIN DELETE /v1/context/new/two => 202
 ADMIN DELETE /v1/context/new => 202
-ADMIN GET /v1/cluster/two/check
-ADMIN PUT /v1/cluster/two/role {"role":"PRIMARY","futureOnly":true} => 202
+ADMIN GET /internal/cluster/two/check
+ADMIN PUT /internal/cluster/two/role {"role":"PRIMARY","futureOnly":true} => 202
 `
 
 /** Routes that Axon Server does not have, or that belong to its `/v2` API. Their own tests check their roles. */
 export const OWN_ROUTES =
-  /^\w+ \/(v2|dashboard|internal\/dashboard|v1\/(backups|scrub|repair|recoveries|quarantine|persistent-streams|public\/(health-report|verdict)))\b|^(OPTIONS \/|POST \/logout|GET \/v1\/processors)$|\/(dcb|transfer-leadership)$/
+  /^\w+ \/(v2|dashboard|internal\/(dashboard|backups|scrub|repair|recoveries|quarantine|persistent-streams)|v1\/(backups|public\/health-report))\b|^(OPTIONS \/|POST \/logout|GET \/internal\/processors)$|\/(dcb|transfer-leadership)$/

@@ -256,7 +256,7 @@ await t.test('each gRPC method has a case, and succeeds with its least role', as
 
 await t.test('each HTTP route has a case', async t => {
   t.same(await runHttpCases('ADMIN DELETE /v1/cluster/two => 200'), [])
-  const { paths } = JSON.parse((await send('NONE', 'GET', '/v3/api-docs')).text) as {
+  const { paths } = JSON.parse((await send('NONE', 'GET', '/internal/api-docs')).text) as {
     paths: Record<string, object>
   }
   const routes = Object.entries(paths).flatMap(([path, methods]) =>

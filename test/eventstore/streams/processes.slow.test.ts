@@ -21,7 +21,7 @@ async function start(t: Test, options: ServerProcessOptions) {
   })
   await until(
     'the group has adopted its feature version',
-    async () => (await fetch(`${server.url}/v1/persistent-streams`)).ok
+    async () => (await fetch(`${server.url}/internal/persistent-streams`)).ok
   )
   const read = async (lastToken: number, filter = '') => {
     const stream = StreamClient.over(client).open('orders', streamProperties({ filter }))
@@ -80,7 +80,7 @@ t.test('a filtered stream in a DCB context resumes after a kill and after a rest
     ['PATCH', 'orders?segments=99999999999', 400]
   ] as const)
     t.equal(
-      (await fetch(`${restored.server.url}/v1/persistent-streams/${path}`, { method })).status,
+      (await fetch(`${restored.server.url}/internal/persistent-streams/${path}`, { method })).status,
       status,
       path
     )

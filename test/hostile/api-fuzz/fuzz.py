@@ -12,7 +12,7 @@ from schemathesis.specs.openapi.checks import response_schema_conformance
 url, cases, first_seed = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 session = requests.Session()
 session.trust_env = False
-document = session.get(f"{url}/v3/api-docs").json()
+document = session.get(f"{url}/internal/api-docs").json()
 validate(document)
 
 

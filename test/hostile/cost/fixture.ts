@@ -130,7 +130,7 @@ export class Fixture {
 
   /** Makes the webhook skip its backlog. */
   async #resetWebhook(): Promise<void> {
-    const url = `${this.server.url}/v1/persistent-streams/myelin-webhook/reset?to=head`
+    const url = `${this.server.url}/internal/persistent-streams/myelin-webhook/reset?to=head`
     const headers = { 'AxonIQ-Access-Token': tokenOf('ALL'), 'AxonIQ-Context': CLASSIC_CONTEXT }
     const response = await fetch(url, { method: 'POST', headers })
     if (!response.ok) throw new Error(await response.text())

@@ -68,7 +68,7 @@ const BODY_TIMEOUT_MS = 100
 
 /** Returns a target for each route in the node's OpenAPI document. Deletions come last. */
 export async function httpTargets(fixture: Fixture): Promise<Target[]> {
-  const { paths } = JSON.parse(await fixture.administer('GET', '/v3/api-docs')) as {
+  const { paths } = JSON.parse(await fixture.administer('GET', '/internal/api-docs')) as {
     paths: Record<string, Record<string, Route>>
   }
   return Object.entries(paths)

@@ -22,7 +22,7 @@ t.test("a processor's event names are those of its own connection, also with enc
     await once(stream, 'data')
   }
   const wait = (id: string, events: string, timeoutMs = 700) =>
-    server.get(`/v1/processors/${id}/wait?events=${events}&timeoutMs=${timeoutMs}`)
+    server.get(`/internal/processors/${id}/wait?events=${events}&timeoutMs=${timeoutMs}`)
   t.match(await wait('old', 'Joined', 20_000), '"position":2')
   t.match(await wait('new', 'Joined'), /must list exactly/)
   await server.events.append([joined('8')])

@@ -63,7 +63,7 @@ t.test('backups of one node', async t => {
     })
   const get = async <T>(path: string) => (await (await send(path)).json()) as T
   const backUp = async (folder: string, keep?: number) => {
-    t.equal((await send('/v1/backups', { folder, keep })).status, 202)
+    t.equal((await send('/internal/backups', { folder, keep })).status, 202)
     await until('the backup ends', async () => (await get<BackupStatus>('/v1/backups')).running === undefined)
     return get<BackupStatus>('/v1/backups')
   }
@@ -87,8 +87,8 @@ t.test('backups of one node', async t => {
 
   await t.test('a backup resumes after the node is killed, and reuses the files already written', async t => {
     t.match(await get('/actuator/health/backup'), { status: 'UP', details: { lastBackup: 'never' } })
-    await send('/v1/backups', { folder: 'b/1' })
-    t.equal((await send('/v1/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
+    await send('/internal/backups', { folder: 'b/1' })
+    t.equal((await send('/internal/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
     // Polls far more often than `until`, because the backup finishes quickly.
     for (const endMs = Date.now() + 60_000; Date.now() < endMs; await delay(1))
       if (statSync(at('b/1', FIRST), { throwIfNoEntry: false })?.size) break
@@ -107,10 +107,10 @@ t.test('backups of one node', async t => {
       { name: 'default', lastToken: EVENTS - 1 },
       { name: 'empty', lastToken: -1 }
     ]
-    const { backups } = await get<BackupList>('/v1/backups/list')
+    const { backups } = await get<BackupList>('/internal/backups/list')
     t.match(backups, [{ name: 'b/1', folder: at('b/1'), state: 'current', contexts }])
     t.equal(backups.length, 1)
-    t.equal((await send('/v1/backups/list', undefined, TOKEN)).status, 403)
+    t.equal((await send('/internal/backups/list', undefined, TOKEN)).status, 403)
     const { output } = await runMyelin(['backup', 'list', '-S', server.url], at())
     t.match(
       output,
@@ -121,12 +121,12 @@ t.test('backups of one node', async t => {
   await t.test('accepts only an unused directory inside the backup location', async t => {
     symlinkSync(join(root, 'restored'), at('link'))
     for (const folder of ['', '..', '../x', join(root, 'x'), 'link/x', 'data/x', 'b/1/contexts/x', 'a\0b', 7])
-      t.equal((await send('/v1/backups', { folder })).status, 400, JSON.stringify(folder))
+      t.equal((await send('/internal/backups', { folder })).status, 400, JSON.stringify(folder))
     for (const folder of ['daily/incomplete', 'daily/Manifest/x'])
-      t.equal((await send('/v1/backups', { folder })).status, 400, folder)
+      t.equal((await send('/internal/backups', { folder })).status, 400, folder)
     for (const folder of ['b/1', 'security', 'security/.token'])
-      t.equal((await send('/v1/backups', { folder })).status, 409, folder)
-    t.equal((await send('/v1/backups', { folder: 'x', keep: 0 })).status, 400)
+      t.equal((await send('/internal/backups', { folder })).status, 409, folder)
+    t.equal((await send('/internal/backups', { folder: 'x', keep: 0 })).status, 400)
   })
 
   await t.test('symbolic links in backups never lead to the files of the node', async t => {
@@ -267,7 +267,7 @@ t.test('backups of one node', async t => {
         t.match(await (await send(path, undefined, TOKEN)).text(), /application-backups/, path)
       for (const path of ['/v1/backup/filenames?context=empty', '/v1/backups'])
         t.equal((await send(path, undefined, TOKEN)).status, 403, path)
-      for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
+      for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/internal/backups'])
         t.equal((await send(path, {}, TOKEN)).status, 403, path)
     }
   )

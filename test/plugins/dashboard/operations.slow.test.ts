@@ -137,7 +137,7 @@ t.test('an operator maintains the storage of a cluster', withBrowser(), async t 
     await page.goto(`${second.url}/#storage`)
     await tab.shows(/Quarantine 2 .*default 0 to 2 .*too few members.*orders 0 to 2 .*too few members/)
     t.same(await tab.accessibilityViolations(), [])
-    const listed = await fetch(`${second.url}/v1/quarantine`)
+    const listed = await fetch(`${second.url}/internal/quarantine`)
     const [, { id, directory }] = (await listed.json()) as [unknown, { id: string; directory: string }]
     await tab.button('Purge').click()
     t.ok(await tab.button('Purge entry').isDisabled())

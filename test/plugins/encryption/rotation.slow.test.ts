@@ -185,7 +185,7 @@ t.test('a rotation on three nodes', { timeout: 300_000 }, async t => {
     return `${exitCode} ${output}${errors}`
   }
   const status = async () =>
-    (await fetch(`${cluster.server(via).url}/v1/encryption/rotation`)).json() as Promise<{
+    (await fetch(`${cluster.server(via).url}/internal/encryption/rotation`)).json() as Promise<{
       phase: string
       rewrappedKeys: number
     }>

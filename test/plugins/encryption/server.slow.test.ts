@@ -163,7 +163,7 @@ t.test('shredding', async t => {
     'reads depend neither on the fields nor on the registration'
   )
   await Promise.all([shred('eve-9'), shred('typo-1'), shred('eve-9')])
-  t.match(JSON.stringify(log), 'POST /v1/encryption/shred')
+  t.match(JSON.stringify(log), 'POST /internal/encryption/shred')
   t.notMatch(JSON.stringify(log), /ada-7|bob-8|typo-1/)
   await t.rejects(shred('-c', 'nowhere', '7'), /AXONIQ-1302/)
   await t.rejects(shred('--timeout', 'long', '7'), /--timeout must be/)
@@ -177,7 +177,11 @@ t.test('shredding needs the plugin, and the role TRANSFORM_ADMIN in the context'
     await run('register-application', '-a', `app-${token}`, '-r', roles, '-T', token)
     const headers = { 'Content-Type': 'application/json', 'AxonIQ-Access-Token': token }
     return (
-      await fetch(`${url}/v1/encryption/shred`, { method: 'POST', headers, body: json({ subjects: ['7'] }) })
+      await fetch(`${url}/internal/encryption/shred`, {
+        method: 'POST',
+        headers,
+        body: json({ subjects: ['7'] })
+      })
     ).status
   }
   t.equal(await statusWith('USE_CONTEXT@default,TRANSFORM@default,TRANSFORM_ADMIN@_admin'), 403)

@@ -117,7 +117,7 @@ t.test('one node', async t => {
 t.test('a tag can name the subject of encryption, and the list honours shredding', async t => {
   const server = await start(t, { dcb: true }, ['Joined:tag.customer:$.email'])
   await server.events.schedule({ ...joined('x'), tags: { customer: '7' } }, { key: 'k', after: '1d' })
-  await checkPaths(t, server, { list: () => server.get('/v1/scheduled-events') })
+  await checkPaths(t, server, { list: () => server.get('/internal/scheduled-events') })
 })
 
 t.test('keys and disarming work through a messaging-only node, and survive a failover', async t => {

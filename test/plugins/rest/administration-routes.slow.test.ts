@@ -252,13 +252,16 @@ t.test('a pending change reports when it started and what it is waiting for', as
 t.test('leadership is transferred to the named node, or to any other one', async t => {
   const { call, administration } = await serveCluster(t)
   const leader = () => administration.groups().find(({ name }) => name === 'default')?.leader
-  const transfer = '/v1/replicationgroups/default/transfer-leadership'
+  const transfer = '/internal/replicationgroups/default/transfer-leadership'
   t.match(await call('POST', `${transfer}?node=node-3`), succeeded(200, /node-3 leads default/))
   t.equal(leader(), 'node-3')
   t.match(await call('POST', transfer), { status: 200 })
   t.not(leader(), 'node-3')
   t.match(await call('POST', `${transfer}?node=nobody`), refused(403, 'AXONIQ-2307'))
-  t.match(await call('POST', '/v1/replicationgroups/no/transfer-leadership'), refused(404, 'AXONIQ-2108'))
+  t.match(
+    await call('POST', '/internal/replicationgroups/no/transfer-leadership'),
+    refused(404, 'AXONIQ-2108')
+  )
   const before = leader()
   t.match(await call('GET', '/internal/context/default/stepdown'), succeeded(200, /leads default/))
   t.not(leader(), before)

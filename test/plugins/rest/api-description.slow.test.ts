@@ -29,10 +29,26 @@ t.test('every route has a description, with examples that match its schemas', as
     await server.stop()
     await server.remove()
   })
-  const { paths } = (await call(`${server.url}/store/v3/api-docs`)).body as {
+  const { paths } = (await call(`${server.url}/store/internal/api-docs`)).body as {
     paths: Record<string, Record<string, Described>>
   }
   t.hasProps(paths, ['/', '/login', '/actuator/health', '/internal/raft/members/{group}'])
+  const published = (await call(`${server.url}/store/v3/api-docs`)).body as { paths: object }
+  t.same(
+    Object.keys(published.paths)
+      .filter(path => path.startsWith('/internal/'))
+      .sort(),
+    [
+      'context/{context}/stepdown',
+      'raft/applications',
+      'raft/contexts',
+      'raft/groups',
+      'raft/members/{group}',
+      'raft/status'
+    ].map(path => `/internal/${path}`),
+    "of the internal routes, the public document has only Axon Server's"
+  )
+  t.hasProps(paths, [...Object.keys(published.paths), '/internal/scrub', '/internal/dashboard/state'])
   const faults = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, described]) =>
       [...findProblems(path, described)].map(problem => `${method} ${path} ${problem}`)

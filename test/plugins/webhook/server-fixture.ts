@@ -12,7 +12,7 @@ export async function setUp(t: Test, options: TestServerOptions = {}) {
     secrets: { shop: KEY, bad: 'hunter2' },
     ...options
   })
-  const stream = `${server.url}/v1/persistent-streams/myelin-webhook`
+  const stream = `${server.url}/internal/persistent-streams/myelin-webhook`
   return {
     receiver,
     server,

@@ -131,7 +131,7 @@ export const quorumLossRecovery: Feature = {
   },
   async check(server) {
     await becomes('the only member', () => membersOf(server, 'recovered'), ['node-1 PRIMARY'])
-    await becomes('the recovery record', () => rest(server, 'GET', '/v1/recoveries'), /"recovered"/)
+    await becomes('the recovery record', () => rest(server, 'GET', '/internal/recoveries'), /"recovered"/)
     await withEvents(server, 'recovered', client => becomes('the last token', () => client.lastToken(), 2))
   },
   resume: server => withEvents(server, 'recovered', client => appendOnce(client, 'survivor', 3, 1))

@@ -35,7 +35,10 @@ export const erasureByTag: Feature = {
 
 /** Describes the erasure records of a context, newest first. */
 export async function erasureRecords(server: ServerProcess, context: string): Promise<string[]> {
-  const { erasures } = await getJson<ErasureList>(server, `/v1/erasures?context=${context}&copies=false`)
+  const { erasures } = await getJson<ErasureList>(
+    server,
+    `/internal/erasures?context=${context}&copies=false`
+  )
   return erasures.map(({ number, kind, events, subjects }) => `${number}: ${kind} of ${events ?? subjects}`)
 }
 

@@ -1,4 +1,5 @@
 import { type Client, connect } from '../../../src/client/entry.js'
+import { formerPathOf } from '../../../src/wire/index.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { allSettled, listContexts, until } from '../../support/cluster-processes.js'
 import { type Outcome, runInProcess } from '../../support/command-line.js'
@@ -58,7 +59,11 @@ export async function rest(
   body?: object
 ): Promise<string> {
   const json = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-  return (await fetch(server.url + path, { method, ...json })).text()
+  const response = await fetch(server.url + path, { method, ...json })
+  const [text, former] = [await response.text(), formerPathOf(path)]
+  return former !== undefined && text.includes('"message":"Not Found"')
+    ? rest(server, method, former, body)
+    : text
 }
 
 export async function getJson<T>(server: ServerProcess, path: string): Promise<T> {

@@ -37,5 +37,5 @@ export function scheduleByKey(server: ServerProcess, context: string, key: strin
 }
 
 export function listSchedules(server: ServerProcess, context: string): Promise<SchedulesJson> {
-  return getJson(server, `/v1/scheduled-events?context=${context}`)
+  return getJson(server, `/internal/scheduled-events?context=${context}`)
 }

@@ -45,7 +45,7 @@ export function Schedules({ state }: { state: State }) {
 function ScheduleList({ context, isDcb }: { context: string; isDcb: boolean }) {
   const { prefix, all, after } = route.value.parameters
   const query = encodeQueryString({ context, prefix, all, after, limit: 25 })
-  const { value: page, error } = usePolledJson<SchedulesJson>(`v1/scheduled-events?${query}`)
+  const { value: page, error } = usePolledJson<SchedulesJson>(`internal/scheduled-events?${query}`)
   if (page === undefined) return error ? <ErrorMessage message={error} /> : <p class="empty">Loading…</p>
   const showAfter = (after?: string) => navigate('schedules', { context, prefix, all, after })
   return (

@@ -53,7 +53,7 @@ export function Backups({ state }: { state: State }) {
         {status => (
           <>
             <LatestAttempt {...status} />
-            <Loaded<BackupList> path="v1/backups/list">{list => <LocalBackups {...list} />}</Loaded>
+            <Loaded<BackupList> path="internal/backups/list">{list => <LocalBackups {...list} />}</Loaded>
             <div class="two-columns">
               <ContextAges contexts={status.contexts} />
               {state.nodes.length > 1 && <NodeAges state={state} />}
@@ -202,7 +202,7 @@ function NodeAges({ state }: { state: State }) {
 
 function StartBackup({ state: { node, nowMs } }: { state: State }) {
   const run = async ({ folder, keep, storedOnly }: FormValues) => {
-    await sendMutation('POST', 'v1/backups', {
+    await sendMutation('POST', 'internal/backups', {
       folder,
       storedOnly: storedOnly !== undefined,
       ...(keep && { keep: Number(keep) })

@@ -14,7 +14,7 @@ export function Quarantine({ reports, state }: { reports: readonly NodeReport[];
   const others = reports.filter(({ node, quarantine }) => node !== state.node && quarantine.entries > 0)
   return (
     <>
-      <Loaded<QuarantineStatus[]> path="v1/quarantine">
+      <Loaded<QuarantineStatus[]> path="internal/quarantine">
         {entries => (
           <Table
             title="Quarantine"
@@ -64,7 +64,7 @@ function tokensOf({ firstToken, lastToken }: QuarantineStatus): string {
 }
 
 function EntryActions({ entry: { id, context, keptBecause } }: { entry: QuarantineStatus }) {
-  const path = url`v1/quarantine/${id}`
+  const path = url`internal/quarantine/${id}`
   const restore = async ({ as }: FormValues): Promise<undefined> => {
     const result: QuarantineRestoreResult = JSON.parse(
       await sendMutation('POST', `${path}/restore`, { as }, LONG_CALL_TIMEOUT_MS)

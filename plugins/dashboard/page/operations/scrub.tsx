@@ -110,7 +110,7 @@ function stateOf({ state, bytesDone, bytesTotal, isOverdue, problem, closed }: S
 
 function StartScrub({ report: { node, replicas } }: { report: NodeReport }) {
   const run = async ({ context }: FormValues) => {
-    await sendMutation('POST', `v1/scrub?${encodeQueryString({ context: context || undefined })}`)
+    await sendMutation('POST', `internal/scrub?${encodeQueryString({ context: context || undefined })}`)
     return `Started a scrub of ${context || 'all contexts'} on ${node}`
   }
   return (
@@ -132,7 +132,7 @@ function Repair({ context }: { context: string }) {
   const run = async ({ from }: FormValues): Promise<Notice> => {
     const body = { context, ...(from && { from }) }
     const { repaired, corrupt }: RepairResult = JSON.parse(
-      await sendMutation<RepairBody>('POST', 'v1/repair', body, LONG_CALL_TIMEOUT_MS)
+      await sendMutation<RepairBody>('POST', 'internal/repair', body, LONG_CALL_TIMEOUT_MS)
     )
     const done = repaired ? `Repaired tokens ${repaired} of ${context}.` : 'No events were repaired.'
     const remaining = corrupt.filter(file => file.context === context).length

@@ -27,7 +27,7 @@ const OLD_CONTENT = { kept: 'not compacted yet', erasing: 'erasing', erased: 'er
 export function Erasures({ state }: { state: State }) {
   const names = state.contexts.filter(row => row.mayListErasures).map(row => row.name)
   const { context = names.find(name => name === 'default') ?? names[0], before } = route.value.parameters
-  const path = `v1/erasures?${encodeQueryString({ context, before })}`
+  const path = `internal/erasures?${encodeQueryString({ context, before })}`
   return (
     <>
       <Heading title="Erasures" note="The records name neither the people nor the data that was erased.">

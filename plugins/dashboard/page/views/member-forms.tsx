@@ -34,7 +34,7 @@ interface MemberProps {
 export function MemberActions({ group, member, couldLead }: MemberProps & { couldLead: boolean }) {
   const { node } = member
   const lead = () =>
-    sendMutation('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
+    sendMutation('POST', url`internal/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
   const remove = (values: FormValues) =>
     sendMutation('DELETE', withPreserveQuery(url`v1/replicationgroups/${group.name}/${node}`, values))
   return (

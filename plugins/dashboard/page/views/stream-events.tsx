@@ -69,7 +69,7 @@ function eventTable<R extends Row>(
 }
 
 function button(action: keyof typeof EFFECTS, { id, context }: Props['stream'], { token, segment }: Row) {
-  const path = url`v1/persistent-streams/${id}/${action.toLowerCase()}`
+  const path = url`internal/persistent-streams/${id}/${action.toLowerCase()}`
   const query = encodeQueryString({ context, event: token, segment: action === 'Skip' ? segment : undefined })
   return (
     <DialogButton

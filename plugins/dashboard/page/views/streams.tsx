@@ -64,7 +64,7 @@ export function Streams({ state }: { state: State }) {
         title="Segments"
         rows={stream.segments}
         textOf={row => `${row.segment} ${row.clientId}`}
-        empty="The leader has too many segments to show here. Use /v1/persistent-streams to list them."
+        empty="The leader has too many segments to show here. List them with myelin streams."
         columns={[
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || NO_VALUE },
@@ -106,7 +106,7 @@ function StreamActions({
 }: {
   stream: PersistentStreamSummary
 }) {
-  const path = url`v1/persistent-streams/${id}`
+  const path = url`internal/persistent-streams/${id}`
   const toggle = isPaused ? 'Resume' : 'Pause'
   return (
     <>

@@ -6,7 +6,7 @@ import { createParser } from 'eventsource-parser'
 import type { LocalNodeJson } from '../../../api/index.js'
 import type { Client } from '../../../client/index.js'
 import { escapeLine, formatAddress, lookupHost, parseAddress } from '../../../kernel/index.js'
-import { createHttpAgent, proxyFor, SILENT_NODES_HEADER } from '../../../wire/index.js'
+import { createHttpAgent, formerPathOf, proxyFor, SILENT_NODES_HEADER } from '../../../wire/index.js'
 import { connectGrpc, grpcProxyFor } from './grpc-connection.js'
 import { lookupThisMachine, ownAddressOf } from './this-machine.js'
 import { type ClientTls, describeTlsError, httpsOptions } from './tls-options.js'
@@ -224,11 +224,8 @@ export class AdminClient {
     return readText(await this.#open(method, path, content))
   }
 
-  async #open(
-    method: string,
-    path: string,
-    { headers = {}, body, timeoutMs }: Content
-  ): Promise<IncomingMessage> {
+  async #open(method: string, path: string, content: Content): Promise<IncomingMessage> {
+    const { headers = {}, body, timeoutMs } = content
     // Without a leading slash, the path could alter the host name and send the token elsewhere.
     if (!path.startsWith('/')) throw new Error(`The path ${path} must start with a slash`)
     if (this.options.unreachable !== undefined) throw new Error(this.options.unreachable)
@@ -254,6 +251,9 @@ export class AdminClient {
     const { statusCode: status = 0, statusMessage: reason } = response
     if (status >= 200 && status < 300) return response
     const text = await readText(response)
+    // A node of release 0.5 has not run any handler if it lacks the route, so even a change can be sent to the former path.
+    const former = status === 404 && messageOf(text) === 'Not Found' ? formerPathOf(path) : undefined
+    if (former !== undefined) return this.#open(method, former, content)
     const proxy = this.#isLocal ? undefined : proxyFor(url)
     // The response may come from the proxy itself.
     const advice = this.#tokenAdvice(status, text) + (proxy ? ` (through the proxy ${proxy.origin})` : '')

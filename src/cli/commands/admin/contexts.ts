@@ -97,7 +97,7 @@ export const contextCommands: readonly AdminCommand[] = [
         return `Context ${context} is already a DCB context.\n`
       warn(await conversionWarning(client, context))
       await confirmName(args, context, '')
-      await client.change('PUT', `/v1/context/${encodeURIComponent(context)}/dcb`)
+      await client.change('PUT', `/internal/context/${encodeURIComponent(context)}/dcb`)
       return `Context ${context} is being converted to a DCB context. This cannot be undone.\nEach node serves DCB calls as soon as it has indexed the existing events; the metric myelin.dcb.index.behind shows how many remain.\n`
     }
   },

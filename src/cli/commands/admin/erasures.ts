@@ -42,7 +42,7 @@ export const erasures: AdminCommand = {
   }
 }
 
-/** Calls `GET /v1/erasures`. */
+/** Calls `GET /internal/erasures`. */
 export function fetchErasures(
   server: AdminClient,
   context: string,
@@ -50,7 +50,7 @@ export function fetchErasures(
 ): Promise<ErasureList> {
   const parameters = new URLSearchParams({ context })
   for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, `${value}`)
-  return server.get(`/v1/erasures?${parameters}`, LIST_MS_MAX)
+  return server.get(`/internal/erasures?${parameters}`, LIST_MS_MAX)
 }
 
 /**

@@ -101,7 +101,7 @@ export const setNodeRole: AdminCommand = {
       ? { name: args.required('node'), warning: 'The node will give up its replicas of all contexts.' }
       : undefined,
   run: async (args, client) => {
-    const path = `/v1/cluster/${encodeURIComponent(args.required('node'))}/role`
+    const path = `/internal/cluster/${encodeURIComponent(args.required('node'))}/role`
     const body = { role: args.required('role'), futureOnly: args.has('future-only') }
     return `${await client.change<NodeRoleBody>('PUT', path, body)}\n`
   }
@@ -116,7 +116,7 @@ export const checkNode: AdminCommand = {
   example: 'check-node -n node-3',
   run: async (args, client) => {
     const node = args.required('node')
-    const { obstacles } = await client.get<NodeCheck>(`/v1/cluster/${encodeURIComponent(node)}/check`)
+    const { obstacles } = await client.get<NodeCheck>(`/internal/cluster/${encodeURIComponent(node)}/check`)
     const lines =
       obstacles.length === 0
         ? [`${node} can be replaced: the other nodes have all its events`]

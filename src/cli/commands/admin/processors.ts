@@ -44,7 +44,7 @@ export const processors: AdminCommand = {
         `expected "processors ${LISTS.join('|')} [NAME]" or "processors wait|${CHANGES.join('|')} NAME"`
       )
     if (action === 'wait') return wait(name!, args, client)
-    const found = (await client.get<ProcessorJson[]>('/v1/processors'))
+    const found = (await client.get<ProcessorJson[]>('/internal/processors'))
       .filter(
         processor =>
           matches(name, processor.name) &&
@@ -108,7 +108,7 @@ async function wait(name: string, args: ParsedArguments, client: AdminClient): P
   })
   for (const option of ['context', 'position', 'events'])
     if (args.isGiven(option)) query.set(option, args.required(option))
-  const path = `/v1/processors/${encodeURIComponent(name)}/wait?${query}`
+  const path = `/internal/processors/${encodeURIComponent(name)}/wait?${query}`
   const result = await client.get<{ position: number }>(path, timeoutMs + RESPONSE_MS_MAX)
   return `${client.isJson ? JSON.stringify(result) : `${name} has reached position ${result.position}`}\n`
 }

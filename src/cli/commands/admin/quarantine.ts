@@ -2,7 +2,7 @@ import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/ind
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from '../../cli-command.js'
 
-const PATH = '/v1/quarantine'
+const PATH = '/internal/quarantine'
 /** A long timeout, because the first listing reads the newest file of every entry. */
 const LIST_MS_MAX = 120_000
 const OPERANDS = { usage: '<id>', description: 'ID of the entry, as shown by "myelin quarantine list"' }

@@ -31,7 +31,7 @@ async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenera
   const scope = { context: args.text('context'), replicationGroup: args.text('replication-group') }
   const target = scope.context ?? scope.replicationGroup
   const preview = await client.get<RecoveryPreview>(
-    `/v1/recoveries/preview${queryString(scope)}`,
+    `/internal/recoveries/preview${queryString(scope)}`,
     PREVIEW_MS_MAX
   )
   const { node, cluster, without, copies: replicas, warnings } = preview
@@ -40,7 +40,7 @@ async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenera
     : `${node} would recover ${target ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${replicaTable(replicas)}${warnings.join('\n')}\n`
   if (args.has('dry-run')) return
   await confirmName(args, node, 'This cannot be undone.')
-  const response = await client.change('POST', '/v1/recoveries', { ...scope, node, cluster })
+  const response = await client.change('POST', '/internal/recoveries', { ...scope, node, cluster })
   yield client.isJson
     ? `${response}\n`
     : describeOutcome(node, JSON.parse(response) as ReplicaSummary[], target === undefined)
@@ -71,7 +71,7 @@ export const recoveries: AdminCommand = {
   summary: 'list past quorum-loss recoveries and the events that each recovery preserved',
   run: (_args, client) =>
     client.list<RecoveryRecord>(
-      '/v1/recoveries',
+      '/internal/recoveries',
       all => all.map(formatRecovery).join('') || 'No quorum-loss recovery has taken place.\n'
     )
 }

@@ -102,7 +102,7 @@ export const groupCommands: readonly AdminCommand[] = [
     example: 'transfer-leadership -g default -n node-2',
     run: async (args, client) => {
       const group = encodeURIComponent(args.required('replication-group'))
-      const path = `/v1/replicationgroups/${group}/transfer-leadership${queryString({ node: args.text('node') })}`
+      const path = `/internal/replicationgroups/${group}/transfer-leadership${queryString({ node: args.text('node') })}`
       return `${await client.change('POST', path)}\n`
     }
   }

@@ -48,7 +48,7 @@ export const rotateSecret: AdminCommand = {
     const context = args.nonEmpty('context', 'default')
     const isCheck = args.has('check')
     const deadlineMs = performance.now() + (args.durationMs('timeout') ?? (isCheck ? 0 : 1000 * WAIT_SECONDS))
-    const path = `/v1/encryption/rotation?${new URLSearchParams({ context })}`
+    const path = `/internal/encryption/rotation?${new URLSearchParams({ context })}`
     const explain = explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"')
     if (!isCheck) await client.change('POST', path).catch(explain)
     const poll = () => survey(client, path, context).catch(explain)

@@ -74,7 +74,7 @@ async function cancel(client: Client, token: string, context: string): Promise<v
 async function list(args: ParsedArguments, server: AdminClient, context: string): Promise<string> {
   const query = new URLSearchParams({ context, all: `${args.has('all')}` })
   for (const name of ['prefix', 'limit', 'after']) if (args.text(name)) query.set(name, args.text(name)!)
-  const page = await server.get<SchedulesJson>(`/v1/scheduled-events?${query}`)
+  const page = await server.get<SchedulesJson>(`/internal/scheduled-events?${query}`)
   if (server.isJson) return `${JSON.stringify(page)}\n`
   const rows = page.events.map(({ dueMs, token, type, tags, failure }) => [
     new Date(dueMs).toISOString(),

@@ -19,12 +19,12 @@ export const scrub: AdminCommand = {
   run: async (args, client, warn) => {
     const context = args.text('context')
     const before = JSON.parse(
-      await client.change('POST', `/v1/scrub${queryString({ context })}`)
+      await client.change('POST', `/internal/scrub${queryString({ context })}`)
     ) as ScrubStatus
     let status = before
     for (let polls = 1; isBusy(status); polls++) {
       await setTimeout(POLL_MS)
-      status = await client.get<ScrubStatus>('/v1/scrub', POLL_TIMEOUT_MS)
+      status = await client.get<ScrubStatus>('/internal/scrub', POLL_TIMEOUT_MS)
       if (polls % POLLS_PER_LINE === 0 && isBusy(status)) warn(progressLine(status))
     }
     const isSelected = (one: { readonly context: string }) => (context ?? one.context) === one.context
@@ -75,7 +75,7 @@ export const repair: AdminCommand = {
   },
   run: async (args, client) => {
     const context = args.required('context')
-    const response = await client.change<RepairBody>('POST', '/v1/repair', {
+    const response = await client.change<RepairBody>('POST', '/internal/repair', {
       context,
       from: args.text('from'),
       acceptLoss: args.has('accept-loss'),

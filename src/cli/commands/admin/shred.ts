@@ -59,7 +59,7 @@ export const shred: AdminCommand = {
       ...(timeoutMs !== undefined && { waitSeconds: Math.ceil(timeoutMs / 1000) })
     }
     const response = await client
-      .change('POST', `/v1/encryption/shred?${new URLSearchParams({ context })}`, body)
+      .change('POST', `/internal/encryption/shred?${new URLSearchParams({ context })}`, body)
       .catch(explainMissingRoute('The node has not loaded the plugin encryption; see "myelin plugins"'))
     const { outcomes, unfinished, isInactive } = JSON.parse(response) as ShredResult
     if (isInactive)

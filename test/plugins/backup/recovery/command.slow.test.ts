@@ -100,6 +100,6 @@ await t.test('unknown members of a request do not reach the status', async t => 
   const request = { context: 'default', into: 'dry', dryRun: true }
   const body = JSON.stringify({ ...request, unknown: [[]] })
   const headers = { 'Content-Type': 'application/json' }
-  const response = await fetch(`${server.url}/v1/backups/recovery`, { method: 'POST', headers, body })
+  const response = await fetch(`${server.url}/internal/backups/recovery`, { method: 'POST', headers, body })
   t.same(((await response.json()) as { request: unknown }).request, request)
 })

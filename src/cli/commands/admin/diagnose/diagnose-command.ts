@@ -21,8 +21,8 @@ const PATHS = {
   replicas: '/internal/raft/status',
   health: '/actuator/health',
   plugins: '/v1/plugins',
-  scrub: '/v1/scrub',
-  recoveries: '/v1/recoveries',
+  scrub: '/internal/scrub',
+  recoveries: '/internal/recoveries',
   backups: '/v1/backups'
 }
 const DATA_PROPERTIES = ['axoniq.axonserver.event.storage', 'axoniq.axonserver.controldb-path'] as const

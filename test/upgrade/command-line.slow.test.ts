@@ -1,0 +1,107 @@
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { formerPathOf } from '../../src/wire/index.js'
+import { allSettled } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
+import { EventClient } from '../support/event-client.js'
+import { inheritedEnvironment, ServerProcess } from '../support/server-process.js'
+import { propertiesOf } from './content/index.js'
+import { LAST_RELEASE, releaseServer } from './last-release.js'
+
+const checkout = releaseServer(LAST_RELEASE)
+const properties = {
+  ...propertiesOf(LAST_RELEASE),
+  'axoniq.axonserver.name': 'single',
+  'axoniq.axonserver.accesscontrol.enabled': 'true'
+}
+const [released, current] = await Promise.all([
+  ServerProcess.start({ checkout, properties }),
+  ServerProcess.start({ properties })
+])
+t.teardown(() => Promise.all([released.remove(), current.remove()]))
+
+const tokenOf = ({ directory }: ServerProcess) =>
+  readFileSync(join(directory, 'security/.token'), 'utf8').trim()
+
+/** Returns the method and the path of each route in an OpenAPI document. */
+async function routesIn(url: string): Promise<string[]> {
+  const { paths } = (await (await fetch(url)).json()) as { paths: Record<string, object> }
+  return Object.entries(paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map(method => `${method.toUpperCase()} ${path}`)
+  )
+}
+
+await t.test(`each route of ${LAST_RELEASE} is still served, or says that it is gone`, async t => {
+  const before = await routesIn(`${released.url}/v3/api-docs`)
+  const now = await routesIn(`${current.url}/internal/api-docs`)
+  const gone = before.filter(route => !now.includes(route))
+  const moved = now.flatMap(route => {
+    const [method, path] = route.split(' ')
+    const former = formerPathOf(path!)
+    return former === undefined ? [] : `${method} ${former}`
+  })
+  t.same(gone.toSorted(), [...moved, 'GET /v1/public/verdict'].sort())
+  const headers = { 'AxonIQ-Access-Token': tokenOf(current) }
+  for (const route of gone) {
+    const [method, path] = route.replace(/\{\w+\}/g, 'default').split(' ')
+    t.equal((await fetch(current.url + path!, { method: method!, headers })).status, 410, route)
+  }
+})
+
+await t.test(`this version's commands work on a node of ${LAST_RELEASE}`, async t => {
+  await allSettled(released.url, tokenOf(released))
+  const events = new EventClient(released.address, 'default', tokenOf(released))
+  await events.append('order', 0, 1).finally(() => events.close())
+  for (const [command, expected] of [
+    ['status', /^0 OK - /],
+    ['processors', /^0/],
+    ['schedules', /0 pending events/],
+    ['erasures', /^0/],
+    ['scrub', /^0/],
+    ['repair -c default --forget-directories', /no known corrupt events/],
+    ['quarantine list', /^0/],
+    ['recoveries', /^0/],
+    ['quarantine purge nothing --yes', /nothing/],
+    ['check-node -n single', /only/],
+    ['set-node-role -n single -r PRIMARY', /^0/],
+    ['transfer-leadership -g default -n single', /^0/],
+    ['rotate-secret --check', /has not been rotated/],
+    ['shred ada --yes', /ada/],
+    ['convert-context -c default --yes', /is being converted/],
+    ['backup create first', /^0/],
+    ['backup list', /first/],
+    ['recover-context -c default --into copy', /^0/]
+  ] as const) {
+    const { exitCode, output, errors } = await runInProcess([
+      ...command.split(' '),
+      '-S',
+      released.url,
+      '-t',
+      tokenOf(released)
+    ])
+    t.match(`${exitCode} ${output}${errors}`, expected, command)
+  }
+})
+
+await t.test(`a command of ${LAST_RELEASE} is told what to do`, async t => {
+  for (const command of ['status', 'backup create first', 'transfer-leadership -g default -n single']) {
+    const args = [
+      join(checkout, 'bin/myelin.cjs'),
+      ...command.split(' '),
+      '-S',
+      current.url,
+      '-t',
+      tokenOf(current)
+    ]
+    const { stdout, stderr } = spawnSync(process.execPath, args, {
+      env: inheritedEnvironment,
+      encoding: 'utf8'
+    })
+    t.match(
+      stdout + stderr,
+      /410 Gone.*Nothing was changed. Use the myelin command of the version that this node runs/
+    )
+  }
+})
