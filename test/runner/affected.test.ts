@@ -5,6 +5,11 @@ const MODULES = new Map(
   Object.entries({
     'src/a.ts': '',
     'src/b.ts': "import { a } from './a.js'; const name = 'docs'",
+    'src/area/index.ts': "export { c } from './c.js';\nexport { d as e } from './d.js';",
+    'src/area/c.ts': '',
+    'src/area/d.ts': '',
+    'test/e.test.ts': "import { e } from '../src/area/index.js';",
+    'test/area.test.ts': "import * as area from '../src/area/index.js';",
     'src/worker.ts': '',
     'src/pool.ts': "new Worker(new URL('worker.js', import.meta.url))",
     'src/kernel/loader/locate-plugin.ts': '',
@@ -33,6 +38,12 @@ t.test('a module affects its importers, and whoever runs the bundled server', as
   t.strictSame(testsOf(), [])
 })
 
+t.test('an index file passes on only the names that are imported from it', async t => {
+  t.strictSame(testsOf('src/area/c.ts'), ['area', 'server'])
+  t.strictSame(testsOf('src/area/d.ts'), ['area', 'e', 'server'])
+  t.strictSame(testsOf('src/area/index.ts'), ['area', 'e', 'server'])
+})
+
 t.test('workers and plugins count, although nothing imports them', async t => {
   t.strictSame(testsOf('src/worker.ts'), ['pool', 'server'])
   t.strictSame(testsOf('plugins/tls/port.ts'), ['kernel', 'server'])
@@ -46,5 +57,5 @@ t.test('any other file affects the tests that name it or its directory', async t
 
 t.test('the dependencies, the compiler and the runner affect every test', async t => {
   for (const file of ['package-lock.json', 'tsconfig.json', 'test/runner/run.ts'])
-    t.equal(testsOf(file).length, 7)
+    t.equal(testsOf(file).length, 9)
 })
