@@ -211,7 +211,10 @@ module.exports = {
       name: 'import-areas-through-their-index',
       severity: 'error',
       // The dashboard page compiles state.ts without Node's type definitions, which the index files need.
-      from: { path: '^(src|plugins)/([^/]+)/', pathNot: ['^plugins/dashboard/state\\.ts$', CLI_GRPC] },
+      from: {
+        path: '^(src|plugins)/([^/]+)/',
+        pathNot: ['^plugins/add-ons/dashboard/state\\.ts$', CLI_GRPC]
+      },
       to: {
         path: '^src/([^/]+)/.+',
         pathNot: [

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
-import { bundleDashboard } from './bundle-dashboard.mjs'
+import { bundleDashboard } from '../plugins/add-ons/dashboard/bundle.mjs'
 import { bundledLibraries, licenseTexts } from './packaging/libraries.mjs'
 import { dropRedundantImports } from './packaging/redundant-imports.mjs'
 import { copySwaggerUi } from './packaging/swagger-ui.mjs'
@@ -135,12 +135,15 @@ async function bundle() {
   }
   const workers = await build({
     ...workerOptions,
-    entryPoints: ['plugins/eventstore/read-workers/worker-main.ts', 'plugins/search/evaluator-main.ts']
+    entryPoints: [
+      'plugins/eventstore/read-workers/worker-main.ts',
+      'plugins/add-ons/search/evaluator-main.ts'
+    ]
   })
   // A file of its own keeps the AWS SDK out of the main thread. Its ES modules, unlike its CommonJS ones, let esbuild drop unused commands.
   const s3 = await build({
     ...workerOptions,
-    entryPoints: ['plugins/s3/worker-main.ts'],
+    entryPoints: ['plugins/add-ons/s3/worker-main.ts'],
     mainFields: ['module', 'main'],
     minifyWhitespace: true,
     banner: REQUIRE_BANNER

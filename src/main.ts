@@ -1,4 +1,4 @@
-import { backupCommands } from '../plugins/backup/commands/index.js'
+import { backupCommands } from '../plugins/add-ons/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
   type CliEnvironment,

@@ -1,7 +1,7 @@
 // Times the dashboard in Chromium, with simulated responses for 50 nodes, 200 contexts and 5,000 clients.
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
-import { COLLECTION_INTERVAL_MS } from '../../plugins/dashboard/stats-collector.js'
+import { COLLECTION_INTERVAL_MS } from '../../plugins/add-ons/dashboard/stats-collector.js'
 import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
 import { Tab, withBrowser } from '../../test/support/browser.js'
 import { shippedServer } from '../../test/support/shipped-server.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { backupCommands } from '../../plugins/backup/commands/index.js'
+import { backupCommands } from '../../plugins/add-ons/backup/commands/index.js'
 import { certsCommand } from '../../plugins/tls/certs-command.js'
 import { builtInCommands, type CliEnvironment, COMMON_OPTIONS } from '../../src/cli/index.js'
 import { parseTimeOrAge } from '../../src/cli/options.js'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t from 'tap'
-import type { EventPage } from '../../plugins/dashboard/state.js'
+import type { EventPage } from '../../plugins/add-ons/dashboard/state.js'
 import { ConfirmationWithConsistencyMarker } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { GrpcClient } from '../plugins/messaging/grpc-fixture.js'

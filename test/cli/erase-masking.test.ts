@@ -1,6 +1,6 @@
 import t from 'tap'
-import { parseField } from '../../src/cli/commands/admin/erase/fields.js'
-import { ErasedValues, maskEvent } from '../../src/cli/commands/admin/erase/masking.js'
+import { parseField } from '../../plugins/add-ons/erase/fields.js'
+import { ErasedValues, maskEvent } from '../../plugins/add-ons/erase/masking.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage, readEventContent, wrapMessage } from '../../src/wire/index.js'
 

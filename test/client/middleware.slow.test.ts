@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { z } from 'zod'
-import { originOf } from '../../plugins/dashboard/origin.js'
+import { originOf } from '../../plugins/add-ons/dashboard/origin.js'
 import {
   type ClientOptions,
   connect,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import type { EventPage } from '../../plugins/dashboard/state.js'
+import type { EventPage } from '../../plugins/add-ons/dashboard/state.js'
 import { collect } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'

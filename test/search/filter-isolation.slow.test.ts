@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { PooledEventSelector } from '../../plugins/search/pooled-event-selector.js'
+import { PooledEventSelector } from '../../plugins/add-ons/search/pooled-event-selector.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { until } from '../support/cluster-processes.js'
 import { testEvent } from '../support/event-client.js'

@@ -1,11 +1,14 @@
 import t from 'tap'
-import { AGGREGATE_FUNCTIONS } from '../../src/search/expressions/aggregates.js'
-import { Compiler } from '../../src/search/expressions/compiler.js'
-import { EVENT_COLUMNS, eventColumnReader } from '../../src/search/expressions/event-columns.js'
-import { FUNCTIONS } from '../../src/search/expressions/functions.js'
-import { Search, type SearchOptions } from '../../src/search/index.js'
-import { Parser } from '../../src/search/syntax/parser.js'
-import { toText } from '../../src/search/values/value.js'
+import { AGGREGATE_FUNCTIONS } from '../../plugins/add-ons/search/language/expressions/aggregates.js'
+import { Compiler } from '../../plugins/add-ons/search/language/expressions/compiler.js'
+import {
+  EVENT_COLUMNS,
+  eventColumnReader
+} from '../../plugins/add-ons/search/language/expressions/event-columns.js'
+import { FUNCTIONS } from '../../plugins/add-ons/search/language/expressions/functions.js'
+import { Search, type SearchOptions } from '../../plugins/add-ons/search/language/index.js'
+import { Parser } from '../../plugins/add-ons/search/language/syntax/parser.js'
+import { toText } from '../../plugins/add-ons/search/language/values/value.js'
 import { TaggedEvent } from '../../src/wire/generated/dcb.js'
 import { Event, QueryEventsResponse } from '../../src/wire/generated/event.js'
 import {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { snapshotSource } from '../../plugins/search/sources.js'
+import { snapshotSource } from '../../plugins/add-ons/search/sources.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { GroupHistory, Member } from '../eventstore/transfer-fixture.js'

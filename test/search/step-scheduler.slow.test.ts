@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type CostClass, StepScheduler } from '../../plugins/search/step-scheduler.js'
+import { type CostClass, StepScheduler } from '../../plugins/add-ons/search/step-scheduler.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 const CLASS_ENDS_MS: readonly (readonly [CostClass, number])[] = [

@@ -51,7 +51,7 @@ export async function runInProcess(
 ): Promise<Outcome> {
   const [{ runCommandLine }, { backupCommands }] = await Promise.all([
     import('../../src/cli/index.js'),
-    import('../../plugins/backup/commands/index.js')
+    import('../../plugins/add-ons/backup/commands/index.js')
   ])
   const needsProcess = () =>
     Promise.reject(new Error(`"myelin ${args.join(' ')}" needs a process of its own`))

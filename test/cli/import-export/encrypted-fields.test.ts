@@ -1,9 +1,9 @@
 import t from 'tap'
-import { encryptFields, MARKER_KEY } from '../../../plugins/encryption/ciphertext.js'
-import { findFields } from '../../../plugins/encryption/fields.js'
-import { parseRules } from '../../../plugins/encryption/rules.js'
+import { encryptFields, MARKER_KEY } from '../../../plugins/add-ons/encryption/ciphertext.js'
+import { findFields } from '../../../plugins/add-ons/encryption/fields.js'
+import { parseRules } from '../../../plugins/add-ons/encryption/rules.js'
+import { matchFields } from '../../../plugins/add-ons/import-export/encryption-check.js'
 import { encryptedPaths } from '../../../plugins/eventstore/encrypted-paths.js'
-import { matchFields } from '../../../src/cli/commands/import-export/encryption-check.js'
 
 const TYPE = 'urn:Booked'
 const rule = (field: string) => `${TYPE}:aggregate:${field}`

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
-import { PooledEventSelector } from '../../../plugins/search/pooled-event-selector.js'
+import { PooledEventSelector } from '../../../plugins/add-ons/search/pooled-event-selector.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { AdmissionControl, systemClock } from '../../../src/kernel/index.js'
 import { Event } from '../../../src/wire/generated/event.js'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { backupHealth, backupMetrics } from '../../../plugins/backup/health.js'
+import { backupHealth, backupMetrics } from '../../../plugins/add-ons/backup/health.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, DAY_MS, HOUR_MS, TieredNodes } from '../../cluster/retention/tiered-nodes.js'

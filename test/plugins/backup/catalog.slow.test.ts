@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { BackupCatalog } from '../../../plugins/backup/backup-catalog.js'
+import { BackupCatalog } from '../../../plugins/add-ons/backup/backup-catalog.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
 import { testDirectory } from '../../support/test-directory.js'
 

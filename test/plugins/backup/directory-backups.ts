@@ -1,6 +1,6 @@
-import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
-import { DirectoryRepository } from '../../../plugins/backup/repository/directory-repository.js'
-import { type OpenedBackup, openBackup } from '../../../plugins/backup/verify.js'
+import { verifyCommand } from '../../../plugins/add-ons/backup/commands/verify-command.js'
+import { DirectoryRepository } from '../../../plugins/add-ons/backup/repository/directory-repository.js'
+import { type OpenedBackup, openBackup } from '../../../plugins/add-ons/backup/verify.js'
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
 
 export function openDirectory(fs: FileSystem, directory: string): Promise<OpenedBackup> {

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
+import { restoreIntoCluster } from '../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import { createNodes, join, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
-import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { writeFile } from '../../../plugins/backup/files.js'
+import type { BackupRequest } from '../../../plugins/add-ons/backup/backup-status.js'
+import { writeFile } from '../../../plugins/add-ons/backup/files.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { readFile } from '../../../src/storage/index.js'
 import { coldCopy } from '../../cluster/memory/cold-copy.js'

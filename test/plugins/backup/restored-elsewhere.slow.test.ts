@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
-import { BackupFileRestorer } from '../../../plugins/backup/backup-file-restorer.js'
-import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
+import { BackupFileRestorer } from '../../../plugins/add-ons/backup/backup-file-restorer.js'
+import { restoreIntoCluster } from '../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, TieredNodes } from '../../cluster/retention/tiered-nodes.js'

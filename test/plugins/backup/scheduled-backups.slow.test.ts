@@ -5,9 +5,9 @@ import {
   CATCH_UP_DELAY_MS,
   parseSchedule,
   RETRY_DELAY_MS
-} from '../../../plugins/backup/backup-schedule.js'
-import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
-import { writeFile } from '../../../plugins/backup/files.js'
+} from '../../../plugins/add-ons/backup/backup-schedule.js'
+import type { BackupReport, BackupRequest } from '../../../plugins/add-ons/backup/backup-status.js'
+import { writeFile } from '../../../plugins/add-ons/backup/files.js'
 import { checkServerConfiguration } from '../../../src/kernel/check-server.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'

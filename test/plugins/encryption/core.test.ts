@@ -8,10 +8,10 @@ import {
   replaceFields,
   seal,
   unseal
-} from '../../../plugins/encryption/ciphertext.js'
-import { findFields } from '../../../plugins/encryption/fields.js'
-import { PayloadError, parseJsonTree } from '../../../plugins/encryption/json-tree.js'
-import { parseRules } from '../../../plugins/encryption/rules.js'
+} from '../../../plugins/add-ons/encryption/ciphertext.js'
+import { findFields } from '../../../plugins/add-ons/encryption/fields.js'
+import { PayloadError, parseJsonTree } from '../../../plugins/add-ons/encryption/json-tree.js'
+import { parseRules } from '../../../plugins/add-ons/encryption/rules.js'
 
 const KEY = { id: 'k'.repeat(22), bytes: randomBytes(32) }
 const TAGS = [

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { encryptionHooks } from '../../../plugins/encryption/hooks.js'
-import { Replacements } from '../../../plugins/encryption/replacements.js'
-import { parseRules } from '../../../plugins/encryption/rules.js'
+import { encryptionHooks } from '../../../plugins/add-ons/encryption/hooks.js'
+import { Replacements } from '../../../plugins/add-ons/encryption/replacements.js'
+import { parseRules } from '../../../plugins/add-ons/encryption/rules.js'
 
 const RULES = parseRules(['T:$.id:$.a', 'T:$.id:$.b[*].ü', 'T:$.id:$.c', 'urn:U:$.id:$.a'])
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { findEncryptedFields, replaceFields, unseal } from '../../../plugins/encryption/ciphertext.js'
-import { KeyStore } from '../../../plugins/encryption/key-store.js'
+import { findEncryptedFields, replaceFields, unseal } from '../../../plugins/add-ons/encryption/ciphertext.js'
+import { KeyStore } from '../../../plugins/add-ons/encryption/key-store.js'
 import type { PluginState } from '../../../src/plugin-api.js'
 
 // Written by the first release of the plugin. Events are never rewritten, so every later release must be able to read this.

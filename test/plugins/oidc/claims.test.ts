@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Claims } from '../../../plugins/oidc/claims.js'
-import { principalOf } from '../../../plugins/oidc/principal.js'
+import type { Claims } from '../../../plugins/add-ons/oidc/claims.js'
+import { principalOf } from '../../../plugins/add-ons/oidc/principal.js'
 
 const ANN = 'ann@example.com'
 const ROLES = new Map(

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { readOptions } from '../../../plugins/oidc/options.js'
+import { readOptions } from '../../../plugins/add-ons/oidc/options.js'
 import { checkServerConfiguration } from '../../../src/kernel/check-server.js'
 import { createSettings } from '../../../src/kernel/config/configuration.js'
 import type { Settings } from '../../../src/plugin-api.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { findPayloadSources } from '../../../plugins/rest-messages/dcb-json.js'
+import { findPayloadSources } from '../../../plugins/add-ons/rest-messages/dcb-json.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 const ADMIN_TOKEN = 'the-token-of-the-administrator'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { dispatchRoutes } from '../../../plugins/rest-messages/dispatch-routes.js'
+import { dispatchRoutes } from '../../../plugins/add-ons/rest-messages/dispatch-routes.js'
 import { rpcs } from '../../../src/client/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { CommandResponse } from '../../../src/wire/generated/command.js'

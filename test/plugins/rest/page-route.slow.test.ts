@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import t from 'tap'
-import { dashboardPages } from '../../../plugins/dashboard/documents.js'
+import { dashboardPages } from '../../../plugins/add-ons/dashboard/documents.js'
 import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import { ServerProcess } from '../../support/server-process.js'

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
-import type { BackupReport } from '../../../plugins/backup/backup-status.js'
+import type { BackupReport } from '../../../plugins/add-ons/backup/backup-status.js'
 import type { BackupList } from '../../../src/api/index.js'
 import { missingProgram } from '../../support/client-checks.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'

@@ -4,8 +4,8 @@ import { createServer } from 'node:https'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
-import type { S3Limits } from '../../../plugins/s3/s3-requests.js'
-import { S3Store } from '../../../plugins/s3/s3-store.js'
+import type { S3Limits } from '../../../plugins/add-ons/s3/s3-requests.js'
+import { S3Store } from '../../../plugins/add-ons/s3/s3-store.js'
 import { collect } from '../../client/support/helpers.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { missingProgram } from '../../support/client-checks.js'
@@ -17,7 +17,7 @@ import { testDirectory } from '../../support/test-directory.js'
 import { ForwardProxy } from '../../wire/proxy/forward-proxy.js'
 import { FaultProxy, s3Error } from './fault-proxy.js'
 
-const WORKER = new URL('../dist/bundle/plugins/s3/worker-main.js', pathToFileURL(shippedServer()))
+const WORKER = new URL('../dist/bundle/plugins/add-ons/s3/worker-main.js', pathToFileURL(shippedServer()))
 const ROOT = `s3://${BUCKET}`
 const OBJECT = `${ROOT}/object`
 const CONTENT = randomBytes(300_000)

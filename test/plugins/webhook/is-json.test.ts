@@ -1,5 +1,5 @@
 import t from 'tap'
-import { isJson } from '../../../plugins/webhook/is-json.js'
+import { isJson } from '../../../plugins/add-ons/webhook/is-json.js'
 import { Random } from '../../hostile/support/random.js'
 
 const VALID = String.raw`{"a": [1, -0.5e+3, true, false, null, {}, []],"é\u00e9\n\"\\/": {"b":[[""]], "c":0}}`

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { Webhook } from 'standardwebhooks'
 import type { Test } from 'tap'
-import { Receiver } from '../../../plugins/webhook/receiver.js'
+import { Receiver } from '../../../plugins/add-ons/webhook/receiver.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { becomes } from '../../support/retry.js'
 

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { Receiver } from '../../../plugins/webhook/receiver.js'
+import { Receiver } from '../../../plugins/add-ons/webhook/receiver.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { until } from '../../support/cluster-processes.js'
 import { freePorts } from '../../support/free-ports.js'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { deliverTo } from '../../../plugins/webhook/delivery.js'
+import { deliverTo } from '../../../plugins/add-ons/webhook/delivery.js'
 import type { BatchHandler } from '../../../src/plugin-api.js'
 import { listen } from '../../support/http-servers.js'
 import { receiverWithoutDelays, TestReceiver, TIMEOUT_MS } from './receiver-fixture.js'

@@ -1,6 +1,10 @@
 import { crc32 } from 'node:zlib'
+import type {
+  PayloadPath,
+  Selection,
+  SelectionResult
+} from '../../../../plugins/add-ons/search/language/index.js'
 import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
-import type { PayloadPath, Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import { FieldReader, readAggregateKey, taggedAggregateKeys, typedMapLookup } from '../../../wire/index.js'
 import { asClassicEvent, isTagged, withoutFormatByte } from '../../core/append/stored-event.js'

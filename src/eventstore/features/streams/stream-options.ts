@@ -1,5 +1,5 @@
+import type { Selection, SelectionResult } from '../../../../plugins/add-ons/search/language/index.js'
 import { defaultNumber, extensionPoint, type Reservation } from '../../../kernel/index.js'
-import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
 export interface StreamOptions {

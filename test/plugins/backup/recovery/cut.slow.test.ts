@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { RecoveryRequest } from '../../../../plugins/backup/recovery/schemas.js'
+import type { RecoveryRequest } from '../../../../plugins/add-ons/backup/recovery/schemas.js'
 import { toRelativeKey } from '../../../../src/eventstore/core/state/key-values.js'
 import { bucketForAggregate, encodeSortable } from '../../../../src/eventstore/core/state/keys.js'
 import type { StateCut } from '../../../../src/eventstore/core/state-cut.js'

@@ -1,4 +1,4 @@
-import type { BackupReport, BackupRequest } from '../../../../plugins/backup/backup-status.js'
+import type { BackupReport, BackupRequest } from '../../../../plugins/add-ons/backup/backup-status.js'
 import type { Operation } from '../../../../src/storage/testing/faulty-file-system.js'
 import { between, pick, randomFor } from '../../world/randoms.js'
 import type { ClusterWorld } from '../cluster-world.js'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { BackupFile, Manifest } from '../../../../plugins/backup/manifest.js'
+import type { BackupFile, Manifest } from '../../../../plugins/add-ons/backup/manifest.js'
 import { firstTokenOfCheckpoint } from '../../../../src/eventstore/index.js'
 import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
 import type { FaultyFileSystem } from '../../../../src/storage/testing.js'

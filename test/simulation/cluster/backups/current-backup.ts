@@ -1,4 +1,4 @@
-import type { BackupReport, BackupRequest } from '../../../../plugins/backup/backup-status.js'
+import type { BackupReport, BackupRequest } from '../../../../plugins/add-ons/backup/backup-status.js'
 import { ADMIN_CONTEXT } from '../../../../src/cluster/index.js'
 import { demand } from '../../world/violation.js'
 import type { Server } from '../machines/server.js'

@@ -1,4 +1,4 @@
-import { restoreIntoCluster } from '../../../../plugins/backup/restore-into-cluster.js'
+import { restoreIntoCluster } from '../../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { reasonOf } from '../../../../src/kernel/index.js'
 import { openDirectory } from '../../../plugins/backup/directory-backups.js'
 import { mounted } from '../../../support/mounted-file-system.js'

@@ -1,4 +1,4 @@
-import { BackupService } from '../../../../plugins/backup/backup-service.js'
+import { BackupService } from '../../../../plugins/add-ons/backup/backup-service.js'
 import { startFormation } from '../../../../plugins/cluster/formation.js'
 import { PasswordHasher } from '../../../../src/access/index.js'
 import { ClusterAccess, type FormationStatus, MarkerFiles } from '../../../../src/cluster/index.js'

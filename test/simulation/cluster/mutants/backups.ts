@@ -1,8 +1,8 @@
 import type { ClusterMutant } from './mutants.js'
 
-const WRITER = 'plugins/backup/create/backup-writer'
-const DRAFT = 'plugins/backup/repository/directory-draft'
-const PLAN = 'plugins/backup/create/prune-plan'
+const WRITER = 'plugins/add-ons/backup/create/backup-writer'
+const DRAFT = 'plugins/add-ons/backup/repository/directory-draft'
+const PLAN = 'plugins/add-ons/backup/create/prune-plan'
 
 export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
@@ -42,7 +42,11 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'backup-without-barrier',
     description: 'a backup is reported as current although no quorum has confirmed a read index',
     patches: [
-      { file: 'plugins/backup/create/node-state', find: 'await sequencer.readBarrier?.(group)', replace: '' }
+      {
+        file: 'plugins/add-ons/backup/create/node-state',
+        find: 'await sequencer.readBarrier?.(group)',
+        replace: ''
+      }
     ],
     invariant: 'current backup',
     with: ['backups', 'partition', 'clog'],
@@ -51,7 +55,9 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-of-old-checkpoint',
     description: 'a backup is reported as current although its checkpoint is older than the read index',
-    patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
+    patches: [
+      { file: 'plugins/add-ons/backup/create/node-state', find: ' && position.index >= index', replace: '' }
+    ],
     invariant: 'current backup',
     with: ['backups', 'fullDisk'],
     seed: 14
@@ -129,7 +135,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     description: '--keep relies on other backups without verifying them',
     patches: [
       {
-        file: 'plugins/backup/create/prune',
+        file: 'plugins/add-ons/backup/create/prune',
         find: '!this.#isIntact.get(identity)',
         replace: 'false'
       }

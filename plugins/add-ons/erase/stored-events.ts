@@ -1,0 +1,155 @@
+/** Selects events by their content, which a search does not return. Nothing here changes anything. */
+
+import { responsesOf } from '../../../src/cli/commands/admin/grpc-connection.js'
+import type { Progress } from '../../../src/cli/progress.js'
+import { type Client, MyelinError, rpcs } from '../../../src/client/index.js'
+import { formatList } from '../../../src/kernel/index.js'
+import { READ, readEventContent } from '../../../src/wire/index.js'
+import type { Field } from './fields.js'
+import { BLANK_TYPE, ErasedValues, fieldOf, literalsOf, maskEvent } from './masking.js'
+import { type Match, Selection, type Subject } from './selection.js'
+
+const TOKENS_PER_READ = 500
+/** Bounds the memory for the fields in which an erased value remains. */
+const REMAINDERS_MAX = 100
+
+type Tags = readonly { readonly key: string; readonly value: string }[]
+
+/** What masking would do, apart from which events it changes. */
+export class Masking {
+  readonly values = new ErasedValues()
+  /** The number of events that were selected, with or without a field. */
+  selectedCount = 0
+  /** The number of events that have each field. */
+  readonly counts: Map<Field, number>
+  /** The tag values of the events that have a field. The snapshots of those entities may hold its value. */
+  readonly tagValues = new Set<string>()
+  /** Where an erased value would remain in the selected events: the keys of tags, and other fields. */
+  readonly remainingTags = new Set<string>()
+  readonly remainingFields = new Set<string>()
+  /** The number of changed events that also have another value of the subject's tag. */
+  sharedCount = 0
+
+  constructor(
+    readonly fields: readonly Field[],
+    readonly subject: Subject | undefined
+  ) {
+    this.counts = new Map(fields.map(field => [field, 0]))
+  }
+}
+
+/** Yields the events with these tokens, encoded as `Event`s of event.proto. Those that retention has deleted are left out. */
+export async function* readEvents(
+  client: Client,
+  tokens: readonly number[],
+  progress?: Progress,
+  signal?: AbortSignal
+) {
+  for (let start = 0; start < tokens.length; start += TOKENS_PER_READ) {
+    progress?.update(start, tokens.length)
+    const request = { token: tokens.slice(start, start + TOKENS_PER_READ).map(token => ({ token })) }
+    for await (const { token, content, isTagged } of client.call(rpcs.Erasure.ReadEvents, [request], {
+      signal
+    }))
+      yield { token, event: content!.value, isTagged }
+  }
+}
+
+/** Selects the events with these tokens for erasing them as a whole. */
+export async function selectWhole(
+  client: Client,
+  tokens: readonly number[],
+  progress: Progress
+): Promise<Selection> {
+  const selection = new Selection()
+  for await (const { token, event, isTagged } of readEvents(client, tokens, progress)) {
+    const match = toMatch(token, event)
+    selection.add({ ...match, transformable: !isTagged, isBlank: match.payloadType === BLANK_TYPE })
+  }
+  return selection
+}
+
+/** Selects those of the events that have one of the fields, and records in `masking` what they hold. */
+export async function selectMasked(
+  client: Client,
+  tokens: readonly number[],
+  masking: Masking,
+  progress: Progress
+): Promise<Selection> {
+  const { fields, values, counts } = masking
+  masking.selectedCount = tokens.length
+  const selection = new Selection()
+  for await (const { token, event } of readEvents(client, tokens, progress)) {
+    const masked = maskEvent(event, fields, values)
+    if (masked?.found.size === 0) continue
+    for (const field of masked?.found ?? []) counts.set(field, counts.get(field)! + 1)
+    const isBlank = masked?.event === undefined
+    selection.add({ ...toMatch(token, event), transformable: masked !== undefined, isBlank })
+  }
+  // All values must be known first, because an event may hold the value of a later one.
+  if (selection.tokens.length > 0)
+    await inspectChanges(client, tokens, new Set(selection.tokens), masking, progress)
+  return selection
+}
+
+/** Finds where the values remain, and whom else the changes concern. Throws if an aggregate identifier stands for several entities. */
+async function inspectChanges(
+  client: Client,
+  tokens: readonly number[],
+  changed: ReadonlySet<number>,
+  masking: Masking,
+  progress: Progress
+): Promise<void> {
+  const { fields, subject, values, tagValues, remainingTags, remainingFields } = masking
+  const subjectKeys = new Set<string>()
+  let hasTags = true
+  for await (const { token, event } of readEvents(client, tokens, progress)) {
+    const masked = maskEvent(event, fields)?.event ?? event
+    const message = READ.event(masked).message!
+    for (const { path, ...literal } of literalsOf(message, masked)) {
+      if (!values.areInLiteral(literal) || remainingFields.size >= REMAINDERS_MAX) continue
+      // The path is printed, so it ends before a name that is personal too.
+      const end = path.findIndex(step => values.areIn(JSON.stringify(step)))
+      remainingFields.add(fieldOf(message.payload.type, { path: end < 0 ? path : path.slice(0, end) }).text)
+    }
+
+    const { aggregateType, aggregateIdentifier } = readEventContent(event).event
+    const tags: Tags | undefined = hasTags ? await tagsOf(client, token) : undefined
+    hasTags = tags !== undefined
+    for (const { key, value } of tags ?? [{ key: aggregateType, value: aggregateIdentifier }]) {
+      if (changed.has(token)) tagValues.add(value)
+      if (values.areInIdentifier(value)) remainingTags.add(key)
+      if (hasTags && value === subject?.id) subjectKeys.add(key)
+    }
+    if (changed.has(token) && tags?.some(({ key, value }) => key === subject?.key && value !== subject.id))
+      masking.sharedCount++
+  }
+  if (subject?.key === undefined && subjectKeys.size > 1)
+    throw new Error(
+      `Nothing was changed, because the identifier is a value of the tags ${formatList([...subjectKeys].sort())}, whose events may be about different people. Choose one with --tag`
+    )
+}
+
+/** Returns an event's current tags, or undefined in a classic context. */
+async function tagsOf(client: Client, sequence: number): Promise<Tags | undefined> {
+  try {
+    const [response] = await responsesOf(client.call(rpcs.DcbEventStore.GetTags, [{ sequence }]))
+    return response!.tag.map(({ key, value }) => ({ key: key.toString(), value: value.toString() }))
+  } catch (error) {
+    if (error instanceof MyelinError && error.code === 'AXONIQ-2311') return undefined
+    throw error
+  }
+}
+
+function toMatch(token: number, stored: Buffer): Omit<Match, 'transformable' | 'isBlank'> {
+  const { messageIdentifier, aggregateIdentifier, aggregateSequenceNumber, payload } =
+    readEventContent(stored).event
+  const payloadType = payload?.type ?? ''
+  return {
+    token,
+    eventIdentifier: messageIdentifier,
+    aggregateIdentifier,
+    aggregateSequenceNumber,
+    payloadType
+  }
+}

@@ -1,0 +1,98 @@
+import type { AdminCommand } from '../../../src/cli/cli-command.js'
+import { GRPC_OPTION } from '../../../src/cli/commands/admin/grpc-connection.js'
+import type { OptionDefinition } from '../../../src/cli/options.js'
+
+const FROM_OPTIONS: readonly OptionDefinition[] = [
+  {
+    flags: '--from <host:port...>',
+    description: 'gRPC addresses of the Axon Server or Myelin nodes to read from (default: the server of -S)'
+  },
+  { flags: '--from-token <token>', variable: 'MYELIN_FROM_TOKEN', description: 'access token for --from' },
+  { flags: '--from-tls', description: 'use TLS for --from. The next four options imply it' },
+  { flags: '--from-cacert <file>', description: 'CA certificates (PEM) to trust for --from' },
+  { flags: '--from-cert <file>', description: 'client certificate (PEM) for --from' },
+  { flags: '--from-key <file>', description: 'private key (PEM) for --from-cert' },
+  { flags: '--from-insecure-ssl', description: 'do not verify the certificate of --from' }
+]
+
+const UNTIL_OPTION: OptionDefinition = {
+  flags: '--until <time|token>',
+  description:
+    'stop after the event with this token, or before the first event that is later than this time, such as 2026-03-01T14:30:00Z or 1h'
+}
+
+export const importCommand: AdminCommand = {
+  name: 'import',
+  summary: 'copy contexts from Axon Server, from Myelin or from an exported file',
+  description:
+    'Events keep their tokens, sequence numbers, identifiers and timestamps. Missing contexts are created. The command checks the source before it writes, and verifies the copy afterwards. If it is interrupted or killed, run it again to resume. A copy of whole contexts exits with 0 only if it is ready for the switch-over. See docs/how-to/migrate-from-axon-server.md and docs/how-to/export-and-import-events.md.',
+  options: [
+    ...FROM_OPTIONS,
+    {
+      flags: '-f, --file <path>',
+      description: 'read a file that myelin export has written, or standard input for -, instead of a server'
+    },
+    {
+      flags: '-c, --context <names...>',
+      description:
+        'the contexts to copy (default: the only one of the source). With --file, the context to write to (default: default)'
+    },
+    { flags: '--all', description: 'copy all contexts of the source' },
+    { flags: '--into <name>', description: 'write to this context instead of the one with the same name' },
+    {
+      flags: '--follow',
+      description: 'keep copying new events until Ctrl-C, and then finish for the switch-over'
+    },
+    {
+      flags: '--switch-over',
+      description:
+        'at the end, disarm the scheduled events in the source, which must be Myelin, and arm them in the target'
+    },
+    UNTIL_OPTION,
+    { flags: '--renumber', description: "ignore the file's tokens, and number its events from 0" },
+    {
+      flags: '--append',
+      description: "accept a source that starts at the target's next token, and so shares no event with it"
+    },
+    {
+      flags: '--ignore-plugins',
+      description:
+        'copy although the target could store encrypted fields in clear, or a plugin of the source is paused or not active in the target'
+    },
+    {
+      flags: '--allow-incomplete',
+      description:
+        'accept a copy that may lack persistent streams, scheduled events, tags, transformations or expired events, or a file without a matching end record, with a warning'
+    },
+    { flags: '--dry-run', description: 'run the checks and show the plan, but write nothing' },
+    GRPC_OPTION
+  ],
+  example: 'import --from axonserver:8124 --all --follow',
+  failureCode: 1,
+  run: async (args, server, warn, terminal) =>
+    (await import('./run-import.js')).runImport(args, { server, warn, terminal })
+}
+
+export const exportCommand: AdminCommand = {
+  name: 'export',
+  summary: 'write the events of a context as JSON Lines',
+  description:
+    'Each line is one event, with its token and its tags, and a last line counts them. Encrypted fields are in clear. Snapshots are not included. An interrupted export to a file resumes when you run it again. See docs/how-to/export-and-import-events.md.',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
+    { flags: '-f, --file <path>', description: 'the file to create (default: standard output)' },
+    {
+      flags: '--since <time|token>',
+      description: 'start at this token, or at the first event at or after this time'
+    },
+    UNTIL_OPTION,
+    { flags: '-a, --aggregate <id>', description: 'only the events of this aggregate' },
+    { flags: '--tag <key=value>', description: 'only the events with this tag, in a DCB context' },
+    ...FROM_OPTIONS,
+    GRPC_OPTION
+  ],
+  example: 'export -c orders -f orders.jsonl',
+  failureCode: 1,
+  run: async (args, server, warn, terminal) =>
+    (await import('./run-export.js')).runExport(args, { server, warn, terminal })
+}

@@ -1,0 +1,34 @@
+import { readFileSync } from 'node:fs'
+import { S3Client } from '@aws-sdk/client-s3'
+import { createHttpAgent } from '../../../src/wire/index.js'
+
+/** Most other servers have no regions, and Amazon redirects from this one to the bucket's. */
+const DEFAULT_REGION = 'us-east-1'
+
+/**
+ * Returns a client that takes its credentials, region and endpoint from the environment and the profile, as the AWS CLI does. A request
+ * fails if its connection is silent for `silenceMs`.
+ */
+export async function createClient(silenceMs: number): Promise<S3Client> {
+  const { region, serviceConfiguredEndpoint } = new S3Client().config
+  // Unlike the CLI, the SDK for JavaScript reads neither these variables nor those for proxies.
+  const { AWS_CA_BUNDLE: caFile, AWS_DEFAULT_REGION: fallbackRegion } = process.env
+  return new S3Client({
+    region: () => region().catch(() => fallbackRegion || DEFAULT_REGION),
+    followRegionRedirects: true,
+    // Other servers rarely have a host name for each bucket.
+    forcePathStyle: (await serviceConfiguredEndpoint?.()) !== undefined,
+    // Many of them reject the SDK's own checksums, but all check Content-MD5.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    expectContinueHeader: false,
+    // `S3Requests` retries instead, because the SDK does not retry a download that breaks off.
+    maxAttempts: 1,
+    requestHandler: {
+      connectionTimeout: silenceMs,
+      socketTimeout: silenceMs,
+      httpAgent: createHttpAgent('http:', { keepAlive: true }),
+      httpsAgent: createHttpAgent('https:', { keepAlive: true, ...(caFile && { ca: readFileSync(caFile) }) })
+    }
+  })
+}
