@@ -33,6 +33,8 @@ const layered = (directory, layers) =>
   }))
 // The commands connect to a server as applications do.
 const CLI_GRPC = '^src/cli/commands/admin/grpc-connection\\.ts$'
+// `myelin erase` takes conditions in the search language, and so needs that add-on.
+const ERASE_SELECTION = '^plugins/add-ons/erase/selection\\.ts$'
 module.exports = {
   forbidden: [
     {
@@ -154,11 +156,17 @@ module.exports = {
       ['erasures', 'activation', 'cluster', 'cli', ...middle, 'peers', 'storage'],
       'authorization decisions involve no disk or network I/O'
     ),
-    forbid(
-      'search',
-      [...upper, ...middle, 'peers', 'storage'],
-      'the query language evaluates the events it is given and never reads the store'
-    ),
+    {
+      name: 'search-language-does-no-io',
+      comment: 'the query language evaluates the events it is given and never reads the store',
+      severity: 'error',
+      from: { path: '^plugins/add-ons/search/language/' },
+      to: {
+        path: '^(src|plugins)/',
+        pathNot: '^(src/(kernel|wire)|plugins/add-ons/search/language)/',
+        dependencyTypesNot: ['type-only']
+      }
+    },
     forbid(
       'cluster',
       ['cli', 'activation', 'erasures'],
@@ -175,14 +183,21 @@ module.exports = {
       comment:
         'plugins interact only through services and extension points, so that each can be replaced or left out',
       severity: 'error',
-      from: { path: '^plugins/([^/]+)/' },
+      from: { path: '^plugins/(add-ons/[^/]+|[^/]+)/', pathNot: ERASE_SELECTION },
       to: { path: '^plugins/', pathNot: '^plugins/$1/' }
+    },
+    {
+      name: 'core-imports-no-add-ons',
+      comment: 'the product must build without them (ADR 72)',
+      severity: 'error',
+      from: { pathNot: '^plugins/add-ons/' },
+      to: { path: '^plugins/add-ons/' }
     },
     {
       name: 'shipped-plugins-import-only-the-public-api',
       comment: 'these plugins prove that a third party could have written them',
       severity: 'error',
-      from: { path: '^plugins/(encryption|oidc|rest-messages|webhook)/' },
+      from: { path: '^plugins/add-ons/(encryption|oidc|rest-messages|webhook)/', pathNot: '/commands/' },
       to: { path: '^src/', pathNot: '^src/plugin-api\\.ts$' }
     },
     {
@@ -219,6 +234,9 @@ module.exports = {
         path: '^src/([^/]+)/.+',
         pathNot: [
           '^src/$2/',
+          // The commands of add-ons are written like those of the core.
+          '^src/cli/',
+          '^src/kernel/kernel\\.ts$',
           '^src/[^/]+/(index|testing)\\.ts$',
           '^src/wire/generated/',
           '^src/kernel/di/decorators\\.ts$',

@@ -4,11 +4,10 @@
 import { createHash } from 'node:crypto'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, posix } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
-import { bundleDashboard } from '../plugins/add-ons/dashboard/bundle.mjs'
-import { bundledLibraries, licenseTexts } from './packaging/libraries.mjs'
+import { bundledLibraries, licenseTexts, REQUIRE_BANNER } from './packaging/libraries.mjs'
 import { dropRedundantImports } from './packaging/redundant-imports.mjs'
 import { copySwaggerUi } from './packaging/swagger-ui.mjs'
 import { vendorEngines } from './packaging/vendor-engines.mjs'
@@ -25,11 +24,6 @@ const INPUT_FILES = [
   'package-lock.json',
   'node_modules/.package-lock.json'
 ]
-
-/** Lets bundled CommonJS libraries load Node's modules. */
-const REQUIRE_BANNER = {
-  js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
-}
 
 /** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
 const dropUnusedModules = {
@@ -65,9 +59,7 @@ function fingerprintOfInputs() {
 }
 
 async function bundle() {
-  const plugins = readdirSync(join(root, 'plugins'), { withFileTypes: true }).filter(entry =>
-    entry.isDirectory()
-  )
+  const packages = filesNamed('plugins/add-ons', 'package.json')
   const entries = [
     'src/main',
     // The package's exports: `myelin/plugin` and `myelin/testing`.
@@ -75,10 +67,15 @@ async function bundle() {
     'src/testing',
     // Node loads this file by URL, so it must remain a separate file.
     'src/kernel/loader/myelin-package-hooks',
-    ...plugins.map(({ name }) => `plugins/${name}/index`)
+    // The kernel and the command line find these at run time.
+    ...[
+      ...filesNamed('plugins', 'index.ts'),
+      ...filesNamed('plugins/add-ons', 'index.ts'),
+      ...filesNamed('plugins/add-ons', 'properties.ts'),
+      ...packages.flatMap(commandFilesOf)
+    ].map(file => file.replace(/\.[jt]s$/, ''))
   ]
   rmSync(target, { recursive: true, force: true })
-  const pageLibraries = bundledLibraries(await bundleDashboard(root, target), root)
   const { metafile } = await build({
     absWorkingDir: root,
     metafile: true,
@@ -105,6 +102,7 @@ async function bundle() {
   // Node.js parses the nearest package.json for each import of a chunk, and a small one takes less time.
   writeFileSync(join(target, 'src/kernel/loader/package.json'), '{ "type": "module" }\n')
   cpSync(join(root, 'scripts/packaging/testing.cjs'), join(target, 'src/testing.cjs'))
+  for (const file of packages) cpSync(join(root, file), join(target, file))
   await bundleClient()
   const demo = await build({
     absWorkingDir: root,
@@ -120,7 +118,7 @@ async function bundle() {
     target: 'node20',
     logLevel: 'warning'
   })
-  // Read workers and search processes start while a client waits, so each is one file with only the modules that it uses.
+  // A worker starts while a client waits, so it is one file with only the modules that it uses.
   const workerOptions = {
     absWorkingDir: root,
     metafile: true,
@@ -133,34 +131,32 @@ async function bundle() {
     target: 'node20',
     logLevel: 'warning'
   }
-  const workers = await build({
-    ...workerOptions,
-    entryPoints: [
-      'plugins/eventstore/read-workers/worker-main.ts',
-      'plugins/add-ons/search/evaluator-main.ts'
-    ]
-  })
-  // A file of its own keeps the AWS SDK out of the main thread. Its ES modules, unlike its CommonJS ones, let esbuild drop unused commands.
-  const s3 = await build({
-    ...workerOptions,
-    entryPoints: ['plugins/add-ons/s3/worker-main.ts'],
-    mainFields: ['module', 'main'],
-    minifyWhitespace: true,
-    banner: REQUIRE_BANNER
-  })
-  const libraries = bundledLibraries(
-    { inputs: { ...metafile.inputs, ...s3.metafile.inputs, ...workers.metafile.inputs } },
-    root
-  )
+  const programs = [{ entryPoints: ['plugins/eventstore/read-workers/worker-main.ts'] }]
+  for (const file of filesNamed('plugins/add-ons', 'bundle.mjs'))
+    programs.push((await import(pathToFileURL(join(root, file)).href)).default)
+  const built = await Promise.all(programs.map(options => build({ ...workerOptions, ...options })))
+  const inputs = Object.assign({}, metafile.inputs, ...built.map(program => program.metafile.inputs))
   writeFileSync(
     join(target, 'THIRD-PARTY-LICENSES.txt'),
     licenseTexts([
-      ...libraries,
-      ...pageLibraries,
+      ...bundledLibraries({ inputs }, root),
       ...bundledLibraries(demo.metafile, root),
       copySwaggerUi(target)
     ])
   )
+}
+
+/** Returns the files with this name in the subdirectories of `parent`, which may not exist. */
+function filesNamed(parent, name) {
+  const directories = existsSync(join(root, parent)) ? readdirSync(join(root, parent)) : []
+  return directories
+    .map(directory => `${parent}/${directory}/${name}`)
+    .filter(file => existsSync(join(root, file)))
+}
+
+function commandFilesOf(packageFile) {
+  const { myelin } = JSON.parse(readFileSync(join(root, packageFile), 'utf8'))
+  return Object.values(myelin?.commands ?? {}).map(file => posix.join(packageFile, '..', file))
 }
 
 /**

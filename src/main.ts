@@ -1,4 +1,3 @@
-import { backupCommands } from '../plugins/add-ons/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
   type CliEnvironment,
@@ -59,7 +58,7 @@ function createEnvironment(): CliEnvironment {
     startServer: request => runServerProcess(stop => run(request, stop), request.explain),
     runDemo: request => runServerProcess(stop => runDemo(request, stop), false),
     checkServer,
-    commands: [certsCommand, ...backupCommands(prepareQuietKernel)],
+    commands: [certsCommand],
     findCommands
   }
 }
@@ -67,13 +66,6 @@ function createEnvironment(): CliEnvironment {
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {
   const { checkServerConfiguration } = await import('./kernel/check-server.js')
   return checkServerConfiguration({ argv, ...processInputs(), ...(file !== undefined && { file }) })
-}
-
-/** Prepares a kernel without console output, for commands that write to the data of a stopped node. */
-async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
-  restrictFilePermissions()
-  const { Kernel } = await import('./kernel/kernel.js')
-  return Kernel.prepare({ argv, ...processInputs(), output: { write: () => true } })
 }
 
 async function findCommands(): Promise<readonly PluginCommandEntry[]> {

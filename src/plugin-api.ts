@@ -51,6 +51,7 @@ export { Logger, type LogMethod } from './kernel/logger.js'
 export { counter, gauge, type Measurement, MetricsSource } from './kernel/measurements.js'
 export type {
   CheckContext,
+  FindingDeclaration,
   Findings,
   OwnedProperties,
   Plugin,

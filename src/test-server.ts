@@ -5,7 +5,6 @@ import { type CliEnvironment, runCommandLine } from './cli/index.js'
 import { checkDuration } from './client/check.js'
 import type { Duration, Schema } from './client/index.js'
 import { type EventStore, EventStoreToken, ScheduleClock, scheduleFeature } from './eventstore/index.js'
-import { DEFAULT_PLUGINS } from './kernel/config/properties/myelin.js'
 import { sleep, systemClock } from './kernel/index.js'
 import { Kernel } from './kernel/kernel.js'
 import { findPluginCommands } from './kernel/loader/plugin-commands.js'
@@ -202,7 +201,7 @@ function inputsOf({ plugins = [], dcb = false, properties }: TestServerOptions, 
     env: {},
     cwd,
     plugins: [
-      ...(list === undefined ? DEFAULT_PLUGINS : readPluginList(String(list).split(',')).entries),
+      ...readPluginList(list === undefined ? [] : String(list).split(',')).entries,
       ...plugins.filter(plugin => typeof plugin !== 'string')
     ]
   }

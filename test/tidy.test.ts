@@ -19,9 +19,10 @@ t.test('deterministic code gets time and randomness only through injected interf
 })
 
 t.test('sleeps and mutexes come from src/kernel/async', t => {
-  const exempt = /^(src\/kernel\/async|plugins\/dashboard\/page)\//
+  const exempt = /^(src\/kernel\/async|plugins\/add-ons\/dashboard\/page)\//
   // These must keep the process alive while they wait, which the timers of a Clock do not. The client cannot import the kernel.
-  const mayUseNodeTimers = /^(src\/(cli|client)|plugins\/(journal|rocksdb|[^/]+\/commands))\//
+  const mayUseNodeTimers =
+    /^(src\/(cli|client)|plugins\/(journal|rocksdb|add-ons\/(diagnose|erase|import-export|[^/]+\/commands)))\//
   const inlineSleep =
     /new Promise(<\w+>)?\((setImmediate\)|\(?(\w+)\)? =>[\s{]*(void )?[\w.#]*(after|defer|setTimeout|setImmediate)\([^\n]*\b\3\b)/
   const promiseChain = /(#\w+)[^\n]*= Promise\.resolve\(\)\n[\s\S]*this\.\1\s*\.then\(/
@@ -36,7 +37,7 @@ t.test('sleeps and mutexes come from src/kernel/async', t => {
 t.test(
   'backup code accesses disk, time and randomness only through injected interfaces, except at its edges',
   t => {
-    const inner = /^plugins\/backup\/(?!index\.ts|commands\/)/
+    const inner = /^plugins\/add-ons\/backup\/(?!index\.ts|commands\/)/
     const banned =
       /node:(fs|timers|perf_hooks)|\b(NodeFileSystem|Date\.now|set(Timeout|Immediate)|randomUUID)\b/
     for (const { file, text } of code) {
@@ -97,7 +98,7 @@ t.test('files are short enough to read', t => {
 })
 
 t.test('every area and plugin has a README', t => {
-  for (const parent of ['src', 'plugins', 'examples']) {
+  for (const parent of ['src', 'plugins', 'plugins/add-ons', 'examples']) {
     for (const entry of readdirSync(join(repository, parent), { withFileTypes: true })) {
       if (!entry.isDirectory()) continue
       t.ok(existsSync(join(repository, parent, entry.name, 'README.md')), `${parent}/${entry.name}/README.md`)

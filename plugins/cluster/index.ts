@@ -9,6 +9,7 @@ import {
   ClusterToken,
   ComponentMonitor,
   FormationStatus,
+  HasBackupSchedule,
   LastBackup,
   MarkerFiles,
   type NodeDescription,
@@ -74,6 +75,7 @@ const CLUSTER_DEPENDENCIES = {
   // The plugins that provide these two depend on the cluster.
   http: lazy(optional(HttpEndpoint)),
   lastBackup: lazy(optional(LastBackup)),
+  hasBackupSchedule: lazy(optional(HasBackupSchedule)),
   info: KernelInfo,
   settings: Settings,
   clock: Clock,
@@ -104,7 +106,12 @@ export default definePlugin({
     provide(
       ComponentMonitor,
       { checks: lazy(all(HealthCheck)), info: KernelInfo, clock: Clock },
-      ({ checks, info, clock }) => new ComponentMonitor(() => (info.phase === 'ready' ? checks() : []), clock)
+      ({ checks, info, clock }) =>
+        new ComponentMonitor(
+          () => (info.phase === 'ready' ? checks() : []),
+          clock,
+          info.plugins.flatMap(({ findingKinds }) => findingKinds)
+        )
     ),
     provide(
       ErasureSurvey,
@@ -181,7 +188,7 @@ function createCluster(injected: Injected): Cluster {
     cutOff: (node, context) => injected.messaging.cutOff.leaderlessOn(node)?.get(context)?.cutOff,
     version: injected.info.version,
     restrictions: restrictionsOf(settings),
-    hasBackupSchedule: Boolean(settings.string('myelin.backup.schedule')),
+    hasBackupSchedule: () => injected.hasBackupSchedule() === true,
     http: {
       get port() {
         return injected.http()?.port

@@ -12,6 +12,9 @@ import {
 } from '../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, requestPath } from './incoming-request.js'
 
+const NO_ROUTE =
+  'No route has this path. If it belongs to an add-on or another plugin, add that to myelin.plugins on this node'
+
 // An `import` would evaluate the module's lazy exports too, and loading its WebSocket client adds a tenth to the startup time.
 export const { STATUS_CODES } = process.getBuiltinModule('node:http')
 
@@ -84,7 +87,7 @@ export class ErrorResponses {
     const methods = this.#patterns
       .filter(({ pattern }) => pattern.test(path))
       .flatMap(({ method }) => (method === 'GET' ? [method, 'HEAD'] : method))
-    if (methods.length === 0 || methods.includes(request.method)) return this.#problem(request, 404)
+    if (methods.length === 0 || methods.includes(request.method)) return this.#problem(request, 404, NO_ROUTE)
     return { ...this.#problem(request, 405), headers: { Allow: [...new Set(methods)].sort().join(', ') } }
   }
 

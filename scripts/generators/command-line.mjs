@@ -6,9 +6,13 @@ const dist = process.env.MYELIN_DIST
   ? pathToFileURL(`${resolve(process.env.MYELIN_DIST)}/`)
   : new URL('../../dist/', import.meta.url)
 
+const DESCRIBED_ELSEWHERE = ['Server', 'Backups']
+
 export async function outputs() {
-  const { ADMIN_COMMANDS, COMMON_OPTIONS, ownOptions } = await import(new URL('src/cli/index.js', dist).href)
-  const commands = ADMIN_COMMANDS.map(command => ({ ...command, options: ownOptions(command) }))
+  const { builtInCommands, COMMON_OPTIONS, ownOptions } = await import(new URL('src/cli/index.js', dist).href)
+  const commands = (await builtInCommands({ commands: [] }))
+    .filter(({ group }) => !DESCRIBED_ELSEWHERE.includes(group))
+    .map(command => ({ example: command.name, ...command, options: ownOptions(command) }))
   return [{ path: 'docs/reference/command-line.md', content: document(commands, COMMON_OPTIONS) }]
 }
 
@@ -23,7 +27,7 @@ function document(commands, commonOptions) {
 
 const introduction = `# Command line
 
-<!-- Generated from src/cli/commands/admin; edit the commands and run npm run fix. -->
+<!-- Generated from src/cli/commands/admin and the add-ons; edit the commands and run npm run fix. -->
 
 The \`myelin\` executable runs the server and administers it. These commands are described elsewhere, and by \`myelin help <command>\`:
 

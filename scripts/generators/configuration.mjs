@@ -7,13 +7,28 @@ const dist = process.env.MYELIN_DIST
   : new URL('../../dist/', import.meta.url)
 
 export async function outputs() {
-  const module = await import(new URL('src/kernel/config/index.js', dist).href)
-  return [{ path: 'docs/reference/configuration.md', content: document(module) }]
+  const load = path => import(new URL(`src/kernel/${path}.js`, dist).href)
+  const { PROPERTY_TABLE, toEnvVarName } = await load('config/index')
+  const { fromDeclaration } = await load('config/declared-settings')
+  const { loadAddOnProperties } = await load('loader/add-ons')
+  const { defaultPlugins } = await load('loader/default-plugins')
+  const properties = [
+    ...PROPERTY_TABLE.map(property =>
+      property.name === 'myelin.plugins'
+        ? { ...property, defaultText: code(defaultPlugins().join(', ')) }
+        : property
+    ),
+    ...(await loadAddOnProperties()).map(declaration => ({
+      ...fromDeclaration(declaration),
+      group: `Add-on ${code(declaration.plugin)}`
+    }))
+  ]
+  return [{ path: 'docs/reference/configuration.md', content: document(properties, toEnvVarName) }]
 }
 
-function document({ PROPERTY_TABLE, toEnvVarName }) {
-  const supported = PROPERTY_TABLE.filter(({ noEffect }) => noEffect === undefined)
-  const ignored = PROPERTY_TABLE.filter(({ noEffect }) => noEffect !== undefined)
+function document(all, toEnvVarName) {
+  const supported = all.filter(({ noEffect }) => noEffect === undefined)
+  const ignored = all.filter(({ noEffect }) => noEffect !== undefined)
   const blocks = [introduction(supported.length, ignored.length), '## Supported properties']
   for (const [title, properties] of groupBy(supported, 'group'))
     blocks.push(`### ${title}`, properties.map(property => entry(property, toEnvVarName)).join('\n'))
@@ -35,7 +50,6 @@ function entry(property, toEnvVarName) {
     `Type: ${type(property)}`,
     `Default: ${defaultOf(property)}`,
     property.aliases && `Alias: ${property.aliases.map(code).join(', ')}`,
-    property.plugin && `Plugin: ${code(property.plugin)}`,
     `Environment: ${code(environmentOf(property, toEnvVarName))}`
   ]
   const secret = property.sensitive ? ' The value is secret and is never displayed.' : ''

@@ -1,4 +1,5 @@
 // Generates docs/reference/findings.md from the tables of the kinds of finding.
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -7,14 +8,20 @@ const dist = process.env.MYELIN_DIST
   : new URL('../../dist/', import.meta.url)
 
 export async function outputs() {
-  const { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } = await import(new URL('src/kernel/index.js', dist).href)
-  const blocks = [introduction, ...entries({ ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS })]
+  const { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } = await import(new URL('src/cluster/index.js', dist).href)
+  const { findAddOns } = await import(new URL('src/kernel/index.js', dist).href)
+  const kinds = { ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS }
+  for (const file of findAddOns()
+    .map(({ directory }) => resolve(directory, 'index.js'))
+    .filter(existsSync))
+    Object.assign(kinds, (await import(pathToFileURL(file).href)).default.findings)
+  const blocks = [introduction, ...entries(kinds)]
   return [{ path: 'docs/reference/findings.md', content: `${blocks.join('\n\n')}\n` }]
 }
 
 const introduction = `# Findings
 
-<!-- Generated from src/kernel/finding-kinds.ts; edit that file and run npm run fix. -->
+<!-- Generated from src/cluster/health/finding-kinds.ts and the add-ons' manifests; edit those and run npm run fix. -->
 
 A finding is a problem that an operator should act on, including whatever makes a component of \`/actuator/health\` WARN or DOWN. Every node
 shows the findings of the whole cluster in \`myelin status\`, on the standard error of \`myelin cluster\`, and on the dashboard's overview. A

@@ -51,3 +51,8 @@ function textOf({ directory, sources, manifest }) {
   const author = manifest.author?.name ?? manifest.author ?? `the authors of ${manifest.name}`
   return `Copyright ${author}. Licensed under ${manifest.license}. The package has no license file; see other entries in this list for the same terms.`
 }
+
+/** Lets bundled CommonJS libraries load Node's modules. */
+export const REQUIRE_BANNER = {
+  js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);"
+}

@@ -58,6 +58,8 @@ export interface NamedCommand extends Omit<CliCommand, 'confirmation'> {
   readonly takesProperties?: boolean
   /** The heading under which the command is listed in the help. */
   readonly group: string
+  /** A working example for the reference, without the leading `myelin`. Defaults to the name. */
+  readonly example?: string
   /** Whether the command keeps the output and the exit codes of its namesake in `axonserver-cli`, and needs no `--yes` in a script. */
   readonly isAxonCompatible?: boolean
   /** As in `CliCommand`. With `after-preview`, a script still needs `--yes`, but `run` calls `confirmName` once it knows what is at stake. */
@@ -67,8 +69,5 @@ export interface NamedCommand extends Omit<CliCommand, 'confirmation'> {
   ): Confirmation | Promise<Confirmation> | 'after-preview'
 }
 
-/** A command that calls a running server. */
-export interface AdminCommand extends Omit<NamedCommand, 'group'> {
-  /** A working example, without the leading `myelin`. Defaults to the name. */
-  readonly example?: string
-}
+/** A command of the core that calls a running server. `commands/admin/commands.ts` gives it its group. */
+export type AdminCommand = Omit<NamedCommand, 'group'>

@@ -35,7 +35,7 @@ export interface CliEnvironment extends Terminal {
   runDemo(request: DemoRequest): Promise<number>
   /** Validates the configuration as startup would. If given, `file` is read instead of the default locations. */
   checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult>
-  /** The commands of built-in plugins. */
+  /** The commands of the core plugins. */
   readonly commands: readonly NamedCommand[]
   /** Reads the configuration and lists the commands of the plugins in `myelin.plugins`. */
   findCommands(): Promise<readonly PluginCommandEntry[]>

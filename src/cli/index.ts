@@ -4,12 +4,11 @@ import type { NamedCommand } from './cli-command.js'
 import { ADMIN_COMMANDS } from './commands/admin/commands.js'
 import { serverCommands } from './commands/server.js'
 import { type CliEnvironment, USAGE_EXIT_CODE } from './environment.js'
-import { addPluginCommands } from './plugin-commands.js'
+import { addPluginCommands, firstWordOf, loadAddOnCommands } from './plugin-commands.js'
 
 /** @public Used by scripts/generators/command-line.mjs. The tag is needed because knip cannot detect that use. */
 export { COMMON_OPTIONS, ownOptions } from './add-command.js'
 export type { NamedCommand } from './cli-command.js'
-export { ADMIN_COMMANDS } from './commands/admin/commands.js'
 export { autoWidthTable } from './commands/admin/table.js'
 export type {
   CliEnvironment,
@@ -49,9 +48,17 @@ const completionCommand: NamedCommand = {
   run: async args => (await import('./completion.js')).completionScript(args.operands[0]!)
 }
 
-/** Returns all commands but those of third-party plugins, in the order of the help. */
-export function builtInCommands(environment: CliEnvironment): NamedCommand[] {
-  return [...serverCommands(environment), ...environment.commands, completionCommand, ...ADMIN_COMMANDS]
+/**
+ * Returns the commands of the core and of the add-ons. If one of them is called `requested`, it leaves out the other commands of add-ons,
+ * which it would have to load.
+ */
+export async function builtInCommands(
+  environment: CliEnvironment,
+  requested?: string
+): Promise<NamedCommand[]> {
+  const core = [...serverCommands(environment), ...environment.commands, completionCommand, ...ADMIN_COMMANDS]
+  if (core.some(command => firstWordOf(command) === requested)) return core
+  return [...core, ...(await loadAddOnCommands(requested))]
 }
 
 /** Parses the arguments, runs the command, and returns the process exit code. */
@@ -61,7 +68,7 @@ export async function runCommandLine(argv: readonly string[], environment: CliEn
   const finish = (code: number) => {
     exitCode = code
   }
-  const commands = builtInCommands(environment)
+  const commands = await builtInCommands(environment, argv[0])
   // Registering the others would only delay a server's start.
   for (const command of commands)
     if (argv[0] !== 'start' || command.name === 'start') addCommand(program, command, environment, finish)
@@ -112,5 +119,5 @@ function createProgram({ version, print, printError }: CliEnvironment): Command 
     .helpCommand('help [command]', 'show help for a command')
     .exitOverride()
     .configureOutput({ writeOut: print, writeErr: printError })
-    .showHelpAfterError('(run "myelin help" to list the commands)')
+    .showHelpAfterError('(run "myelin help" to list the commands, including those of the installed add-ons)')
 }

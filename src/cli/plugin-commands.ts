@@ -1,8 +1,27 @@
 import type { Command } from 'commander'
-import type { PluginCommandEntry } from '../kernel/index.js'
+import { findAddOns, loadAddOnCommand, type PluginCommandEntry } from '../kernel/index.js'
 import { addCommand } from './add-command.js'
-import type { CliCommand } from './cli-command.js'
+import type { CliCommand, NamedCommand } from './cli-command.js'
 import type { CliEnvironment } from './environment.js'
+
+/**
+ * Loads the commands of the add-ons, whether or not `myelin.plugins` lists them: only the one called `requested`, or else all. A file may
+ * export a list, for subcommands or for commands that share their code.
+ */
+export async function loadAddOnCommands(requested?: string): Promise<NamedCommand[]> {
+  const all = findAddOns().flatMap(addOn => [...addOn.commands.keys()].map(name => ({ addOn, name })))
+  const matching = all.filter(({ name }) => name === requested)
+  const lists = (matching.length > 0 ? matching : all).map(async ({ addOn, name }) => {
+    const exported = (await loadAddOnCommand(addOn, name)) as NamedCommand | NamedCommand[]
+    return [exported].flat().filter(command => firstWordOf(command) === name)
+  })
+  return (await Promise.all(lists)).flat()
+}
+
+/** Returns the name under which a command, or the parent of a subcommand, is called. */
+export function firstWordOf({ name }: NamedCommand): string {
+  return name.split(' ')[0]!
+}
 
 /**
  * Registers the commands of third-party plugins. The configuration is read only for help, or if the requested command is not built in. A

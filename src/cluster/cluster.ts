@@ -511,6 +511,9 @@ export class Cluster {
   }
 }
 
+/** Whether this node backs itself up on a schedule. The plugin that does so provides it. */
+export const HasBackupSchedule = token<boolean>('cluster/HasBackupSchedule@1')
+
 export const ClusterToken = token<Cluster>('cluster/Cluster@1')
 
 /**

@@ -7,8 +7,9 @@ export {
   type PendingChangeStatus
 } from './administration.js'
 export { createBalancingPlan } from './balancing-plan.js'
-export { Cluster, ClusterToken } from './cluster.js'
+export { Cluster, ClusterToken, HasBackupSchedule } from './cluster.js'
 export { ComponentMonitor } from './health/component-monitor.js'
+export { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } from './health/finding-kinds.js'
 export type { FollowerStatus, ReplicaStatus } from './health/replication-monitor.js'
 export type { Finding, HealthReport } from './health/report.js'
 export { autocluster, FormationStatus, isSameAddress, parsePeerAddress } from './membership/autocluster.js'

@@ -73,6 +73,7 @@ export type { Consumer } from './features/streams/consumer.js'
 export { checkExplicitOptions } from './features/streams/explicit-options.js'
 export type { StreamStatus } from './features/streams/stream-feature.js'
 export { type StreamApi, StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
+export type { PayloadPath, Selection, SelectionResult } from './features/streams/stream-options.js'
 export {
   EventSelector,
   type SelectedRun,

@@ -3,6 +3,7 @@ import { type ConfigLoadOptions, readConfiguration } from './config/configuratio
 import { ConfigurationError } from './config/configuration-error.js'
 import { wiringOf } from './di/wiring.js'
 import { KernelError } from './kernel-error.js'
+import { loadAddOnProperties } from './loader/add-ons.js'
 import { selectPlugins } from './loader/select-plugins.js'
 import type { CheckContext, Findings, Plugin, PropertyDeclaration } from './plugin.js'
 import { readProduct } from './product.js'
@@ -11,7 +12,12 @@ import { readProduct } from './product.js'
 export async function checkServerConfiguration(
   options: Omit<ConfigLoadOptions, 'declarations'>
 ): Promise<ConfigCheckOutput> {
-  const { plugins, declarations, warnings, problem } = await trySelectPlugins(options)
+  const ofAddOns = await loadAddOnProperties()
+  const { plugins, warnings, problem, ...added } = await trySelectPlugins({
+    ...options,
+    declarations: ofAddOns
+  })
+  const declarations = [...ofAddOns, ...added.declarations]
   const findings = await runPluginChecks(plugins, { ...options, declarations })
   const problems = problem === undefined ? findings.problems : [problem]
   return checkConfiguration(
@@ -29,7 +35,7 @@ interface LoadedSelection {
 
 const NO_PLUGINS: LoadedSelection = { plugins: [], declarations: [], warnings: [] }
 
-async function trySelectPlugins(options: Omit<ConfigLoadOptions, 'declarations'>): Promise<LoadedSelection> {
+async function trySelectPlugins(options: ConfigLoadOptions): Promise<LoadedSelection> {
   try {
     const { settings, problems } = readConfiguration(options)
     if (problems.length > 0) return NO_PLUGINS

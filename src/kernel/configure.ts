@@ -1,4 +1,5 @@
 import {
+  type ConfigLoadOptions,
   type Configuration,
   readConfiguration,
   requireValidConfiguration,
@@ -12,11 +13,13 @@ import type { PropertyDeclaration } from './plugin.js'
 /** The arguments, environment variables and working directory of the process. */
 export type ProcessEnvironment = Omit<ConfigurationInputs, 'file'>
 
+type Inputs = ProcessEnvironment & Pick<ConfigLoadOptions, 'declarations'>
+
 /**
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
  * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
-export function readInitialConfiguration(inputs: ProcessEnvironment): UncheckedConfiguration {
+export function readInitialConfiguration(inputs: Inputs): UncheckedConfiguration {
   return withKernelError(() => {
     const reading = readConfiguration(inputs)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
@@ -24,15 +27,17 @@ export function readInitialConfiguration(inputs: ProcessEnvironment): UncheckedC
   })
 }
 
-/** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
+/** Returns the final configuration, reading it a second time if a third-party plugin declares properties. Throws KERNEL_CONFIGURATION. */
 export function readFinalConfiguration(
   first: UncheckedConfiguration,
-  inputs: ProcessEnvironment,
+  inputs: Inputs,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {
   return withKernelError(() =>
     requireValidConfiguration(
-      declarations.length === 0 ? first : readConfiguration({ ...inputs, declarations })
+      declarations.length === 0
+        ? first
+        : readConfiguration({ ...inputs, declarations: [...(inputs.declarations ?? []), ...declarations] })
     )
   )
 }

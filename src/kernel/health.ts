@@ -1,5 +1,4 @@
 import { extensionPoint } from './di/token.js'
-import type { ProblemKind } from './finding-kinds.js'
 
 export type HealthStatus = 'UP' | 'WARN' | 'DOWN' | 'OUT_OF_SERVICE' | 'UNKNOWN'
 
@@ -29,8 +28,8 @@ export interface Health {
  * characters, truncates them, and limits the number of problems per context.
  */
 export interface Problem {
-  /** Defaults to `componentUnhealthy`. */
-  readonly kind?: ProblemKind | undefined
+  /** One of the `findings` in the plugin's manifest, or a kind that the core's components report. Any other becomes `componentUnhealthy`. */
+  readonly kind?: string | undefined
   /** `degraded` is a WARNING in `myelin status`, and `broken` is CRITICAL. */
   readonly severity: 'degraded' | 'broken'
   /** The affected context. Only callers with a role in it see the finding. A problem without a context must name nothing of a tenant. */

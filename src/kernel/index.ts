@@ -46,7 +46,6 @@ export { ConfigurationReport, type EffectiveProperty, SECRET_MASK } from './conf
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
 export { inspectConfiguration } from './config/inspect.js'
 export { nodeIdentity } from './config/node-identity.js'
-export { DEFAULT_PLUGINS } from './config/properties/myelin.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { findMtlsBypasses, findUnauthenticatedPorts } from './config/security/exposures.js'
@@ -61,7 +60,6 @@ export { BUCKET_BOUNDS_MS, DurationHistogram } from './duration-histogram.js'
 export { DurationTimer, DurationWindow } from './duration-timer.js'
 export { Fatal } from './fatal.js'
 export { Fifo } from './fifo.js'
-export { CLUSTER_FINDING_KINDS, type FindingKind, PROBLEM_KINDS } from './finding-kinds.js'
 export { formatList } from './format-list.js'
 export { type Health, HealthCheck, type HealthStatus, healthOf, type Problem } from './health.js'
 export { InFlightMap } from './in-flight-map.js'
@@ -69,6 +67,8 @@ export type { Kernel, KernelOptions } from './kernel.js'
 export { reasonOf } from './kernel-error.js'
 export { KERNEL_ERRORS } from './kernel-error-table.js'
 export { DashboardAddress, KernelInfo, type KernelPhase } from './kernel-info.js'
+export { type AddOn, findAddOns, loadAddOnCommand } from './loader/add-ons.js'
+export { defaultPlugins } from './loader/default-plugins.js'
 export type { PluginCommandEntry } from './loader/plugin-commands.js'
 export { Logger, type LogMethod, silentLogger } from './logger.js'
 export { LOG_LEVELS, type LoggerLevel, parseLevel } from './logging/level-table.js'
@@ -93,6 +93,7 @@ export { parseTime } from './parse-time.js'
 export {
   type CheckContext,
   definePlugin,
+  type FindingDeclaration,
   type Findings,
   type Plugin,
   type PropertyDeclaration
@@ -101,5 +102,5 @@ export { isProcessRunning } from './process-running.js'
 export { readBundledFile, readProduct } from './product.js'
 export { publicLabelsOf } from './public-labels.js'
 export { RateMeter } from './rate-meter.js'
-export { type PluginSettings, Settings } from './settings.js'
+export { PluginSettings, Settings } from './settings.js'
 export { shellQuote } from './shell-quote.js'

@@ -14,6 +14,8 @@ export interface PluginInfo {
   /** Whether it does anything without being activated in a context. */
   readonly isNodeWide: boolean
   readonly isPerContext: boolean
+  /** The kinds of finding that it declares. */
+  readonly findingKinds: readonly string[]
 }
 
 /** Information about the running server. */

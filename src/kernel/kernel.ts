@@ -14,6 +14,7 @@ import { KernelError } from './kernel-error.js'
 import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
 import { PluginRunner, type RegisteredPlugin } from './lifecycle/plugin-runner.js'
+import { loadAddOnProperties } from './loader/add-ons.js'
 import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
@@ -68,7 +69,8 @@ export class Kernel {
    */
   static async prepare(options: KernelOptions): Promise<Kernel> {
     const timing = new BootTiming()
-    const first = await timing.phase('configuration', () => readInitialConfiguration(options))
+    const inputs = { ...options, declarations: await loadAddOnProperties() }
+    const first = await timing.phase('configuration', () => readInitialConfiguration(inputs))
     const selection = await timing.phase('load', () =>
       selectPlugins(first.settings, {
         cwd: options.cwd,
@@ -78,7 +80,7 @@ export class Kernel {
         onLoaded: (plugin, elapsedMs) => timing.plugin('load', plugin, elapsedMs)
       })
     )
-    const configuration = readFinalConfiguration(first, options, selection.declarations)
+    const configuration = readFinalConfiguration(first, inputs, selection.declarations)
     const logging = createLogger(configuration.settings, options.output ?? process.stdout, options.cwd)
     return new Kernel(options, configuration, selection, timing, logging)
   }

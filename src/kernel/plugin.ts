@@ -1,4 +1,4 @@
-import type { PropertyType } from './config/property.js'
+import type { PropertyAttributes, PropertyType } from './config/property.js'
 import type { Binding } from './di/binding.js'
 import type { Dependency, Resolved } from './di/dependency.js'
 import type { Token } from './di/token.js'
@@ -7,15 +7,20 @@ import type { PluginSettings } from './settings.js'
 /** The properties that a plugin owns, as canonical names or as prefixes ending in a dot. */
 export type OwnedProperties = readonly string[]
 
-/** A property that a third-party plugin declares. Built-in properties are in `config/property-table.ts`. */
-export interface PropertyDeclaration {
-  /** Canonical kebab-case name, for example `acme.audit.file`. */
+/** A property that a plugin declares. Those of the core are in `config/property-table.ts`. */
+export interface PropertyDeclaration extends PropertyAttributes {
+  /** Canonical kebab-case name, for example `acme.audit.file`. With an element in angle brackets, as in `acme.limits.<user>`, it is a map. */
   readonly name: string
   readonly type: PropertyType
   /** Written as in a properties file, such as `15s`, or `a, b` for a list. Without it, the property is unset by default. */
   readonly default?: string | number | boolean | null
   readonly doc: string
-  readonly sensitive?: boolean
+}
+
+/** Documents a kind of finding. A kind stands for one remedy, and the text of each finding says what happened. Both texts are Markdown. */
+export interface FindingDeclaration {
+  readonly meaning: string
+  readonly remedy: string
 }
 
 /** Gives a plugin's `check` hook information about the other plugins. */
@@ -42,6 +47,8 @@ export interface Plugin<State = unknown, Injected extends Dependency = Dependenc
   readonly owns?: OwnedProperties
   /** The properties that this plugin declares. */
   readonly config?: readonly PropertyDeclaration[]
+  /** The kinds of problem that its health checks report, by a name in camel case. The name becomes a metric label. */
+  readonly findings?: Readonly<Record<string, FindingDeclaration>>
   /** What this plugin provides and contributes. It starts after the plugins that these bindings depend on. */
   readonly services?: readonly Binding[]
   /** What `start` and `stop` receive. It is resolved once, after its providers have started. */

@@ -2,17 +2,18 @@ import { syncBuiltinESMExports } from 'node:module'
 import { Writable } from 'node:stream'
 import timers from 'node:timers/promises'
 import t from 'tap'
-import { backupCommands } from '../../plugins/add-ons/backup/commands/index.js'
 import type { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
+import { ADMIN_COMMANDS } from '../../src/cli/commands/admin/commands.js'
 import { describeTlsError, tlsOptions } from '../../src/cli/commands/admin/tls-options.js'
-import { ADMIN_COMMANDS, printChunks } from '../../src/cli/index.js'
+import { printChunks } from '../../src/cli/index.js'
 import { ParsedArguments } from '../../src/cli/options.js'
+import { loadAddOnCommands } from '../../src/cli/plugin-commands.js'
 
 // The commands that poll a node do not pause between their requests.
 Object.assign(timers, { setTimeout: async () => {} })
 syncBuiltinESMExports()
 
-const COMMANDS = [...ADMIN_COMMANDS, ...backupCommands(() => Promise.reject(new Error('there is no node')))]
+const COMMANDS = [...ADMIN_COMMANDS, ...(await loadAddOnCommands())]
 
 /** Runs a command in this process. The server sends `responses` in order, whatever the request. */
 function start(name: string, operands: string[], options: Record<string, unknown>, ...responses: unknown[]) {

@@ -35,7 +35,7 @@ async function startsFromCache(directory = ''): Promise<boolean> {
   // The server writes the cache before it serves a request.
   await (await fetch(`${server.url}/actuator/health`)).text()
   await server.remove()
-  return /plugins\/dashboard\/index\.js was accepted/.test(server.output)
+  return /plugins\/add-ons\/dashboard\/index\.js was accepted/.test(server.output)
 }
 
 t.test('a private cache survives kill -9, and is ignored if it is damaged', { skip }, async t => {

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { backupCommands } from '../../plugins/add-ons/backup/commands/index.js'
 import { certsCommand } from '../../plugins/tls/certs-command.js'
 import { builtInCommands, type CliEnvironment, COMMON_OPTIONS } from '../../src/cli/index.js'
 import { parseTimeOrAge } from '../../src/cli/options.js'
@@ -18,11 +17,11 @@ const server = await testServer(t, {
   properties: { 'axoniq.axonserver.controldb-backup-location': directory }
 })
 const environment: Partial<CliEnvironment> = {
-  commands: [certsCommand, ...backupCommands(() => Promise.reject(new Error('there is no node')))],
+  commands: [certsCommand],
   checkServer: argv => checkServerConfiguration({ argv, env: {}, cwd: directory }),
   findCommands: async () => []
 }
-const ALL = builtInCommands(environment as CliEnvironment)
+const ALL = await builtInCommands(environment as CliEnvironment)
 const OWN = ALL.filter(({ isAxonCompatible }) => !isAxonCompatible)
 
 /** Command lines that succeed on the test's node, in this order. */

@@ -18,7 +18,7 @@ interface Where {
 }
 
 function load(list: readonly string[], { cwd = fixtures, builtIn = '/nowhere', path = [] }: Where = {}) {
-  return loadPlugins(list, { builtIn, cwd, path }, product)
+  return loadPlugins(list, { builtIn: [builtIn], cwd, path }, product)
 }
 
 async function names(list: readonly string[], where?: Where): Promise<string[]> {
@@ -169,7 +169,7 @@ t.test('each load error has its own code and message', async t => {
 const accepts = (version: string, kernel: string) =>
   loadPlugins(
     [{ name: 'moon', version: '1.0.0', kernel }],
-    { builtIn: '/nowhere', cwd: fixtures, path: [] },
+    { builtIn: [], cwd: fixtures, path: [] },
     { ...product, version }
   ).then(
     () => true,
@@ -213,7 +213,7 @@ t.test('rejects an export that is not a complete plugin object', async t => {
     { name: 'x', version: '1', kernel: '*', startDeadlineMs: 0 }
   ])
     await t.rejects(
-      loadPlugins([wrong as never], { builtIn: '', cwd: '/', path: [] }, product),
+      loadPlugins([wrong as never], { builtIn: [], cwd: '/', path: [] }, product),
       JSON.stringify(wrong)
     )
 })

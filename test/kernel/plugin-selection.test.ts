@@ -1,8 +1,16 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
 import type { ExtensionPoint, Token } from '../../src/kernel/di/token.js'
-import { all, contribute, extensionPoint, lazy, optional, provide, token } from '../../src/kernel/index.js'
+import {
+  all,
+  contribute,
+  defaultPlugins,
+  extensionPoint,
+  lazy,
+  optional,
+  provide,
+  token
+} from '../../src/kernel/index.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectPluginProperties } from '../../src/kernel/loader/property-claims.js'
@@ -228,10 +236,10 @@ t.test('two plugins cannot declare the same property', async t => {
 
 t.test('a list with + or - prefixes modifies the default list', async t => {
   t.strictSame(readPluginList(['+./a.js', './b.js', '+rest']), {
-    entries: [...DEFAULT_PLUGINS, './a.js', './b.js']
+    entries: [...defaultPlugins(), './a.js', './b.js']
   })
   t.strictSame(readPluginList(['-rocksdb']), {
-    entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb'),
+    entries: defaultPlugins().filter(name => name !== 'rocksdb'),
     removalHint: 'myelin.plugins currently removes rocksdb.'
   })
   t.throws(() => readPluginList(['-rockdb']), {
@@ -240,7 +248,7 @@ t.test('a list with + or - prefixes modifies the default list', async t => {
 })
 
 t.test('a list without prefixes causes a warning that names the omitted built-in plugins', async t => {
-  const entries = [...DEFAULT_PLUGINS.filter(name => name !== 'tls'), './a.js']
+  const entries = [...defaultPlugins().filter(name => name !== 'tls'), './a.js']
   t.match(readPluginList(entries), { entries, advice: 'add tls to the list, or set myelin.plugins=+./a.js' })
-  t.equal(readPluginList(DEFAULT_PLUGINS).advice, undefined)
+  t.equal(readPluginList(defaultPlugins()).advice, undefined)
 })

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import t from 'tap'
-import { PROPERTY_TABLE } from '../../src/kernel/config/index.js'
+import { PROPERTY_TABLE } from '../support/declarations.js'
 import { alertRules, documentedMetrics, metricOf, panelQueries, readShipped, root } from './shipped-files.js'
 
 const OWN_METRICS_MAX = 100

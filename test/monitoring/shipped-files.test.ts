@@ -1,5 +1,5 @@
 import t from 'tap'
-import { CLUSTER_FINDING_KINDS, PROBLEM_KINDS } from '../../src/kernel/index.js'
+import { FINDING_KINDS } from '../support/declarations.js'
 import {
   alertRules,
   dashboardPanels,
@@ -9,7 +9,7 @@ import {
   readShipped
 } from './shipped-files.js'
 
-const KINDS = Object.keys({ ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS })
+const KINDS = Object.keys(FINDING_KINDS)
 
 t.test('every alert links to a page and a heading of the manual', async t => {
   for (const { alert, annotations } of alertRules()) {

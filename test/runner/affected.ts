@@ -21,7 +21,15 @@ const BINDINGS = /^(import|export) \{([^}]*)\} from '(\.[^']*)'/gm
 const PATH_LITERAL = /(?<=['"`])[\w.][\w./-]*(?=['"`]|\$\{)/g
 
 /** These change how every file is built or run. */
-const AFFECTING_ALL = /^(package(-lock)?\.json|tsconfig\.json|test\/runner\/(?!.*\.test\.ts$).*\.ts)$/
+const AFFECTING_ALL =
+  /^((plugins\/.+\/)?package(-lock)?\.json|tsconfig\.json|test\/runner\/(?!.*\.test\.ts$).*\.ts)$/
+
+/** The modules that import others by a path that they find at run time. */
+const LOADED_BY: Readonly<Record<string, RegExp>> = {
+  'src/kernel/loader/locate-plugin.ts': /^plugins\/.+\/index\.ts$/,
+  'src/kernel/loader/add-ons.ts': /^plugins\/add-ons\/.+\/properties\.ts$/,
+  'src/cli/plugin-commands.ts': /^plugins\/add-ons\/.+\/command(s?|s\/.+)\.ts$/
+}
 
 /** What `scripts/bundle.mjs` reads, and the executable that runs its output. */
 const SHIPPED = ['bin', 'src', 'plugins', 'scripts', 'examples/university', 'packages/client/package.json']
@@ -76,11 +84,11 @@ function named(source: string, code: string): Dependencies {
   return { modules, paths }
 }
 
-/** The two dependencies that no literal shows: the kernel's on the plugins, and the bundle's on its sources. */
+/** The dependencies that no literal shows: the kernel's on the plugins and add-ons, and the bundle's on its sources. */
 function loaded(source: string, sources: readonly string[]): Dependencies {
-  const loadsPlugins = source === 'src/kernel/loader/locate-plugin.ts'
+  const pattern = LOADED_BY[source]
   return {
-    modules: loadsPlugins ? sources.filter(path => /^plugins\/.+\/index\.ts$/.test(path)) : [],
+    modules: pattern === undefined ? [] : sources.filter(path => pattern.test(path)),
     paths: source === 'test/support/shipped-server.ts' ? SHIPPED : []
   }
 }

@@ -49,10 +49,7 @@ export async function runInProcess(
   args: readonly string[],
   overrides: Partial<CliEnvironment> = {}
 ): Promise<Outcome> {
-  const [{ runCommandLine }, { backupCommands }] = await Promise.all([
-    import('../../src/cli/index.js'),
-    import('../../plugins/add-ons/backup/commands/index.js')
-  ])
+  const { runCommandLine } = await import('../../src/cli/index.js')
   const needsProcess = () =>
     Promise.reject(new Error(`"myelin ${args.join(' ')}" needs a process of its own`))
   let [output, errors] = ['', '']
@@ -69,7 +66,7 @@ export async function runInProcess(
     runDemo: needsProcess,
     checkServer: needsProcess,
     findCommands: needsProcess,
-    commands: backupCommands(needsProcess),
+    commands: [],
     ...overrides
   })
   // An HTTP status can be the exit code, of which the operating system keeps one byte.

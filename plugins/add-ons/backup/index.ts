@@ -1,6 +1,12 @@
 import { existsSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
-import { ADMIN_CONTEXT, Administration, isBackupRole, LastBackup } from '../../../src/cluster/index.js'
+import {
+  ADMIN_CONTEXT,
+  Administration,
+  HasBackupSchedule,
+  isBackupRole,
+  LastBackup
+} from '../../../src/cluster/index.js'
 import { CopySource } from '../../../src/erasures/index.js'
 import { EventStoreToken, Sequencer } from '../../../src/eventstore/index.js'
 import {
@@ -11,10 +17,10 @@ import {
   HealthCheck,
   Logger,
   MetricsSource,
+  PluginSettings,
   provide,
   type Resolved,
   reasonOf,
-  Settings,
   token
 } from '../../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../../src/peers/index.js'
@@ -25,8 +31,10 @@ import { BackupCatalog } from './backup-catalog.js'
 import { backupRoutes } from './backup-routes.js'
 import { BackupSchedule, parseSchedule } from './backup-schedule.js'
 import { BackupService } from './backup-service.js'
+import { FINDINGS } from './findings.js'
 import { backupHealth, backupMetrics } from './health.js'
 import { nodeDirectories } from './node-directories.js'
+import PROPERTIES, { type BackupSettings } from './properties.js'
 import { recoveryRoutes } from './recovery/recovery-routes.js'
 import { RecoveryService } from './recovery/recovery-service.js'
 import { isUrl, parseBucketUrl, repositoryOf } from './repository/locations.js'
@@ -39,7 +47,7 @@ const NODE = {
   eventStore: EventStoreToken,
   fs: FileSystem,
   objectStores: all(ObjectStore),
-  settings: Settings,
+  settings: PluginSettings,
   clock: Clock,
   log: Logger
 }
@@ -52,6 +60,8 @@ export default definePlugin({
   name: 'backup',
   version: '1.0.0',
   kernel: '*',
+  config: PROPERTIES,
+  findings: FINDINGS,
   services: [
     provide(
       BackupService,
@@ -111,6 +121,9 @@ export default definePlugin({
       })
       return { schedule }
     }),
+    provide(HasBackupSchedule, PluginSettings, settings =>
+      Boolean(settings.string('myelin.backup.schedule'))
+    ),
     provide(LastBackup, BackupService, backups => ({
       of(group) {
         const { last } = backups.status
@@ -183,13 +196,13 @@ export default definePlugin({
   }
 })
 
-function validateProperties(settings: Settings): void {
+function validateProperties(settings: BackupSettings): void {
   const cron = settings.string('myelin.backup.schedule')
   if (cron) parseSchedule(cron, Date.now(), settings.string('myelin.backup.time-zone'))
   destinationOf(settings)
 }
 
-function destinationOf(settings: Settings): string | undefined {
+function destinationOf(settings: BackupSettings): string | undefined {
   const url = settings.string('myelin.backup.destination')
   return url ? parseBucketUrl(url, 'myelin.backup.destination') : undefined
 }

@@ -2,6 +2,7 @@
 // This file is also compiled for the browser, so it imports only types, from files that do not depend on Node.js.
 
 import type { ProcessorProgress, ScrubStatus } from '../../../src/api/index.js'
+import type { FindingKind } from '../../../src/cluster/health/finding-kinds.js'
 import type { Finding, HealthReport, Severity } from '../../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../../src/cluster/metadata/node-info.js'
 import type { PersistentStreamSummary } from '../../../src/eventstore/features/streams/stream-summary.js'
@@ -9,7 +10,6 @@ import type {
   TransformationRow,
   TransformationSummary
 } from '../../../src/eventstore/features/transformations/transformation-summary.js'
-import type { FindingKind } from '../../../src/kernel/finding-kinds.js'
 import type { FailedMessages } from '../../../src/messaging/handlers/failed-messages.js'
 import type { ProcessorWarning } from '../../../src/messaging/processor/processor-warning.js'
 import type { Role } from '../../../src/wire/access/role.js'

@@ -1,8 +1,9 @@
-import type { AdminCommand } from '../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../src/cli/cli-command.js'
 
 /** `myelin diagnose`. `diagnose-command.ts` collects the parts, and `redaction.ts` and `log-records.ts` decide what they may contain. */
-export const diagnose: AdminCommand = {
+const diagnose: NamedCommand = {
   name: 'diagnose',
+  group: 'Cluster',
   summary: 'write what a bug report needs to one file, without secrets or payloads',
   description:
     "The file has the versions, the state of the cluster and its replicas, the metrics, the configuration and the end of the log. Parts that are unavailable or forbidden are noted and skipped. Run it in the node's working directory, where it also works while the node is down. See docs/how-to/report-a-bug.md.",
@@ -17,3 +18,5 @@ export const diagnose: AdminCommand = {
   run: async (args, server, warn) =>
     (await import('./diagnose-command.js')).diagnoseCommand(args, server, warn)
 }
+
+export default diagnose

@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
-import { DEFAULT_PLUGINS } from '../../../src/kernel/index.js'
+import { defaultPlugins } from '../../../src/kernel/index.js'
 import type { OwnText } from './own-text.js'
 import { isSafeText, OMITTED } from './redaction.js'
 
@@ -116,7 +116,7 @@ function isTrusted(logger: string): boolean {
   const match = OWN_LOGGER.exec(logger)
   if (match === null || match[1] === 'config') return false
   const plugin = /^p(?:lugin)?\.(.+)$/.exec(match[1] ?? '')?.[1]
-  return plugin === undefined || DEFAULT_PLUGINS.includes(plugin)
+  return plugin === undefined || defaultPlugins().includes(plugin)
 }
 
 function redactField(own: OwnText, name: string, value: unknown): string {

@@ -1,9 +1,10 @@
-import type { AdminCommand } from '../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../src/cli/cli-command.js'
 import { GRPC_OPTION } from '../../../src/cli/commands/admin/grpc-connection.js'
 
 /** `myelin erase`. `erase-command.ts` has its steps. */
-export const erase: AdminCommand = {
+const erase: NamedCommand = {
   name: 'erase',
+  group: 'Events',
   summary: 'permanently mask fields of events, or blank whole events, by tag, aggregate or search',
   description:
     'Shows a preview, and asks for confirmation. With --field it replaces those fields, and otherwise it removes the payload and the metadata of the events. It also erases the snapshots and scheduled events that it can attribute, and names the rest. Tokens, sequence numbers and tags stay the same. If it is interrupted, repeat it to continue. It needs the roles TRANSFORM_ADMIN, READ_EVENTS and PUBLISH_EVENTS. Exits with 3 if nothing matches, with 4 if a member has not yet erased the old content from its disks, and with 5 if some of the events cannot be erased in this way. See docs/how-to/forget-a-person.md.',
@@ -40,3 +41,5 @@ export const erase: AdminCommand = {
   confirmation: args => (args.has('cancel') ? undefined : 'after-preview'),
   run: async (...args) => (await import('./erase-command.js')).eraseCommand(...args)
 }
+
+export default erase

@@ -1,4 +1,4 @@
-import type { AdminCommand } from '../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../src/cli/cli-command.js'
 import { GRPC_OPTION } from '../../../src/cli/commands/admin/grpc-connection.js'
 import type { OptionDefinition } from '../../../src/cli/options.js'
 
@@ -21,8 +21,9 @@ const UNTIL_OPTION: OptionDefinition = {
     'stop after the event with this token, or before the first event that is later than this time, such as 2026-03-01T14:30:00Z or 1h'
 }
 
-export const importCommand: AdminCommand = {
+const importCommand: NamedCommand = {
   name: 'import',
+  group: 'Events',
   summary: 'copy contexts from Axon Server, from Myelin or from an exported file',
   description:
     'Events keep their tokens, sequence numbers, identifiers and timestamps. Missing contexts are created. The command checks the source before it writes, and verifies the copy afterwards. If it is interrupted or killed, run it again to resume. A copy of whole contexts exits with 0 only if it is ready for the switch-over. See docs/how-to/migrate-from-axon-server.md and docs/how-to/export-and-import-events.md.',
@@ -73,8 +74,9 @@ export const importCommand: AdminCommand = {
     (await import('./run-import.js')).runImport(args, { server, warn, terminal })
 }
 
-export const exportCommand: AdminCommand = {
+const exportCommand: NamedCommand = {
   name: 'export',
+  group: 'Events',
   summary: 'write the events of a context as JSON Lines',
   description:
     'Each line is one event, with its token and its tags, and a last line counts them. Encrypted fields are in clear. Snapshots are not included. An interrupted export to a file resumes when you run it again. See docs/how-to/export-and-import-events.md.',
@@ -96,3 +98,5 @@ export const exportCommand: AdminCommand = {
   run: async (args, server, warn, terminal) =>
     (await import('./run-export.js')).runExport(args, { server, warn, terminal })
 }
+
+export default [importCommand, exportCommand]

@@ -15,6 +15,7 @@ import { bearerAuthenticator } from './bearer-tokens.js'
 import { Issuer } from './issuer.js'
 import { codeFlow } from './login.js'
 import { checkOptions, type OidcOptions, readOptions } from './options.js'
+import PROPERTIES from './properties.js'
 
 const Options = token<OidcOptions>('oidc/Options@1')
 const SERVICES = { options: Options, issuer: Issuer, clock: Clock, log: Logger }
@@ -25,6 +26,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   owns: ['myelin.oidc.', 'axoniq.axonserver.enterprise.oauth2.', 'spring.security.oauth2.client.'],
+  config: PROPERTIES,
   services: [
     provide(Options, Settings, readOptions),
     provide(

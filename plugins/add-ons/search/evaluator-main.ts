@@ -1,5 +1,7 @@
 // The entry point of an evaluator process. It exits when its IPC channel to the node closes.
+
 import { createContext, Script } from 'node:vm'
+import type { Selection, SelectionResult } from '../../../src/eventstore/index.js'
 import { ServerError } from '../../../src/wire/index.js'
 import type {
   EvaluatorApi,
@@ -8,7 +10,7 @@ import type {
   PackedEvents,
   StepOutcome
 } from './evaluator-steps.js'
-import { compileSelection, Search, type Selection, type SelectionResult } from './language/index.js'
+import { compileSelection, Search } from './language/index.js'
 import { ownUsage } from './process-usage.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024

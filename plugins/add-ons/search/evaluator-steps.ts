@@ -1,5 +1,6 @@
+import type { Selection, SelectionResult } from '../../../src/eventstore/index.js'
 import type { ErrorCode } from '../../../src/wire/index.js'
-import type { Search, SearchOptions, Selection, SelectionResult } from './language/index.js'
+import type { Search, SearchOptions } from './language/index.js'
 import type { ProcessUsage } from './process-usage.js'
 
 /** The amount of output that is buffered in an evaluator. */

@@ -5,13 +5,14 @@ import {
   contribute,
   definePlugin,
   MetricsSource,
-  provide,
-  Settings
+  PluginSettings,
+  provide
 } from '../../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../../src/wire/grpc/index.js'
 import { type Interception, InterceptionToken } from '../../../src/wire/index.js'
 import { MemoryMonitor } from './memory-monitor.js'
 import { PooledEventSelector } from './pooled-event-selector.js'
+import PROPERTIES, { type SearchSettings } from './properties.js'
 import { decodeSearchRequest, SearchCall } from './search-call.js'
 import { type SearchLimits, SearchManager } from './search-manager.js'
 
@@ -20,17 +21,18 @@ export default definePlugin({
   name: 'search',
   version: '1.0.0',
   kernel: '*',
+  config: PROPERTIES,
   services: [
-    provide(MemoryMonitor, Settings, settings => new MemoryMonitor(limitsOf(settings).rssBytesMax)),
+    provide(MemoryMonitor, PluginSettings, settings => new MemoryMonitor(limitsOf(settings).rssBytesMax)),
     provide(
       SearchManager,
-      { settings: Settings, clock: Clock, admission: Admission, monitor: MemoryMonitor },
+      { settings: PluginSettings, clock: Clock, admission: Admission, monitor: MemoryMonitor },
       ({ settings, clock, admission, monitor }) =>
         new SearchManager(limitsOf(settings), clock, admission, monitor)
     ),
     provide(
       PooledEventSelector,
-      { settings: Settings, clock: Clock, monitor: MemoryMonitor },
+      { settings: PluginSettings, clock: Clock, monitor: MemoryMonitor },
       ({ settings, clock, monitor }) => {
         const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
         return new PooledEventSelector({ ...limitsOf(settings), evaluatorsMax }, clock, monitor)
@@ -73,7 +75,7 @@ function searchService(
   }
 }
 
-function limitsOf(settings: Settings): SearchLimits {
+function limitsOf(settings: SearchSettings): SearchLimits {
   return {
     defaultLimit: settings.number('axoniq.axonserver.query.limit'),
     timeoutMs: settings.number('axoniq.axonserver.query.timeout'),

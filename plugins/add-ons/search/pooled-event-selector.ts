@@ -1,4 +1,9 @@
-import type { EventSelector, SelectedRun, SelectionRequest } from '../../../src/eventstore/index.js'
+import type {
+  EventSelector,
+  SelectedRun,
+  Selection,
+  SelectionRequest
+} from '../../../src/eventstore/index.js'
 import {
   type Clock,
   counter,
@@ -13,7 +18,6 @@ import type { EventRun } from '../../../src/storage/index.js'
 import { admit, ServerError } from '../../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
 import { transitBytes } from './evaluator-steps.js'
-import type { Selection } from './language/index.js'
 import { MemoryMonitor } from './memory-monitor.js'
 import { type CostClass, type Slot, type StepOwner, StepScheduler } from './step-scheduler.js'
 

@@ -81,7 +81,11 @@ export class BuiltInTransport implements Transport {
   }
 
   #serve(call: GrpcCall, path: string): void {
-    if (!this.options.serve(path, call)) call.finish(GrpcStatus.UNIMPLEMENTED, `Unknown method ${path}`)
+    if (!this.options.serve(path, call))
+      call.finish(
+        GrpcStatus.UNIMPLEMENTED,
+        `Unknown method ${path}. If it belongs to an add-on or another plugin, add that to myelin.plugins`
+      )
   }
 
   #tick(): void {

@@ -4,11 +4,11 @@ import {
   groupBy,
   type Health,
   type HealthCheck,
-  PROBLEM_KINDS,
   type Problem,
   withTimeout
 } from '../../kernel/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
+import { CLUSTER_FINDING_KINDS, MERGED_INTO, PROBLEM_KINDS } from './finding-kinds.js'
 
 /** How long a refresh waits for the checks. The result of a slower check is used by a later refresh. */
 const WAIT_MS = 500
@@ -40,7 +40,9 @@ export class ComponentMonitor {
 
   constructor(
     private readonly checks: () => readonly HealthCheck[],
-    private readonly clock: Clock
+    private readonly clock: Clock,
+    /** The kinds of finding that the plugins declare. */
+    private readonly declaredKinds: readonly string[] = []
   ) {
     this.refresh = coalesced(clock, () => this.#refresh())
   }
@@ -55,7 +57,10 @@ export class ComponentMonitor {
     const idle = checks.filter(check => !this.#runningSinceMs.has(check))
     await withTimeout({ clock, timeoutMs: WAIT_MS }, () => Promise.all(idle.map(check => this.#run(check))))
     this.#problems = limitProblems(
-      checks.flatMap(check => this.#problemsOf(check).map(problem => ({ ...problem, component: check.name })))
+      checks.flatMap(check =>
+        this.#problemsOf(check).map(problem => ({ ...problem, component: check.name }))
+      ),
+      this.declaredKinds
     )
   }
 
@@ -99,7 +104,10 @@ function genericProblem(name: string, severity: Problem['severity'], predicate: 
  * Bounds the number and the size of a node's problems. The node's own problems come first, and then the contexts round-robin, so that no
  * context can push out another. Beyond `DESCRIBED_PROBLEMS_MAX`, each component, kind and context keeps one entry without texts.
  */
-export function limitProblems(problems: readonly ComponentProblem[]): ProblemReport[] {
+export function limitProblems(
+  problems: readonly ComponentProblem[],
+  declaredKinds: readonly string[] = []
+): ProblemReport[] {
   const bySeverity = [...problems].sort(
     (a, b) => Number(b.severity === 'broken') - Number(a.severity === 'broken')
   )
@@ -120,30 +128,31 @@ export function limitProblems(problems: readonly ComponentProblem[]): ProblemRep
   return retained.map(({ problem, rank, group }, i) => {
     const omitted = rank === 0 ? group.length - retainedByGroup.get(group)!.length : 0
     return {
-      ...identify(problem),
+      ...identify(problem, declaredKinds),
       ...(omitted > 0 && { omitted }),
       ...(i < DESCRIBED_PROBLEMS_MAX && { text: describe(problem) })
     }
   })
 }
 
-function identify({
-  component,
-  kind,
-  severity,
-  context,
-  isClusterWide,
-  symptomOf
-}: ComponentProblem): ProblemReport {
+function identify(
+  { component, kind, severity, context, isClusterWide, symptomOf }: ComponentProblem,
+  declaredKinds: readonly string[]
+): ProblemReport {
   return {
     component: printable(component, NAME_LENGTH_MAX),
-    // The kind is a metric label and an anchor in the manual, so plugins cannot invent their own.
-    kind: kind !== undefined && Object.hasOwn(PROBLEM_KINDS, kind) ? kind : 'componentUnhealthy',
+    kind: kind !== undefined && isReportable(kind, declaredKinds) ? kind : 'componentUnhealthy',
     severity: severity === 'broken' ? 'broken' : 'degraded',
     ...(context !== undefined && { context: printable(context, TITLE_LENGTH_MAX) }),
     ...(isClusterWide && { isClusterWide }),
     ...(symptomOf && { symptomOf })
   }
+}
+
+/** The kind is a metric label, so only declared ones are accepted. Those that the cluster derives itself are reserved. */
+function isReportable(kind: string, declaredKinds: readonly string[]): boolean {
+  if (Object.hasOwn(PROBLEM_KINDS, kind) || Object.hasOwn(MERGED_INTO, kind)) return true
+  return declaredKinds.includes(kind) && !Object.hasOwn(CLUSTER_FINDING_KINDS, kind)
 }
 
 function describe({

@@ -1,5 +1,6 @@
-import { type FindingKind, formatList, groupBy } from '../../kernel/index.js'
+import { formatList, groupBy } from '../../kernel/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
+import { type FindingKind, MERGED_INTO } from './finding-kinds.js'
 import type { ClusterObservation } from './observation.js'
 import { type FindingDraft, formatCommand, withVerification } from './phrases.js'
 import { findProblems, type HealthProblem, isCorruption } from './problems.js'
@@ -21,21 +22,6 @@ export interface ComponentProblem extends ProblemReport {
 const SUPERSEDED_BY: Readonly<Record<string, FindingKind>> = {
   diskSpaceLow: 'disksFull',
   storageFailed: 'storageFailed'
-}
-
-/** The kinds of problem that nodes of release 0.5 report, and the kinds into which they have been merged. */
-const MERGED_INTO: Readonly<Record<string, FindingKind>> = {
-  certificateExpired: 'certificateExpiring',
-  commandUnprotected: 'ruleIneffective',
-  directoryUnreadable: 'storageFailed',
-  peerDisconnected: 'nodeCutOff',
-  processorStalled: 'processorFailing',
-  quotaNearlyReached: 'quotaLow',
-  quotaReached: 'quotaLow',
-  retentionBlocked: 'changeFailing',
-  ruleUnmatched: 'ruleIneffective',
-  stateStoreFailing: 'storageFailed',
-  streamStalled: 'streamFailing'
 }
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
@@ -142,7 +128,10 @@ function findComponentProblems(
   const all = nodes.flatMap(({ name, problems = [] }) =>
     problems.map(problem => ({
       node: name,
-      problem: { ...problem, kind: MERGED_INTO[problem.kind] ?? problem.kind }
+      problem: {
+        ...problem,
+        kind: Object.hasOwn(MERGED_INTO, problem.kind) ? MERGED_INTO[problem.kind]! : problem.kind
+      }
     }))
   )
   // Replicas differ slightly in size, so one may be at the quota while another is only close to it.

@@ -1,6 +1,7 @@
-import { type FindingKind, formatAddress, formatList, shellQuote } from '../../kernel/index.js'
+import { formatAddress, formatList, shellQuote } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
+import type { FindingKind } from './finding-kinds.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 

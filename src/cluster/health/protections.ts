@@ -1,4 +1,4 @@
-import { type FindingKind, formatList } from '../../kernel/index.js'
+import { formatList } from '../../kernel/index.js'
 import {
   FAILURE_TOLERANCE_PROPERTY,
   failureTolerance,
@@ -6,6 +6,7 @@ import {
 } from '../metadata/context-properties.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { isBackupRole } from '../metadata/records.js'
+import type { FindingKind } from './finding-kinds.js'
 import type { ClusterObservation, ContextObservation } from './observation.js'
 import { type FindingText, formatAdminCommand } from './phrases.js'
 

@@ -37,7 +37,7 @@ export interface NodeServices {
   readonly cutOff?: ((node: string, context: string) => CutOff | undefined) | undefined
   /** The ways in which this node restricts its callers. All nodes should have the same, or callers can choose the most lenient one. */
   readonly restrictions?: readonly string[]
-  readonly hasBackupSchedule?: boolean
+  readonly hasBackupSchedule?: () => boolean
   /** The release of Myelin that this node runs. */
   readonly version?: string | undefined
 }

@@ -202,7 +202,9 @@ export class NodeReports {
 
   /** Returns whether a node has a backup schedule, or undefined if it has not reported that. */
   hasBackupSchedule(node: string): boolean | undefined {
-    return (node === this.options.node ? this.options : this.#latest.get(node))?.hasBackupSchedule
+    return node === this.options.node
+      ? this.options.hasBackupSchedule?.()
+      : this.#latest.get(node)?.hasBackupSchedule
   }
 
   /** Returns the ways in which any other connected node restricts its callers. */
@@ -329,7 +331,7 @@ export class NodeReports {
       plugins: this.plugins.on(this.options.node),
       minActiveBackups: this.options.consensus.minActiveBackups,
       restrictions: this.options.restrictions,
-      hasBackupSchedule: this.options.hasBackupSchedule,
+      hasBackupSchedule: this.options.hasBackupSchedule?.(),
       ...(this.isFull(this.options.node) && { isFull: true })
     }
     const text = JSON.stringify(report)

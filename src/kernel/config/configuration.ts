@@ -1,9 +1,9 @@
+import { hasPlugin } from '../loader/default-plugins.js'
 import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { fromDeclaration } from './declared-settings.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
-import { isPluginListed } from './listed-plugins.js'
 import { fitToMemory, type MemoryFit, memoryLimitBytes } from './memory-limit.js'
 import { findMalformedValues, findUnescapedWindowsPaths, findUnknownKeys } from './mistakes.js'
 import { PropertyIndex } from './property-index.js'
@@ -16,7 +16,7 @@ import { type ConfigurationInputs, readConfigurationSources } from './sources/ga
 import { type ConfigurationSource, matchFileEntries } from './sources/source.js'
 
 export interface ConfigLoadOptions extends ConfigurationInputs {
-  /** Properties declared by third-party plugins. `collectPluginProperties` checks that their names are unique. */
+  /** Properties declared by add-ons and third-party plugins. `collectPluginProperties` checks that their names are unique. */
   readonly declarations?: readonly PropertyDeclaration[]
   /** The memory to which the defaults are fitted. By default, the limit of this process, if it has one. */
   readonly memoryLimitBytes?: number
@@ -62,9 +62,10 @@ export function requireValidConfiguration(reading: UncheckedConfiguration): Conf
 /** Creates settings from the given values and the defaults, without reading any files or environment variables. */
 export function createSettings(
   values: Readonly<Record<string, string | number | boolean>>,
-  cwd = process.cwd()
+  cwd = process.cwd(),
+  declarations: readonly PropertyDeclaration[] = []
 ): Settings {
-  const index = builtInIndex()
+  const index = indexWith(declarations)
   const entries = Object.entries(values).map(([key, value]) => ({
     key,
     value: String(value),
@@ -97,13 +98,17 @@ function interpret(
   const resolved = resolveValues(sources, index, env)
   const validation = validateProperties(index.properties, resolved.set.values())
   const unknown = findUnknownKeys(sources, index)
+  const viewOf = (values: typeof validation.values) =>
+    new SettingsView({ index, values, set: resolved.set, cwd })
   const memory =
     limitBytes === undefined || validation.problems.length > 0
       ? undefined
-      : fitToMemory(limitBytes, validation.values, name => resolved.set.has(name))
-  const values = new Map([...validation.values, ...(memory?.lowered ?? [])])
-  const settings = new SettingsView({ index, values, set: resolved.set, cwd })
-  const security = validation.problems.length > 0 ? NOT_REVIEWED : reviewSecurity(settings, resolved, sources)
+      : fitToMemory(limitBytes, index.properties, viewOf(validation.values))
+  const settings = viewOf(new Map([...validation.values, ...(memory?.lowered ?? [])]))
+  const security =
+    validation.problems.length > 0
+      ? NOT_REVIEWED
+      : reviewSecurity(settings, resolved, sources, index.properties)
   return {
     settings,
     refusals: security.refusals,
@@ -136,7 +141,7 @@ function notesOf({ set }: ResolvedValues, settings: Settings, env: NodeJS.Proces
   for (const { match, where } of set.values()) {
     const { noEffect, plugin } = match.property
     if (noEffect !== undefined) notes.push(`${match.name} (${where}) has no effect. ${noEffect}`)
-    else if (plugin !== undefined && !isPluginListed(settings, plugin))
+    else if (plugin !== undefined && !hasPlugin(settings, plugin))
       notes.push(`${match.name} (${where}) has no effect. Add +${plugin} to myelin.plugins.`)
   }
   return notes

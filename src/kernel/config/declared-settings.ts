@@ -6,21 +6,8 @@ import type { ResolvedProperty } from './resolved-values.js'
 import { validateProperties } from './schema.js'
 import { SettingsView } from './settings-view.js'
 
-export function fromDeclaration({
-  name,
-  type,
-  default: value = null,
-  doc,
-  sensitive
-}: PropertyDeclaration): Property {
-  return {
-    name,
-    group: 'Plugins',
-    type,
-    default: value === null ? null : String(value),
-    doc,
-    ...(sensitive !== undefined && { sensitive })
-  }
+export function fromDeclaration({ default: value = null, ...rest }: PropertyDeclaration): Property {
+  return { ...rest, group: 'Plugins', default: value === null ? null : String(value) }
 }
 
 /** Validates values that were not read from a configuration source. Names must be exact, and placeholders are not expanded. */

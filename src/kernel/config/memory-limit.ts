@@ -1,32 +1,25 @@
 /** Fits the defaults of the properties that take memory to the memory limit of a container or a systemd unit. */
-import type { PropertyValue } from './formats.js'
+import { hasPlugin } from '../loader/default-plugins.js'
+import type { PluginSettings } from '../settings.js'
+import type { Property } from './property.js'
 import type { PropertyName } from './property-table.js'
 
 const MIB = 1024 * 1024
 /** The memory of a node apart from what these properties set: code, the young generation, and the state store. */
 const BASE_BYTES = 200 * MIB
-/** What a search process adds before it grows. It shares the executable with the node. */
-const PROCESS_BYTES = 40 * MIB
 /** The defaults shrink together, in steps of this fraction. */
 const STEP = 1 / 32
 /** With less, an event of the maximum size could not be appended. */
 const FRACTION_MIN = 1 / 8
 
-type Costs = Partial<Record<PropertyName, number>>
-
 /** The bytes that the node may need for each unit of a property. Memory that clients hold also leaves garbage and cached log entries. */
-const NODE_COSTS: Costs = {
+const NODE_COSTS: Partial<Record<PropertyName, number>> = {
   'myelin.admission.memory-max': 2.5,
   'myelin.event.read-cache-size': 1,
   'myelin.dcb.state-cache-size': 1,
   'myelin.event.aggregate-filter-size': 1,
   'myelin.event.tail-cache-size': 16,
   'myelin.event.unwritten-bytes-max': 1
-}
-const SEARCH_COSTS: Costs = {
-  'myelin.search.memory-max': 2,
-  'myelin.search.concurrent-max': PROCESS_BYTES,
-  'axoniq.axonserver.streams.thread-count': PROCESS_BYTES
 }
 
 export interface MemoryFit {
@@ -48,13 +41,17 @@ export function memoryLimitBytes(): number | undefined {
 /** Lowers the defaults by the least fraction with which the node fits into `limitBytes`. Values that are set stay as they are. */
 export function fitToMemory(
   limitBytes: number,
-  values: ReadonlyMap<string, PropertyValue | null>,
-  isSet: (name: string) => boolean
+  properties: readonly Property[],
+  settings: PluginSettings
 ): MemoryFit {
-  const hasSearch = !(values.get('myelin.plugins') as readonly string[] | null)?.includes('-search')
-  const costs = Object.entries({ ...NODE_COSTS, ...(hasSearch && SEARCH_COSTS) })
+  const declared = properties.flatMap(({ name, plugin, memoryBytesPerUnit: cost }) =>
+    cost !== undefined && (plugin === undefined || hasPlugin(settings, plugin)) ? [[name, cost] as const] : []
+  )
+  const costs = [...Object.entries(NODE_COSTS), ...declared]
+  const configured = (name: string) => settings.optionalNumber(name) ?? 0
+  const isSet = (name: string) => settings.isSet(name)
   const valueAt = (name: string, fraction: number) =>
-    Math.ceil((values.get(name) as number) * (isSet(name) ? 1 : fraction))
+    Math.ceil(configured(name) * (isSet(name) ? 1 : fraction))
   const neededAt = (fraction: number) =>
     costs.reduce((bytes, [name, cost]) => bytes + cost * valueAt(name, fraction), BASE_BYTES)
   let fraction = 1
@@ -63,7 +60,7 @@ export function fitToMemory(
   const lowered = new Map(
     names
       .map(name => [name, valueAt(name, fraction)] as const)
-      .filter(([name, value]) => value !== values.get(name))
+      .filter(([name, value]) => value !== configured(name))
   )
   const isTooSmall = neededAt(fraction) > limitBytes
   const clientBytes = valueAt('myelin.admission.memory-max', fraction)

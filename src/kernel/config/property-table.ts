@@ -15,7 +15,6 @@ import {
 } from './properties/messaging.js'
 import { MYELIN_PROPERTIES } from './properties/myelin.js'
 import { NODE_PROPERTIES } from './properties/node.js'
-import { OIDC_PROPERTIES } from './properties/oidc.js'
 import { ACCESS_CONTROL_PROPERTIES, LDAP_PROPERTIES, TLS_PROPERTIES } from './properties/security.js'
 import { STREAM_PROPERTIES } from './properties/streams.js'
 import type { Property } from './property.js'
@@ -41,12 +40,11 @@ const DECLARED = [
   ...FILE_NAME_PROPERTIES,
   ...GRPC_METRICS_PROPERTIES,
   ...LDAP_PROPERTIES,
-  ...OIDC_PROPERTIES,
   ...MYELIN_PROPERTIES
 ]
 
 /** The canonical names of the built-in properties. */
 export type PropertyName = (typeof DECLARED)[number]['name']
 
-/** Every built-in property. Third-party plugins declare theirs in `config`. */
+/** The properties of the core. Add-ons and third-party plugins declare theirs in `config`. */
 export const PROPERTY_TABLE: readonly Property[] = DECLARED

@@ -1,13 +1,45 @@
 /** The types available to properties that plugins declare. */
-export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
+export type PropertyType =
+  | 'string'
+  | 'boolean'
+  | 'int'
+  | 'float'
+  | 'duration'
+  | 'dataSize'
+  | 'list'
+  | 'path'
+  | 'choice'
 
 /** All property types, including those that only built-in properties use. */
-export type InternalPropertyType = PropertyType | 'switch' | 'choice' | 'durationList'
+export type InternalPropertyType = PropertyType | 'switch' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'
 
+/** What any property may specify, whether the core or a plugin declares it. */
+export interface PropertyAttributes {
+  /** Describes a default that is computed rather than fixed. */
+  readonly defaultText?: string
+  readonly sensitive?: boolean
+  /** Set for a map whose keys differ even if only their case or punctuation does. */
+  readonly hasExactKeys?: boolean
+  /** The unit of a duration given as a plain number. Defaults to milliseconds. */
+  readonly unit?: DurationUnit
+  /** The values of a `choice`. */
+  readonly choices?: readonly string[]
+  /** Inclusive bounds of an int, a duration (in milliseconds) or a dataSize (in bytes). */
+  readonly min?: number
+  readonly max?: number
+  /**
+   * Marks a property that an operator relies on. Setting it without loading its plugin is a security warning. One that protects `logins`
+   * also prevents startup without access control.
+   */
+  readonly protects?: 'logins' | 'data'
+  /** The bytes of memory that the node may need for each unit of the value. Under a memory limit, the node lowers the default to fit. */
+  readonly memoryBytesPerUnit?: number
+}
+
 /** The definition of one property. Validation, docs/reference/configuration.md and the tests are all derived from these definitions. */
-export interface Property<Name extends string = string> {
+export interface Property<Name extends string = string> extends PropertyAttributes {
   /** The canonical kebab-case name. In a map property, `<...>` matches one dot-separated element, or several if it is the last element. */
   readonly name: Name
   readonly group: string
@@ -15,24 +47,13 @@ export interface Property<Name extends string = string> {
   /** The default as it would be written in a file, or null if there is none. */
   readonly default: string | null
   readonly doc: string
-  /** Describes a default that is computed rather than fixed. */
-  readonly defaultText?: string
   /** The property whose value applies if this one is unset. */
   readonly inherits?: string
   /** Alternative names. Spelling variants that `normalizeKey` already handles are not listed. */
   readonly aliases?: readonly string[]
-  readonly sensitive?: boolean
-  /** Set for a map whose keys differ even if only their case or punctuation does. */
-  readonly hasExactKeys?: boolean
-  /** The unit of a duration given as a plain number. Defaults to milliseconds. */
-  readonly unit?: DurationUnit
-  readonly choices?: readonly string[]
-  /** Inclusive bounds of an int, a duration (in milliseconds) or a dataSize (in bytes). */
-  readonly min?: number
-  readonly max?: number
   /** Why the property has no effect in Myelin. Present only on properties that are accepted just for compatibility. */
   readonly noEffect?: string
-  /** The shipped plugin that reads the property, if that plugin is not loaded by default. */
+  /** The add-on that declares the property. The node may not have loaded it. */
   readonly plugin?: string
 }
 

@@ -17,8 +17,8 @@ export interface LocatedPlugin {
 
 /** The directories to search for plugins. */
 export interface PluginSearchPaths {
-  /** The directory of the built-in plugins. */
-  readonly builtIn: string
+  /** The directories of the core plugins and of the add-ons. */
+  readonly builtIn: readonly string[]
   readonly cwd: string
   /** The directories in `myelin.plugin-path`. */
   readonly path: readonly string[]
@@ -45,13 +45,11 @@ function locatePath(specifier: string, cwd: string): LocatedPlugin {
   return { specifier, origin: path, directory: dirname(path), file: path, isBuiltIn: false }
 }
 
-function locateBuiltIn(specifier: string, builtIn: string): LocatedPlugin | undefined {
+function locateBuiltIn(specifier: string, builtIn: readonly string[]): LocatedPlugin | undefined {
   if (!/^[a-z0-9-]+$/.test(specifier)) return undefined
-  const directory = join(builtIn, specifier)
-  const file = join(directory, 'index.js')
-  return existsSync(file)
-    ? { specifier, origin: BUILT_IN_ORIGIN, directory, file, isBuiltIn: true }
-    : undefined
+  const file = builtIn.map(parent => join(parent, specifier, 'index.js')).find(existsSync)
+  if (file === undefined) return undefined
+  return { specifier, origin: BUILT_IN_ORIGIN, directory: dirname(file), file, isBuiltIn: true }
 }
 
 function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPaths): LocatedPlugin {
@@ -66,7 +64,8 @@ function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPa
   const directory = candidates.find(candidate =>
     statSync(candidate, { throwIfNoEntry: false })?.isDirectory()
   )
-  if (directory === undefined) throw notFound(specifier, [join(builtIn, specifier), ...candidates])
+  if (directory === undefined)
+    throw notFound(specifier, [...builtIn.map(parent => join(parent, specifier)), ...candidates])
   return inDirectory(specifier, directory)
 }
 

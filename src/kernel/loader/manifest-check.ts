@@ -16,13 +16,24 @@ type Checks = Readonly<Record<string, Check>>
 const declarations: Check = value => {
   if (!Array.isArray(value)) return 'must be an array of property declarations'
   const problems = value.flatMap((item, i) =>
-    findProblems(Object(item), DECLARATION, DECLARATION_OPTIONS).map(
+    findProblems(Object(item), { ...DECLARATION, ...REQUIRED_BY_TYPE[item?.type] }, DECLARATION_OPTIONS).map(
       problem => `${item?.name ?? `item ${i}`}: ${problem}`
     )
   )
   return problems.length === 0 ? undefined : `has invalid property declarations (${problems.join('; ')})`
 }
 const flag: Check = value => (typeof value === 'boolean' ? undefined : 'must be true or false')
+const number: Check = value => (Number.isFinite(value) ? undefined : 'must be a number')
+const findings: Check = value => {
+  const problems = Object.entries(Object(value)).flatMap(([kind, declaration]) =>
+    /^[a-z][a-zA-Z0-9]{0,63}$/.test(kind)
+      ? findProblems(Object(declaration), { meaning: text, remedy: text }, {}).map(
+          problem => `${kind}: ${problem}`
+        )
+      : `${kind} must be a name such as auditFileFull`
+  )
+  return problems.length === 0 ? undefined : `is invalid (${problems.join('; ')})`
+}
 /** `wiringOf` validates the dependencies. */
 const dependency: Check = () => undefined
 
@@ -38,6 +49,7 @@ const REQUIRED: Checks = {
 const OPTIONAL: Checks = {
   owns: arrayOf('property names', item => typeof item === 'string'),
   config: declarations,
+  findings,
   services: arrayOf('results of provide() and contribute()', isBinding),
   inject: dependency,
   perContext: value => {
@@ -70,14 +82,14 @@ const PER_CONTEXT: Checks = {
   leadsWhileDisarmed: flag
 }
 
-const TYPES = ['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path']
+const TYPES = ['string', 'boolean', 'int', 'float', 'duration', 'dataSize', 'list', 'path', 'choice']
 
 const DECLARATION: Checks = {
   name: value =>
-    typeof value === 'string' && /^[a-z][\w.-]*$/.test(value)
+    typeof value === 'string' && /^[a-z][\w-]*(\.([\w-]*|<[\w|-]+>))*$/.test(value)
       ? undefined
       : 'must be a name such as acme.audit.file',
-  type: value => (TYPES.includes(value as string) ? undefined : `must be one of ${TYPES.join(', ')}`),
+  type: oneOf(...TYPES),
   doc: value => (typeof value === 'string' ? undefined : 'must be a string')
 }
 
@@ -86,9 +98,21 @@ const DECLARATION_OPTIONS: Checks = {
     value === null || ['string', 'number', 'boolean'].includes(typeof value)
       ? undefined
       : 'must be a string, a number or a boolean. Write a list as a string with commas',
+  defaultText: text,
   sensitive: flag,
+  hasExactKeys: flag,
+  unit: oneOf('ms', 's', 'h'),
+  choices: arrayOf('strings', item => typeof item === 'string'),
+  min: number,
+  max: number,
+  protects: oneOf('logins', 'data'),
+  memoryBytesPerUnit: number,
   required: flag,
   needsUpgradedCluster: flag
+}
+
+const REQUIRED_BY_TYPE: Readonly<Record<string, Checks>> = {
+  choice: { choices: DECLARATION_OPTIONS.choices! }
 }
 
 /** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
@@ -122,6 +146,10 @@ function findProblems(exported: unknown, required: Checks, optional: Checks): st
 
 function arrayOf(what: string, isValid: (item: unknown) => boolean): Check {
   return value => (Array.isArray(value) && value.every(isValid) ? undefined : `must be an array of ${what}`)
+}
+
+function oneOf(...values: string[]): Check {
+  return value => (values.includes(value as string) ? undefined : `must be one of ${values.join(', ')}`)
 }
 
 function isBinding(item: unknown): boolean {

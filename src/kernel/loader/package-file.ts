@@ -9,6 +9,8 @@ export interface PluginPackageJson {
   readonly entry: string | undefined
   /** The file that implements each CLI command, relative to the plugin's directory. */
   readonly commands: ReadonlyMap<string, string>
+  /** Whether an add-on is loaded unless `myelin.plugins` removes it, from `myelin.default`. Other plugins must be listed. */
+  readonly isDefault: boolean
   /** The compatible versions of Myelin, from `engines.myelin`. */
   readonly myelinRange: string | undefined
   /** The required peer dependencies. */
@@ -19,6 +21,7 @@ export interface PluginPackageJson {
 
 const WITHOUT_PACKAGE: PluginPackageJson = {
   entry: undefined,
+  isDefault: false,
   myelinRange: undefined,
   commands: new Map(),
   peers: new Map(),
@@ -27,7 +30,11 @@ const WITHOUT_PACKAGE: PluginPackageJson = {
 
 interface PackageJson {
   readonly main?: unknown
-  readonly myelin?: { readonly plugin?: unknown; readonly commands?: Readonly<Record<string, string>> }
+  readonly myelin?: {
+    readonly plugin?: unknown
+    readonly default?: unknown
+    readonly commands?: Readonly<Record<string, string>>
+  }
   readonly engines?: { readonly myelin?: string }
   readonly dependencies?: Readonly<Record<string, string>>
   readonly optionalDependencies?: Readonly<Record<string, string>>
@@ -74,6 +81,7 @@ function interpret({
     )
   return {
     entry,
+    isDefault: myelin?.default === true,
     myelinRange: engines?.myelin,
     commands: new Map(commands),
     peers: new Map(peers),

@@ -1,5 +1,5 @@
-import { DEFAULT_PLUGINS } from '../config/properties/myelin.js'
 import { KernelError } from '../kernel-error.js'
+import { changesDefaults, defaultPlugins } from './default-plugins.js'
 
 export interface PluginList {
   /** Plugin names and paths, without `+` or `-` prefixes. */
@@ -15,8 +15,9 @@ export interface PluginList {
  * entry adds one. Otherwise the list replaces the defaults, so it does not pick up built-in plugins added in newer versions.
  */
 export function readPluginList(written: readonly string[]): PluginList {
-  if (!written.some(entry => /^[+-]/.test(entry))) return explicitList(written)
-  const entries = new Set(DEFAULT_PLUGINS)
+  const defaults = defaultPlugins()
+  if (!changesDefaults(written)) return explicitList(written, defaults)
+  const entries = new Set(defaults)
   for (const entry of written) {
     const name = entry.replace(/^[+-]\s*/, '')
     if (!entry.startsWith('-')) entries.add(name)
@@ -25,15 +26,15 @@ export function readPluginList(written: readonly string[]): PluginList {
       throw new KernelError('KERNEL_CONFIGURATION', { problems })
     }
   }
-  const removed = DEFAULT_PLUGINS.filter(name => !entries.has(name))
+  const removed = defaults.filter(name => !entries.has(name))
   if (removed.length === 0) return { entries: [...entries] }
   return { entries: [...entries], removalHint: `myelin.plugins currently removes ${removed.join(', ')}.` }
 }
 
-function explicitList(entries: readonly string[]): PluginList {
-  const omitted = DEFAULT_PLUGINS.filter(name => !entries.includes(name))
+function explicitList(entries: readonly string[], defaults: readonly string[]): PluginList {
+  const omitted = defaults.filter(name => !entries.includes(name))
   if (omitted.length === 0) return { entries }
-  const added = entries.filter(name => !DEFAULT_PLUGINS.includes(name)).map(name => `+${name}`)
+  const added = entries.filter(name => !defaults.includes(name)).map(name => `+${name}`)
   const alternative = added.length === 0 ? 'remove the property' : `set myelin.plugins=${added.join(',')}`
   return {
     entries,

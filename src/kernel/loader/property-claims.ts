@@ -2,25 +2,38 @@ import { normalizeKey } from '../config/key.js'
 import { PROPERTY_TABLE } from '../config/property-table.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
+import type { AddOnProperty } from './add-ons.js'
 
 interface Claim {
   readonly name: string
   readonly owner: string
 }
 
-/** Collects the properties that plugins declare. Throws KERNEL_PROPERTY_CLASH if Myelin or another plugin already owns a name. */
-export function collectPluginProperties(plugins: readonly Plugin[]): PropertyDeclaration[] {
+/**
+ * Collects the properties that third-party plugins declare; those of the add-ons are known already. Throws KERNEL_PROPERTY_CLASH if Myelin or
+ * another plugin already owns a name.
+ */
+export function collectPluginProperties(
+  plugins: readonly Plugin[],
+  ofAddOns: readonly AddOnProperty[] = []
+): PropertyDeclaration[] {
   rejectSharedOwnership(plugins)
-  if (plugins.every(({ config = [] }) => config.length === 0)) return []
-  const known = new Map<string, string>(builtInNames().map(name => [normalizeKey(name), 'Myelin']))
-  for (const plugin of plugins) {
-    for (const { name } of plugin.config ?? []) {
-      const owner = known.get(normalizeKey(name))
-      if (owner !== undefined) throw clash({ name, owner: plugin.name }, owner)
-      known.set(normalizeKey(name), plugin.name)
-    }
+  const isKnown = (owner: string, name: string) =>
+    ofAddOns.some(one => one.plugin === owner && one.name === name)
+  const added = plugins.flatMap(({ name: owner, config = [] }) =>
+    config.filter(({ name }) => !isKnown(owner, name)).map(declaration => ({ owner, declaration }))
+  )
+  if (added.length === 0) return []
+  const owners = new Map<string, string>([
+    ...builtInNames().map(name => [normalizeKey(name), 'Myelin'] as const),
+    ...ofAddOns.map(({ name, plugin }) => [normalizeKey(name), plugin] as const)
+  ])
+  for (const { owner, declaration } of added) {
+    const other = owners.get(normalizeKey(declaration.name))
+    if (other !== undefined) throw clash({ name: declaration.name, owner }, other)
+    owners.set(normalizeKey(declaration.name), owner)
   }
-  return plugins.flatMap(({ config = [] }) => config)
+  return added.map(({ declaration }) => declaration)
 }
 
 function builtInNames(): string[] {

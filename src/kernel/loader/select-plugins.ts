@@ -1,9 +1,7 @@
-import { fileURLToPath } from 'node:url'
 import { Admission } from '../admission/admission.js'
 import { SchedulerToken } from '../async/scheduler.js'
 import { Clock } from '../clock.js'
 import { ConfigurationReport } from '../config/effective.js'
-import { DEFAULT_PLUGINS } from '../config/properties/myelin.js'
 import { ContextPlugin } from '../context-plugin.js'
 import type { Token } from '../di/token.js'
 import { wiringOf } from '../di/wiring.js'
@@ -14,6 +12,8 @@ import { LoggerControl } from '../logging/logger-control.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
+import { ADD_ONS_DIRECTORY, BUILT_IN_DIRECTORY, loadAddOnProperties } from './add-ons.js'
+import { defaultPlugins } from './default-plugins.js'
 import { type LoadedPlugin, loadPlugins, type PluginLoadListener } from './load-plugins.js'
 import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
@@ -28,6 +28,7 @@ export interface PluginSelection {
   readonly providers: ReadonlyMap<symbol, Plugin>
   readonly replaced: readonly Plugin[]
   readonly warnings: readonly string[]
+  /** The properties of the third-party plugins. */
   readonly declarations: readonly PropertyDeclaration[]
   readonly infos: readonly PluginInfo[]
 }
@@ -53,7 +54,6 @@ const KERNEL_SERVICES = [
   Fatal,
   Admission
 ]
-const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
 /** Loads the configured plugins, selects a provider for each service, and determines the startup order. */
 export async function selectPlugins(
@@ -77,25 +77,26 @@ export async function selectPlugins(
     providers: choice.providers,
     warnings: advice === undefined ? [] : [advice],
     replaced: choice.replaced,
-    declarations: collectPluginProperties(plugins),
+    declarations: collectPluginProperties(plugins, await loadAddOnProperties()),
     infos: plugins.map(plugin => describePlugin(loaded.find(other => other.plugin === plugin)!))
   }
 }
 
 function describePlugin({ plugin, origin }: LoadedPlugin): PluginInfo {
-  const { name, version, perContext } = plugin
+  const { name, version, perContext, findings = {} } = plugin
   const { provides, contributes } = wiringOf(plugin)
   return {
     name,
     version,
     origin,
-    isDefault: origin === BUILT_IN_ORIGIN && DEFAULT_PLUGINS.includes(name),
+    isDefault: origin === BUILT_IN_ORIGIN && defaultPlugins().includes(name),
     isNodeWide:
       perContext === undefined || provides.length > 0 || contributes.some(point => point !== ContextPlugin),
-    isPerContext: perContext !== undefined
+    isPerContext: perContext !== undefined,
+    findingKinds: Object.keys(findings)
   }
 }
 
 export function pluginSearchPaths(settings: Settings, cwd: string): PluginSearchPaths {
-  return { builtIn: BUILT_IN_DIRECTORY, cwd, path: settings.list('myelin.plugin-path') }
+  return { builtIn: [BUILT_IN_DIRECTORY, ADD_ONS_DIRECTORY], cwd, path: settings.list('myelin.plugin-path') }
 }

@@ -4,7 +4,7 @@ import type {
   MemberObservation,
   NodeObservation
 } from '../../../src/cluster/health/observation.js'
-import type { CLUSTER_FINDING_KINDS } from '../../../src/kernel/index.js'
+import type { CLUSTER_FINDING_KINDS } from '../../../src/cluster/index.js'
 
 /** What distinguishes a situation from a healthy cluster, in which `x` is on a, b and c. The observer is a; `_admin` is on d. */
 export interface Situation {

@@ -71,7 +71,7 @@ export class MemoryNode extends VirtualNode {
         schema: nodes.schemas.get(name),
         version: nodes.versions.get(name),
         restrictions: nodes.restrictions.get(name) ?? [],
-        hasBackupSchedule: nodes.scheduled.has(name),
+        hasBackupSchedule: () => nodes.scheduled.has(name),
         calls: nodes.links.callsOf(name),
         link,
         resolve: async host => {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
-import { MYELIN_PROPERTIES } from '../../../src/kernel/config/properties/myelin.js'
+import { defaultPlugins } from '../../../src/kernel/index.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { repository } from '../../support/repository.js'
 import { RaftProcess } from './raft-process.js'
@@ -52,7 +52,7 @@ export class RaftProcesses {
         'axoniq.axonserver.autocluster.contexts': '_admin,default',
         'myelin.plugins': [
           join(PLUGINS, 'links-plugin.js'),
-          defaultOf('myelin.plugins'),
+          ...defaultPlugins(),
           join(PLUGINS, 'probe-plugin.js')
         ].join(','),
         'links.addresses': proxies.join(','),
@@ -160,8 +160,4 @@ async function linkAll(names: readonly string[], ports: readonly number[]): Prom
     }
   }
   return links
-}
-
-function defaultOf(name: string): string {
-  return MYELIN_PROPERTIES.find(property => property.name === name)!.default!
 }

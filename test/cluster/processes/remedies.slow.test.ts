@@ -8,16 +8,12 @@ import { formatFinding } from '../../../src/cli/commands/admin/cluster.js'
 import { ParsedArguments } from '../../../src/cli/options.js'
 import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
 import { ComponentMonitor, type Finding, type HealthReport } from '../../../src/cluster/index.js'
-import {
-  CLUSTER_FINDING_KINDS,
-  type FindingKind,
-  PROBLEM_KINDS,
-  systemClock
-} from '../../../src/kernel/index.js'
+import { systemClock } from '../../../src/kernel/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { missingProgram } from '../../support/client-checks.js'
 import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import { FINDING_KINDS, type FindingKind } from '../../support/declarations.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { failingComponents } from '../health/failing-components.js'
 import { commandsIn, observe, SITUATIONS, type Situation } from '../health/situations.js'
@@ -298,7 +294,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
   })
 
   t.same(
-    Object.keys({ ...CLUSTER_FINDING_KINDS, ...PROBLEM_KINDS }).filter(kind => !covered.has(kind)),
+    Object.keys(FINDING_KINDS).filter(kind => !covered.has(kind)),
     [],
     'every kind is covered'
   )

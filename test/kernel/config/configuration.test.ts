@@ -1,17 +1,16 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders in properties files
+
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import {
   type ConfigLoadOptions,
   ConfigurationError,
-  checkConfiguration,
-  createSettings,
-  loadConfiguration,
-  PROPERTY_TABLE
+  createSettings
 } from '../../../src/kernel/config/index.js'
 import { suggestName } from '../../../src/kernel/config/suggestion.js'
 import type { Settings } from '../../../src/kernel/index.js'
+import { checkConfiguration, loadConfiguration, PROPERTY_TABLE } from '../../support/declarations.js'
 
 function load(argv: readonly string[], more: Partial<ConfigLoadOptions> = {}) {
   return loadConfiguration({ argv, env: {}, cwd: '/nowhere', ...more })

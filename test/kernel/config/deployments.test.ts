@@ -1,7 +1,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { type Configuration, loadConfiguration, nodeIdentity } from '../../../src/kernel/config/index.js'
+import { type Configuration, nodeIdentity } from '../../../src/kernel/config/index.js'
+import { loadConfiguration } from '../../support/declarations.js'
 
 /** Settings from published examples, which must work unchanged. `_.` is short for `axoniq.axonserver.`. */
 interface Deployment {

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { consensusSettings } from '../../../plugins/raft/consensus-options.js'
-import { checkConfiguration, loadConfiguration } from '../../../src/kernel/config/index.js'
+import type { PluginSettings } from '../../../src/kernel/index.js'
 import { MIB } from '../../support/admission.js'
+import { checkConfiguration, loadConfiguration } from '../../support/declarations.js'
 
 const MEMORY_MAX = 'myelin.admission.memory-max'
 const inputs = (limitMb: number, argv: readonly string[]) => ({
@@ -20,7 +21,7 @@ t.test('the defaults shrink with the limit, and only as far as they must', async
       settings.number(MEMORY_MAX) / MIB,
       settings.number('myelin.event.read-cache-size') / MIB,
       consensusSettings(settings).limits!.cacheBytesMax! / MIB,
-      settings.number('myelin.search.concurrent-max')
+      (settings as PluginSettings).number('myelin.search.concurrent-max')
     ]
   }
   t.same(sizes(3072), [400, 48, 256, 8])

@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import t from 'tap'
 import { valueFormat } from '../../../src/kernel/config/formats.js'
-import { createSettings, PROPERTY_TABLE, toEnvVarName } from '../../../src/kernel/config/index.js'
+import { toEnvVarName } from '../../../src/kernel/config/index.js'
 import { mapPropertyPrefix, type Property } from '../../../src/kernel/config/property.js'
 import { PropertyIndex } from '../../../src/kernel/config/property-index.js'
 import type { Settings } from '../../../src/kernel/settings.js'
+import { createSettings, PROPERTY_TABLE } from '../../support/declarations.js'
 
 const index = new PropertyIndex(PROPERTY_TABLE)
 const plain = PROPERTY_TABLE.filter(({ name }) => mapPropertyPrefix(name) === undefined)

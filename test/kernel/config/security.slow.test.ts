@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { readConfiguration } from '../../../src/kernel/config/configuration.js'
-import { loadConfiguration, toEnvVarName } from '../../../src/kernel/config/index.js'
+import { toEnvVarName } from '../../../src/kernel/config/index.js'
+import { loadConfiguration, readConfiguration } from '../../support/declarations.js'
 
 type Decision = 'refused' | 'exposed' | 'warned' | 'accepted'
 

@@ -1,9 +1,10 @@
 import t from 'tap'
 import { configurationHealth, restrictionsOf } from '../../../plugins/cluster/configuration-health.js'
-import { createSettings, loadConfiguration } from '../../../src/kernel/config/configuration.js'
+import { createSettings } from '../../../src/kernel/config/configuration.js'
 import type { KernelInfo } from '../../../src/kernel/index.js'
 import type { MemoryNode } from '../../cluster/memory/memory-node.js'
 import { createNodes, join, until } from '../../cluster/memory/memory-nodes.js'
+import { loadConfiguration } from '../../support/declarations.js'
 
 const cwd = t.testdir()
 

@@ -2,10 +2,10 @@ import type { Test } from 'tap'
 import { bearerAuthenticator } from '../../../plugins/add-ons/oidc/bearer-tokens.js'
 import { Issuer } from '../../../plugins/add-ons/oidc/issuer.js'
 import { readOptions } from '../../../plugins/add-ons/oidc/options.js'
-import { createSettings } from '../../../src/kernel/config/configuration.js'
 import { type Logger, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import type { Settings } from '../../../src/plugin-api.js'
 import { accessControl } from '../../support/access-control.js'
+import { createSettings } from '../../support/declarations.js'
 import type { IdentityProvider } from './identity-provider.js'
 
 /** Assembles the plugin and the real access control in this process, with a clock that only the test advances. */

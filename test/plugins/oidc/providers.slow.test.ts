@@ -1,4 +1,5 @@
 /** Runs the guide's settings for each provider against tokens in the shapes that the provider documents. */
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'dot-properties'
@@ -9,9 +10,9 @@ import type { Claims } from '../../../plugins/add-ons/oidc/claims.js'
 import { Issuer } from '../../../plugins/add-ons/oidc/issuer.js'
 import { codeFlow } from '../../../plugins/add-ons/oidc/login.js'
 import { readOptions } from '../../../plugins/add-ons/oidc/options.js'
-import { createSettings } from '../../../src/kernel/config/configuration.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { AuthenticationRequest, Principal, Settings } from '../../../src/plugin-api.js'
+import { createSettings } from '../../support/declarations.js'
 import { listen } from '../../support/http-servers.js'
 import { repository } from '../../support/repository.js'
 import { newKey } from './identity-provider.js'

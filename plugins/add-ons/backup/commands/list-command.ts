@@ -2,7 +2,7 @@ import type { BackupEntry, BackupList } from '../../../../src/api/index.js'
 import { autoWidthTable, type NamedCommand } from '../../../../src/cli/index.js'
 import { BackupCatalog } from '../backup-catalog.js'
 import { formatTime } from '../format-time.js'
-import { locate, type PrepareKernel } from './locate.js'
+import { locate, prepareKernel } from './locate.js'
 import { joinLines } from './output.js'
 
 /** The node reads every manifest the first time. */
@@ -10,7 +10,6 @@ const TIMEOUT_MS = 120_000
 
 /** Implements `myelin backup list`. The table goes to standard output, and any problems to standard error. */
 export async function listCommand(
-  prepareKernel: PrepareKernel,
   ...[options, server, warn]: Parameters<NamedCommand['run']>
 ): Promise<string> {
   const [operand] = options.operands

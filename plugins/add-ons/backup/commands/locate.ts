@@ -1,3 +1,4 @@
+import { restrictFilePermissions } from '../../../../src/cli/index.js'
 import { all, type Kernel } from '../../../../src/kernel/index.js'
 import { NodeFileSystem, ObjectStore } from '../../../../src/storage/index.js'
 import { openLatest } from '../latest.js'
@@ -5,17 +6,26 @@ import { type BackupStorage, isUrl, parseBucketUrl, repositoryOf } from '../repo
 import { type OpenedBackup, openBackup } from '../verify.js'
 
 /** Loads the configuration and plugins of the node in the working directory, with `properties` as overrides. Does not start the plugins. */
-export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
+export async function prepareKernel(properties: readonly string[]): Promise<Kernel> {
+  restrictFilePermissions()
+  const { Kernel } = await import('../../../../src/kernel/kernel.js')
+  return Kernel.prepare({
+    argv: properties,
+    env: process.env,
+    cwd: process.cwd(),
+    output: { write: () => true }
+  })
+}
 
 /** Resolves a command's operand, which is a path or a URL. Only a URL needs the plugins. */
 export async function locate(
   operand: string,
-  prepareKernel: () => Promise<Kernel>
+  prepare: () => Promise<Kernel>
 ): Promise<BackupStorage & { readonly location: string }> {
   const fs = new NodeFileSystem()
   if (!isUrl(operand)) return { fs, location: operand }
   const location = parseBucketUrl(operand)
-  const kernel = await prepareKernel()
+  const kernel = await prepare()
   try {
     return { fs, location, objectStores: kernel.resolve(all(ObjectStore)) }
   } finally {
@@ -27,10 +37,10 @@ export async function locate(
 export async function openOperand(
   operand: string,
   isLatest: boolean,
-  prepareKernel: () => Promise<Kernel>,
+  prepare: () => Promise<Kernel>,
   warn: (text: string) => void
 ): Promise<OpenedBackup> {
-  const storage = await locate(operand, prepareKernel)
+  const storage = await locate(operand, prepare)
   const { location } = storage
   return isLatest
     ? openLatest(storage, location, warn)

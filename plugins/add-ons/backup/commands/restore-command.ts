@@ -21,7 +21,7 @@ import { restoreAsNewCluster } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
 import { restoreTarget } from '../restore-target.js'
 import { prepareBootstrap } from './bootstrap-check.js'
-import { openOperand, type PrepareKernel } from './locate.js'
+import { openOperand, prepareKernel } from './locate.js'
 import {
   backupJson,
   describeBackup,
@@ -37,7 +37,6 @@ const PROPERTY = /^(--|-D)[^=]+\./
 /** Implements `myelin backup restore`, and returns the text to print. */
 export async function restoreCommand(
   parsed: ParsedArguments,
-  prepareKernel: PrepareKernel,
   warn: (text: string) => void,
   isJson: boolean
 ): Promise<string> {

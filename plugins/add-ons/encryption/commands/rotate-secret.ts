@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { AdminCommand } from '../../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../../src/cli/cli-command.js'
 import { type AdminClient, explainMissingRoute } from '../../../../src/cli/commands/admin/admin-client.js'
 import { describeOlderCopies, fetchErasures } from '../../../../src/cli/commands/admin/erasures.js'
 
@@ -30,8 +30,9 @@ const POLL_MS = 250
 const STATUS_MS_MAX = 30_000
 
 /** `myelin rotate-secret`: rotates the master secret of the plugin `encryption`. */
-export const rotateSecret: AdminCommand = {
+const rotateSecret: NamedCommand = {
   name: 'rotate-secret',
+  group: 'Plugins',
   summary:
     "rewrap a context's encryption keys with a new master secret, and name what still needs the old one",
   description: `First configure the plugin encryption with the new secret as key, and the old one in former-keys. The command can safely be repeated. Exits with ${EXIT_CODES.unfinished} if the rotation has not started or finished, or if a member lacks the new secret, and with --check otherwise with ${EXIT_CODES.stillNeeded} if anything else may need a former secret. See docs/how-to/rotate-the-master-secret.md.`,
@@ -88,6 +89,8 @@ export const rotateSecret: AdminCommand = {
     }
   }
 }
+
+export default rotateSecret
 
 /** Combines the plugin's view with the erasure record of the rotation, which knows the members' disks and the older copies. */
 async function survey(client: AdminClient, path: string, context: string) {

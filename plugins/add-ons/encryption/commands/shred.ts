@@ -1,4 +1,4 @@
-import type { AdminCommand } from '../../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../../src/cli/cli-command.js'
 import { type AdminClient, explainMissingRoute } from '../../../../src/cli/commands/admin/admin-client.js'
 import { describeRecord } from '../../../../src/cli/commands/admin/erasures.js'
 import { GRPC_OPTION } from '../../../../src/cli/commands/admin/grpc-connection.js'
@@ -20,8 +20,9 @@ const OUTCOMES = {
 const EXIT_CODES = { unknown: 3, unfinished: 4 }
 
 /** `myelin shred`: destroys keys of the plugin `encryption`. */
-export const shred: AdminCommand = {
+const shred: NamedCommand = {
   name: 'shred',
+  group: 'Plugins',
   summary: "destroy the encryption keys of data subjects, which erases those subjects' encrypted fields",
   description: `Takes the subjects as arguments. This cannot be undone, but can safely be repeated. It needs the plugin encryption and the role TRANSFORM_ADMIN. Exits with ${EXIT_CODES.unknown} if a subject has no key, and otherwise with ${EXIT_CODES.unfinished} if a member has not yet erased the keys from its disks. See docs/how-to/encrypt-personal-data.md.`,
   operands: { usage: '<subjects...>', description: 'the data subjects, at most 1000' },
@@ -85,6 +86,8 @@ export const shred: AdminCommand = {
     }
   }
 }
+
+export default shred
 
 async function notify(server: AdminClient, context: string, subjects: readonly string[]): Promise<void> {
   try {

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { LosslessNumber, parse, stringify } from 'lossless-json'
-import type { AdminCommand } from '../../../../src/cli/cli-command.js'
+import type { NamedCommand } from '../../../../src/cli/cli-command.js'
 import type { AdminClient } from '../../../../src/cli/commands/admin/admin-client.js'
 import { fixedWidthTable } from '../../../../src/cli/commands/admin/table.js'
 import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js'
@@ -14,8 +14,9 @@ const REOPEN_DELAY_MS = 500
 const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
 const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
 
-export const events: AdminCommand = {
+const events: NamedCommand = {
   name: 'events',
+  group: 'Events',
   summary: 'show the newest events, the events of an aggregate, or the results of a query',
   description:
     'The optional argument is a query in the search language (see docs/reference/search-language.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',
@@ -35,6 +36,8 @@ export const events: AdminCommand = {
   example: `events 'payloadType contains "Paid" | last hour' --follow`,
   run: async (args, client, warn) => show(args, client, warn)
 }
+
+export default events
 
 /** A `row` event from `/v1/search`. Numbers are `LosslessNumber`s. */
 interface SearchRow {

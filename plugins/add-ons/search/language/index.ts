@@ -1,3 +1,3 @@
 export type { ScanScope } from './pipeline/scope.js'
 export { Search, type SearchOptions } from './search.js'
-export { compileSelection, type PayloadPath, type Selection, type SelectionResult } from './selection.js'
+export { compileSelection } from './selection.js'

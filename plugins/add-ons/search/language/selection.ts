@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import type { PayloadPath, Selection, SelectionResult } from '../../../../src/eventstore/index.js'
 import { readEventContent, ServerError } from '../../../../src/wire/index.js'
 import { Compiler } from './expressions/compiler.js'
 import { type ColumnReader, EVENT_COLUMNS, eventColumnReader } from './expressions/event-columns.js'
@@ -9,23 +10,6 @@ import { Parser } from './syntax/parser.js'
 import { isLimitError, QueryError } from './syntax/query-error.js'
 import { joinTexts } from './values/text.js'
 import { isTrue, toText, type Value } from './values/value.js'
-
-/** The location of the sequence key in payloads of one type. */
-export interface PayloadPath {
-  readonly format: 'JSON' | 'XML'
-  readonly payloadType: string
-  readonly path: string
-}
-
-/** The filter and payload paths that a persistent stream evaluates for each event. */
-export interface Selection {
-  /** Conditions separated by `|`. An empty filter matches all events. */
-  readonly filter: string
-  readonly paths: readonly PayloadPath[]
-}
-
-/** The result for one event: the CRC-32 of its sequence key, true if it matches but has no key, or false if it is filtered out. */
-export type SelectionResult = boolean | number
 
 /**
  * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws during evaluation counts as false.

@@ -1,9 +1,3 @@
-import { diagnose } from '../../../../plugins/add-ons/diagnose/command.js'
-import { rotateSecret } from '../../../../plugins/add-ons/encryption/commands/rotate-secret.js'
-import { shred } from '../../../../plugins/add-ons/encryption/commands/shred.js'
-import { erase } from '../../../../plugins/add-ons/erase/command.js'
-import { exportCommand, importCommand } from '../../../../plugins/add-ons/import-export/commands.js'
-import { events } from '../../../../plugins/add-ons/search/commands/events.js'
 import type { AdminCommand } from '../../cli-command.js'
 import { append } from './append.js'
 import { applications, clients, deleteApplication, registerApplication } from './applications.js'
@@ -34,7 +28,6 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
     unregisterNode,
     cluster,
     status,
-    diagnose,
     scrub,
     repair,
     quorumRecovery,
@@ -44,21 +37,10 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   ],
   Context: contextCommands,
   'Replication group': groupCommands,
-  Events: [
-    events,
-    append,
-    importCommand,
-    exportCommand,
-    streams,
-    schedules,
-    armContext,
-    erase,
-    erasures,
-    purgeEvents
-  ],
+  Events: [append, streams, schedules, armContext, erasures, purgeEvents],
   Applications: [registerApplication, applications, deleteApplication, clients, processors],
   Users: userCommands,
-  Plugins: [...pluginCommands, shred, rotateSecret],
+  Plugins: pluginCommands,
   Metrics: [metrics]
 }
 
@@ -77,8 +59,6 @@ const AXON_COMMANDS = new Set(
 export const ADMIN_COMMANDS = Object.entries(GROUPS).flatMap(([group, commands]) =>
   commands.map(command => ({
     group,
-    options: [],
-    example: command.name,
     isAxonCompatible: AXON_COMMANDS.has(command.name),
     ...command
   }))

@@ -1,15 +1,17 @@
 import { crc32 } from 'node:zlib'
-import type {
-  PayloadPath,
-  Selection,
-  SelectionResult
-} from '../../../../plugins/add-ons/search/language/index.js'
 import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import { FieldReader, readAggregateKey, taggedAggregateKeys, typedMapLookup } from '../../../wire/index.js'
 import { asClassicEvent, isTagged, withoutFormatByte } from '../../core/append/stored-event.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
-import type { EventSelector, SelectedRun, SelectionRequest } from './stream-options.js'
+import type {
+  EventSelector,
+  PayloadPath,
+  SelectedRun,
+  Selection,
+  SelectionRequest,
+  SelectionResult
+} from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 
 /** Sentinel hash for an event that the filter excludes. */

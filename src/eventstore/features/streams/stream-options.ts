@@ -1,4 +1,3 @@
-import type { Selection, SelectionResult } from '../../../../plugins/add-ons/search/language/index.js'
 import { defaultNumber, extensionPoint, type Reservation } from '../../../kernel/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
@@ -38,6 +37,23 @@ export const DEFAULT_STREAM_OPTIONS: StreamOptions = {
 export function sampleIntervalMs({ stallMs }: StreamOptions): number {
   return Math.ceil(stallMs / 6)
 }
+
+/** The location of the sequence key in payloads of one type. */
+export interface PayloadPath {
+  readonly format: 'JSON' | 'XML'
+  readonly payloadType: string
+  readonly path: string
+}
+
+/** The filter and payload paths that a persistent stream evaluates for each event. */
+export interface Selection {
+  /** Conditions separated by `|`. An empty filter matches all events. */
+  readonly filter: string
+  readonly paths: readonly PayloadPath[]
+}
+
+/** The result for one event: the CRC-32 of its sequence key, true if it matches but has no key, or false if it is filtered out. */
+export type SelectionResult = boolean | number
 
 /** A selection, and the context and caller whose share of the evaluators it uses. A stream always passes the same `selection` object. */
 export interface SelectionRequest {

@@ -21,10 +21,6 @@ const WAITS_FOR_LEADER = {
 
 export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', [
   dataSize('.event.segment-size', '256MB', 'Size of a new event segment.', { min: 1, max: 2_147_483_647 }),
-  int('.query.limit', 200, 'Maximum number of rows that a search returns if its query specifies no limit.', {
-    min: 0
-  }),
-  duration('.query.timeout', 300_000, 'Maximum duration of a search.', { min: 1, max: 2_147_483_647 }),
   duration(
     '.new-permits-timeout',
     120_000,

@@ -1,37 +1,13 @@
 import { choice, dataSize, duration, flag, group, int, list, path, text } from '../property.js'
 
-/** The built-in plugins that are loaded by default. */
-export const DEFAULT_PLUGINS: readonly string[] = [
-  'clients',
-  'grpc',
-  'tls',
-  'journal',
-  'peers',
-  'raft',
-  'rocksdb',
-  'interceptors',
-  'eventstore',
-  'search',
-  'messaging',
-  'rest-messages',
-  'cluster',
-  'plugin-state',
-  'context-plugins',
-  'routing',
-  's3',
-  'backup',
-  'access-control',
-  'rest',
-  'dashboard'
-]
-
 /** The properties that Axon Server does not have. */
 export const MYELIN_PROPERTIES = [
   ...group('Plugins', 'myelin', [
     list(
       '.plugins',
-      DEFAULT_PLUGINS.join(', '),
-      'Plugins to load. `+./mine.js` adds a plugin to the default list and `-rocksdb` removes one. A list without any `+` or `-` replaces the default list.'
+      null,
+      'Plugins to load. `+./mine.js` adds a plugin to the default list and `-rocksdb` removes one. A list without any `+` or `-` replaces the default list.',
+      { defaultText: 'the core plugins, and the add-ons that are on by default' }
     ),
     list('.plugin-path', null, 'Additional directories to search for plugin packages.'),
     text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.'),
@@ -257,6 +233,12 @@ export const MYELIN_PROPERTIES = [
       { min: 0, max: 64 }
     ),
     dataSize(
+      '.event.index-cache-size',
+      '32MB',
+      'Size of the cache for the locations of older aggregate events.',
+      { noEffect: 'All readers share one cache; see myelin.event.read-cache-size.' }
+    ),
+    dataSize(
       '.event.aggregate-filter-size',
       '64MB',
       'Maximum memory for the Bloom filters that detect new aggregates, shared by all contexts. Each aggregate takes 2 to 4 bytes. `0` disables the filters.',
@@ -280,56 +262,6 @@ export const MYELIN_PROPERTIES = [
       {
         min: 1
       }
-    )
-  ]),
-  ...group('Search', 'myelin', [
-    int(
-      '.search.concurrent-max',
-      8,
-      'Maximum number of concurrent searches on a node. Each search runs in its own process. One context may use half of what other contexts leave free.',
-      {
-        min: 0
-      }
-    ),
-    int(
-      '.search.concurrent-per-caller-max',
-      3,
-      'Maximum number of concurrent searches on a node per user or application. Applies only with access control.',
-      { min: 1 }
-    ),
-    dataSize(
-      '.search.memory-max',
-      '256MB',
-      'Maximum resident memory of a search or filter process, and of the combined growth of the processes of one context. A process may always use 96MB.',
-      {
-        min: 32 * 1024 * 1024
-      }
-    ),
-    int(
-      '.search.rows-max',
-      100_000,
-      'Maximum number of groups that a search may produce. This is also the highest row limit that a query may specify.',
-      {
-        min: 1
-      }
-    ),
-    int(
-      '.search.waiting-rows-max',
-      10_000,
-      'Maximum number of rows buffered for the client of a search. At the limit, the search pauses. If the client stops reading, the search fails.',
-      { min: 1 }
-    ),
-    dataSize(
-      '.search.row-size-max',
-      '2MB',
-      'Maximum size of a result row. In a larger row, the longest strings are truncated.',
-      { min: 1024 }
-    ),
-    duration(
-      '.search.step-timeout',
-      10_000,
-      'CPU time limit for a search to process 64KB of events (or one larger event). A search that exceeds the limit fails.',
-      { min: 1, max: 2_147_483_647 }
     )
   ]),
   ...group('Storage', 'myelin', [
@@ -406,50 +338,6 @@ export const MYELIN_PROPERTIES = [
       {
         min: 0
       }
-    ),
-    duration(
-      '.backup.age-max',
-      '0',
-      'Maximum age of the newest backup of each context, on any node, for example `26h`. The `backup` health component is `WARN` if a backup is older, or if there has never been one. `0` disables the check.',
-      { min: 0, unit: 'h' }
-    ),
-    text(
-      '.backup.schedule',
-      null,
-      'Cron expression for [scheduled backups](../how-to/back-up.md#schedule-backups) of this node, for example `0 3 * * *`. With six fields, the first is seconds. The backups are written to `scheduled` in `axoniq.axonserver.controldb-backup-location`, and verified.'
-    ),
-    text(
-      '.backup.time-zone',
-      'UTC',
-      'IANA time zone of `myelin.backup.schedule`, for example `Europe/Berlin`. A daily backup whose time is skipped by daylight saving time starts when the clocks change, and one whose time is repeated runs once.'
-    ),
-    int(
-      '.backup.keep',
-      7,
-      'Number of scheduled backups to retain. Of older ones, only the contexts with data that no other backup has are retained.',
-      { min: 1 }
-    ),
-    flag(
-      '.backup.prune-expired',
-      false,
-      'Also remove older scheduled backups whose only unique data consists of events deleted by retention.'
-    ),
-    text(
-      '.backup.destination',
-      null,
-      'URL of a [bucket](../how-to/back-up-to-a-bucket.md) for scheduled backups, such as `s3://backups/myelin`. They are then written to `scheduled` under it, and not to the disk.'
-    ),
-    duration(
-      '.backup.verify-interval',
-      '7d',
-      'How often backups to a bucket download and verify each file that they reuse. With `0`, every backup verifies all files, as in a directory.',
-      { min: 0, unit: 'h' }
-    ),
-    int(
-      '.backup.time-percent',
-      4,
-      'Percentage of time that a backup may spend working while the node is busy. On an idle node, backups are barely throttled.',
-      { min: 1, max: 100 }
     ),
     int(
       '.metrics.series-max',

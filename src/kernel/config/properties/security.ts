@@ -121,6 +121,14 @@ export const ACCESS_CONTROL_PROPERTIES = group('Access control', 'axoniq.axonser
   path('.systemtokenfile', null, 'File that contains the system token.', {
     defaultText: '`.token` in `axoniq.axonserver.accesscontrol.token-dir`, generated on first startup'
   }),
+  text(
+    'axoniq.axonserver.enterprise.oauth2.authorization-uri',
+    '/oauth2/authorization',
+    'URL path that starts an OAuth2 login.',
+    {
+      noEffect: 'A login through an identity provider always starts at `/oauth2/authorization`.'
+    }
+  ),
   flag('.same-origin', false, 'Allow pages of the same origin to show the dashboard in a frame.', {
     noEffect: 'The dashboard can never be shown in a frame.'
   })

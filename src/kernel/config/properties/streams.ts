@@ -16,12 +16,6 @@ export const STREAM_PROPERTIES = [
       'How long acknowledgements are buffered if `buffer-progress` is enabled.',
       WAIT
     ),
-    int(
-      '.thread-count',
-      4,
-      'Maximum number of processes that evaluate the filters and payload paths of persistent streams.',
-      { min: 1 }
-    ),
     duration(
       '.segment-close-seconds',
       10,

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../address.js'
+import { hasPlugin } from '../../loader/default-plugins.js'
 import type { Settings } from '../../settings.js'
 import { isEndpointAvailable } from './actuator-access.js'
 import { findTlsEnablingProperty, httpClientAuth, type TlsPort } from './tls-settings.js'
@@ -139,11 +140,4 @@ function openInternalPort(settings: Settings): MtlsBypass[] {
         'Set axoniq.axonserver.ssl.internal-client-auth=require, or enable access control with an internal-token. On a single node, you can restrict the port to this machine with myelin.cluster.bind-address=127.0.0.1'
     }
   ]
-}
-
-/** Returns whether `myelin.plugins` includes one of the default plugins. */
-export function hasPlugin(settings: Settings, name: string): boolean {
-  const plugins = settings.list('myelin.plugins').map(entry => entry.replaceAll(' ', ''))
-  const changesDefaults = plugins.some(entry => /^[+-]/.test(entry))
-  return changesDefaults ? !plugins.includes(`-${name}`) : plugins.includes(name)
 }

@@ -1,11 +1,10 @@
 import { isLoopback, isWildcard } from '../../address.js'
 import { parseList } from '../formats.js'
 import { isEndpointName } from './actuator-access.js'
-import { hasPlugin } from './exposures.js'
 import {
   type ActiveProtections,
   evaluateNeedsAccessControl,
-  evaluateOidc,
+  evaluateProtection,
   evaluateUnsupportedEncryption,
   evaluateUnsupportedLogin,
   isDisabledValue,
@@ -59,7 +58,6 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
           )
   },
   { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
-  { keys: /^axoniqaxonserverenterpriseoauth2enabled$|^myelinoidc/, evaluate: evaluateOidc },
   {
     keys: /^axoniqaxonserverenterpriseldapenabled$/,
     evaluate: ({ value }, protection) =>
@@ -67,11 +65,9 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
   },
   {
     keys: /^axoniqaxonserverenterprise(ldap|oauth2)|^springsecurityoauth2/,
-    evaluate: ({ id }, { settings, hasAccessControl }) =>
+    evaluate: ({ id }, { givenIds, hasAccessControl }) =>
       hasAccessControl ||
-      settings.isSet(
-        `axoniq.axonserver.enterprise.${id.includes('enterpriseldap') ? 'ldap' : 'oauth2'}.enabled`
-      )
+      givenIds.has(`axoniqaxonserverenterprise${id.includes('enterpriseldap') ? 'ldap' : 'oauth2'}enabled`)
         ? undefined
         : WITHOUT_ACCESS_CONTROL
   },
@@ -79,8 +75,10 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
     keys: /^serverservletsession|^axoniqaxonserveraccesscontrolcachettl$/,
     evaluate: evaluateNeedsAccessControl
   },
-  { keys: /^myelinbackup(schedule|agemax)$/, evaluate: needsPlugin('backup') },
-  { keys: /^myelinauditmessages$/, evaluate: needsPlugin('access-control') },
+  {
+    keys: /^myelinauditmessages$/,
+    evaluate: (...args) => evaluateProtection({ plugin: 'access-control' }, ...args)
+  },
   {
     keys: /^myelinhttpallowedhosts$/,
     evaluate: ({ value }, { settings, hasAccessControl, hasHttps }) =>
@@ -156,13 +154,6 @@ export const KNOWN_PROPERTY_RULES: readonly SecurityRule[] = [
     }
   }
 ]
-
-function needsPlugin(name: string): SecurityRule['evaluate'] {
-  return ({ value }, { settings }) =>
-    isDisabledValue(value) || hasPlugin(settings, name)
-      ? undefined
-      : warn(`has no effect without the plugin ${name}. Add that to myelin.plugins, or remove this property`)
-}
 
 /** Evaluates a TLS setting for a port on which TLS is off. `isExplicitlyDisabled` is true if TLS was set to false, not left unset. */
 function withoutTls(

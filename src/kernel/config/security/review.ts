@@ -1,6 +1,8 @@
 import { isWildcard } from '../../address.js'
+import { hasPlugin } from '../../loader/default-plugins.js'
 import type { Settings } from '../../settings.js'
 import { normalizeEnvVarName } from '../key.js'
+import type { Property } from '../property.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
 import type { ConfigurationSource, MatchedEntry, RawEntry } from '../sources/source.js'
@@ -9,6 +11,7 @@ import { findMtlsBypasses } from './exposures.js'
 import { KNOWN_PROPERTY_RULES } from './known-rules.js'
 import {
   type ActiveProtections,
+  evaluateProtection,
   isDisabledValue,
   type RuleOutcome,
   refuse,
@@ -57,13 +60,18 @@ const SHORT_KEY_LENGTH = 12
 export function reviewSecurity(
   settings: Settings,
   resolved: ResolvedValues,
-  sources: readonly ConfigurationSource[]
+  sources: readonly ConfigurationSource[],
+  properties: readonly Property[]
 ): SecurityReview {
   const protection: ActiveProtections = {
     settings,
+    givenIds: new Set([...resolved.set.values()].map(({ match }) => idOf(match.name))),
     hasGrpcTls: findTlsEnablingProperty(settings, 'grpc') !== undefined,
     hasHttps: findTlsEnablingProperty(settings, 'http') !== undefined,
-    hasAccessControl: settings.boolean('axoniq.axonserver.accesscontrol.enabled')
+    hasAccessControl: settings.boolean('axoniq.axonserver.accesscontrol.enabled'),
+    hasLoginPlugin: properties.some(
+      ({ protects, plugin }) => protects === 'logins' && (plugin === undefined || hasPlugin(settings, plugin))
+    )
   }
   const refusals: string[] = []
   const warnings: string[] = []
@@ -74,7 +82,10 @@ export function reviewSecurity(
   }
   for (const { match, text, where } of resolved.set.values()) {
     const setting = { id: idOf(match.name), key: match.name, value: text }
-    report(match.name, where, applyRules(KNOWN_PROPERTY_RULES, setting, protection))
+    const outcome = match.property.protects
+      ? evaluateProtection(match.property, setting, protection)
+      : applyRules(KNOWN_PROPERTY_RULES, setting, protection)
+    report(match.name, where, outcome)
   }
   for (const { match, where } of blankedSwitches(sources, resolved))
     report(

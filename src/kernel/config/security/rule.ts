@@ -1,5 +1,6 @@
+import { hasPlugin } from '../../loader/default-plugins.js'
 import type { Settings } from '../../settings.js'
-import { isPluginListed } from '../listed-plugins.js'
+import type { Property } from '../property.js'
 
 /** A configured key and its effective value. */
 export interface SecuritySetting {
@@ -14,9 +15,13 @@ export interface SecuritySetting {
 /** The protections that are actually in effect. */
 export interface ActiveProtections {
   readonly settings: Settings
+  /** The `id` of every known property that is set. */
+  readonly givenIds: ReadonlySet<string>
   readonly hasGrpcTls: boolean
   readonly hasHttps: boolean
   readonly hasAccessControl: boolean
+  /** Whether a loaded plugin has properties that protect logins. */
+  readonly hasLoginPlugin: boolean
 }
 
 /** The consequence of ignoring a setting. The message consists of the key followed by `text`, which includes the remedy. */
@@ -73,22 +78,24 @@ export function evaluateUnsupportedLogin({ hasAccessControl }: ActiveProtections
       )
 }
 
-/** Evaluates a setting that requests OpenID Connect, which needs both the `oidc` plugin and access control. */
-export function evaluateOidc(
+/** Evaluates a property that `protects` something, which needs its plugin, and for logins also access control. */
+export function evaluateProtection(
+  { protects, plugin }: Pick<Property, 'protects' | 'plugin'>,
   { value }: SecuritySetting,
   { settings, hasAccessControl }: ActiveProtections
 ): RuleOutcome | undefined {
   if (isDisabledValue(value)) return undefined
-  const isLoaded = isPluginListed(settings, 'oidc')
-  if (!hasAccessControl)
+  const isMissing = plugin !== undefined && !hasPlugin(settings, plugin)
+  if (protects === 'logins' && !hasAccessControl)
     return refuse(
-      `configures OpenID Connect, but access control is disabled, so anyone would have access. ${ACCESS_CONTROL_REMEDY}${isLoaded ? '' : ', and add +oidc to myelin.plugins'}`
+      `configures a login method, but access control is disabled, so anyone would have access. ${ACCESS_CONTROL_REMEDY}${isMissing ? `, and add +${plugin} to myelin.plugins` : ''}`
     )
-  return isLoaded
-    ? undefined
-    : warn(
-        'has no effect without the plugin oidc, so only registered users and applications can log in. Add +oidc to myelin.plugins'
-      )
+  if (!isMissing) return undefined
+  return warn(
+    protects === 'logins'
+      ? `has no effect without the plugin ${plugin}, so only registered users and applications can log in. Add +${plugin} to myelin.plugins`
+      : `has no effect without the plugin ${plugin}. Add that to myelin.plugins, or remove this property`
+  )
 }
 
 /** Evaluates a setting for encryption at rest, which is unsupported. */

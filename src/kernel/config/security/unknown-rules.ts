@@ -1,5 +1,4 @@
 import { isWildcard } from '../../address.js'
-import { isPluginListed } from '../listed-plugins.js'
 import { suggestName } from '../suggestion.js'
 import { isEndpointAvailable } from './actuator-access.js'
 import {
@@ -145,13 +144,19 @@ export const UNKNOWN_KEY_RULES: readonly SecurityRule[] = [
 
   // Logins and sessions
   {
+    // This key is unknown only if its add-on is not installed.
+    keys: /^axoniqaxonserverenterpriseoauth2enabled$/,
+    evaluate: ({ value }, protection) =>
+      isDisabledValue(value) ? undefined : evaluateUnsupportedLogin(protection)
+  },
+  {
     keys: /^springsecurityfilter|^axoniqaxonserverenterprise(ldap|oauth2)/,
     evaluate: () => undefined
   },
   {
     keys: /^springsecurityoauth2client/,
     evaluate: (setting, protection) =>
-      isPluginListed(protection.settings, 'oidc') && setting.value !== 'authorization_code'
+      protection.hasLoginPlugin && setting.value !== 'authorization_code'
         ? UNUSED
         : evaluateNeedsAccessControl(setting, protection)
   },

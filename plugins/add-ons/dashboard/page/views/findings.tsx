@@ -1,4 +1,4 @@
-import type { Finding, FindingKind, State } from '../../state.js'
+import type { Finding, State } from '../../state.js'
 import { Time } from '../components/time.js'
 import { formatCount } from '../format.js'
 import { link } from '../route.js'
@@ -35,11 +35,11 @@ export function HealthSummary({ state }: { state: State }) {
 }
 
 /** Shows the findings of the given kinds. */
-export function Findings({ kinds, state }: { kinds: readonly FindingKind[]; state: State }) {
+export function Findings({ kinds, state }: { kinds: readonly string[]; state: State }) {
   return (
     <>
       {state.health.findings
-        .filter(({ kind }) => kinds.some(wanted => wanted === kind))
+        .filter(({ kind }) => kinds.includes(kind))
         .map(finding => (
           <FindingCard key={finding.title} finding={finding} state={state} />
         ))}

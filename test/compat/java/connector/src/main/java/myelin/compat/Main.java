@@ -4,7 +4,8 @@ import java.util.Scanner;
 
 /**
  * Arguments: host and gRPC port. Each input line names checks to run with new clients, after which "done" is printed. `all` runs the
- * general checks. `append COUNT` and `verify COUNT` run before and after a server crash. `restart` and `streams` run during a graceful
+ * general checks, and `messages` only those of commands and queries.
+ * `append COUNT` and `verify COUNT` run before and after a server crash. `restart` and `streams` run during a graceful
  * shutdown.
  */
 public final class Main {
@@ -17,6 +18,7 @@ public final class Main {
             failed += switch (mode) {
                 case "all" -> all(server);
                 case "append" -> CrashChecks.append(server, input.nextInt());
+                case "messages" -> messages(server);
                 case "restart" -> RestartChecks.run(server);
                 case "streams" -> RestartChecks.streams(server);
                 case "verify" -> CrashChecks.verify(server, input.nextInt());
@@ -26,6 +28,13 @@ public final class Main {
         }
         System.out.flush();
         System.exit(failed == 0 ? 0 : 1);
+    }
+
+    private static int messages(Server server) {
+        Checks checks = new Checks();
+        CommandChecks.addTo(checks, server);
+        QueryChecks.addTo(checks, server);
+        return checks.run();
     }
 
     private static int all(Server server) {

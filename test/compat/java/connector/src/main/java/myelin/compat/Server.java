@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** The server under test, and the client connections that were opened to it. */
+/** The server under test, and the client connections that were opened to it. With the system property `token`, they use it and TLS. */
 final class Server {
 
     private final String host;
@@ -24,12 +24,16 @@ final class Server {
     }
 
     AxonServerConnection connect(String component, String clientId, int queryPermits) {
-        AxonServerConnectionFactory factory = AxonServerConnectionFactory.forClient(component, clientId)
+        AxonServerConnectionFactory.Builder builder = AxonServerConnectionFactory.forClient(component, clientId)
                 .routingServers(new ServerAddress(host, port))
                 .connectTimeout(5, TimeUnit.SECONDS)
                 .reconnectInterval(100, TimeUnit.MILLISECONDS)
-                .queryPermits(queryPermits)
-                .build();
+                .queryPermits(queryPermits);
+        String token = System.getProperty("token");
+        if (token != null) {
+            builder.token(token).useTransportSecurity();
+        }
+        AxonServerConnectionFactory factory = builder.build();
         clients.add(factory);
         AxonServerConnection connection = factory.connect("default");
         try {

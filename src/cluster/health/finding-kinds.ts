@@ -1,8 +1,4 @@
-/** The entry of a kind of finding in docs/reference/findings.md. Both texts are Markdown. */
-interface KindDescription {
-  readonly meaning: string
-  readonly remedy: string
-}
+// Add-ons declare their kinds in their manifests. This file imports nothing, because the dashboard's page compiles it.
 
 /** The kinds of finding that the cluster derives from the state of its nodes and replicas, in `src/cluster/health/problems.ts`. */
 export const CLUSTER_FINDING_KINDS = {
@@ -161,11 +157,11 @@ export const CLUSTER_FINDING_KINDS = {
     remedy:
       'Keep all data, report a bug, and [replace the replica](../how-to/replace-a-node.md) that differs from the majority.'
   }
-} satisfies Record<string, KindDescription>
+}
 
 const { changeFailing, nodeCutOff, replicaUnhealthy, storageFailed } = CLUSTER_FINDING_KINDS
 
-/** The kinds of problem that health components report. They share a kind with the cluster where the remedy is the same. */
+/** The kinds of problem that the core's health components report. They share a kind with the cluster where the remedy is the same. */
 export const PROBLEM_KINDS = {
   changeFailing,
   nodeCutOff,
@@ -247,17 +243,6 @@ export const PROBLEM_KINDS = {
     remedy:
       'Raise `receipts.max`, or shorten `receipts.window`. See [Make retries safe](../how-to/make-retries-safe.md#size-the-receipts).'
   },
-  backupFailed: {
-    meaning:
-      "The node's last backup failed, is not current, or could not remove older ones. Also reported if a scheduled backup failed, was missed or was skipped, until a later one succeeds.",
-    remedy:
-      'Fix the cause that `/actuator/health/backup` shows on that node, and [back it up](../how-to/back-up.md) again. The node retries a scheduled backup by itself.'
-  },
-  backupOverdue: {
-    meaning:
-      'No node has backed up a context within `myelin.backup.age-max`, or there has never been a backup.',
-    remedy: 'Check the backup job, and [back up](../how-to/back-up.md) a node that stores the context.'
-  },
   quotaLow: {
     meaning:
       'A context uses at least 90% of its [storage quota](../how-to/isolate-tenants.md). Critical once it has reached the quota: appends are then rejected, but reads still work.',
@@ -315,12 +300,25 @@ export const PROBLEM_KINDS = {
       "A node's configuration enables a security feature but leaves a way to bypass it, has a [protection without effect](../concepts/security.md#settings-fail-closed), or lacks the access control or mutual TLS that other nodes enforce. The last two are shown only to callers with a role in `_admin`.",
     remedy: 'Change the property that the finding names, and restart the node.'
   }
-} satisfies Record<string, KindDescription>
-
-export type ProblemKind = keyof typeof PROBLEM_KINDS
+}
 
 /**
  * A kind stands for one remedy, and the text of each finding says what happened. The names are part of the HTTP API, and are metric labels
  * and anchors in the manual.
  */
-export type FindingKind = keyof typeof CLUSTER_FINDING_KINDS | ProblemKind
+export type FindingKind = keyof typeof CLUSTER_FINDING_KINDS | keyof typeof PROBLEM_KINDS
+
+/** The kinds of problem that nodes and plugins of release 0.5 report, and the kinds into which they have been merged. */
+export const MERGED_INTO: Readonly<Record<string, FindingKind>> = {
+  certificateExpired: 'certificateExpiring',
+  commandUnprotected: 'ruleIneffective',
+  directoryUnreadable: 'storageFailed',
+  peerDisconnected: 'nodeCutOff',
+  processorStalled: 'processorFailing',
+  quotaNearlyReached: 'quotaLow',
+  quotaReached: 'quotaLow',
+  retentionBlocked: 'changeFailing',
+  ruleUnmatched: 'ruleIneffective',
+  stateStoreFailing: 'storageFailed',
+  streamStalled: 'streamFailing'
+}

@@ -1,0 +1,105 @@
+// The core needs no add-on (ADR 72). These tests build and run a copy of the product that has none.
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { Security } from '../cluster/processes/security.js'
+import { missingProgram, reportChecks, run, succeed } from '../support/client-checks.js'
+import { ClientProgram } from '../support/client-program.js'
+import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { runInProcess } from '../support/command-line.js'
+import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { repository } from '../support/repository.js'
+import { ServerProcess } from '../support/server-process.js'
+
+const NAMES = ['a', 'b', 'c']
+const DEADLINE_MS = 300_000
+
+// Outside the repository, so that nothing can resolve to one of its files.
+const checkout = mkdtempSync(join(tmpdir(), 'myelin-core-'))
+const security = new Security()
+const nodes = new ClusterProcesses(security.properties)
+t.teardown(async () => {
+  await nodes.remove()
+  security.remove()
+  rmSync(checkout, { recursive: true, force: true })
+})
+
+const SOURCES = ['bin', 'src', 'plugins', 'scripts', 'examples', 'packages/client/package.json']
+for (const name of [...SOURCES, 'LICENSE', 'package.json', 'tsconfig.json'])
+  cpSync(join(repository, name), join(checkout, name), { recursive: true })
+rmSync(join(checkout, 'plugins/add-ons'), { recursive: true })
+symlinkSync(join(repository, 'node_modules'), join(checkout, 'node_modules'))
+
+const myelin = (...args: string[]) =>
+  run([process.execPath, join(checkout, 'bin/myelin.cjs'), ...args], {
+    cwd: checkout,
+    deadlineMs: DEADLINE_MS
+  })
+const asOperator = (node: string) => [
+  ...['-S', `https://localhost:${nodes.server(node).httpPort}`],
+  ...['--cacert', security.authorityFile, '-t', security.operator.token!]
+]
+
+await t.test('the product compiles and builds', t =>
+  t.resolves(succeed(['npm', 'run', 'build'], { cwd: checkout, deadlineMs: DEADLINE_MS }))
+)
+
+await t.test('three nodes form a cluster with TLS and access control', async t => {
+  const properties = await nodes.autocluster('a')
+  await Promise.all(NAMES.map(name => nodes.start(name, { checkout, properties })))
+  t.match(nodes.server('a').output, /loaded built-in plugins plugins=(?!.*(backup|dashboard|search))/)
+  await until('all nodes are members of a healthy cluster', async () => {
+    const { output } = await myelin('contexts', ...asOperator('c'))
+    const isFormed = output.split('[PRIMARY]').length - 1 === 2 * NAMES.length
+    return isFormed && (await myelin('status', ...asOperator('c'))).code === 0
+  })
+  t.match(await myelin('contexts', ...asOperator('c').slice(0, -2)), { output: /AXONIQ-1000/ })
+})
+
+t.test(
+  'it serves the Java connector',
+  { skip: missingProgram('java', 'mvn', 'keytool') ?? false },
+  async t => {
+    const trustStore = join(checkout, 'trusted.p12')
+    const password = 'not-a-secret'
+    const keytool = ['keytool', '-importcert', '-noprompt', '-file', security.authorityFile]
+    await succeed([...keytool, '-keystore', trustStore, '-storepass', password], { deadlineMs: DEADLINE_MS })
+    const java = new ClientProgram([
+      'java',
+      ...JAVA_OPTIONS,
+      `-Djavax.net.ssl.trustStore=${trustStore}`,
+      `-Djavax.net.ssl.trustStorePassword=${password}`,
+      `-Dtoken=${security.client.token}`,
+      ...['-cp', await javaProject('connector', '2025.2.1'), 'myelin.compat.Main'],
+      ...['localhost', `${nodes.server('b').grpcPort}`]
+    ])
+    t.teardown(() => java.kill())
+    for (const mode of ['append 100', 'verify 100', 'messages']) java.send(mode)
+    reportChecks(t, await java.end(DEADLINE_MS), 16)
+  }
+)
+
+t.test('a request for a missing add-on gets an error that says so', async t => {
+  t.match(await myelin('backup', 'list'), { code: 64, output: /unknown command 'backup'.*\n.*add-on/s })
+  // The product's own command line has the add-ons.
+  for (const command of [['backup', 'list'], ['events']])
+    t.match(await runInProcess([...command, ...asOperator('a')]), { errors: /404.*add-on/ })
+
+  const refusal = async (properties: Record<string, string>) => {
+    const server = ServerProcess.launch({ checkout, properties })
+    t.teardown(() => server.remove())
+    await server.waitFor(/Started AxonServer/, DEADLINE_MS).catch(() => {})
+    t.equal(server.exitCode, 1)
+    return server.output
+  }
+  t.match(await refusal({ 'myelin.plugins': '+webhook' }), /Plugin webhook was not found.*add-ons/)
+  t.match(
+    await refusal({ 'axoniq.axonserver.enterprise.oauth2.enabled': 'true' }),
+    /anyone would have access/
+  )
+  t.match(await myelin('config', 'check', '--myelin.backup.schedule=0 3 * * *'), {
+    code: 1,
+    output: /myelin\.backup\.schedule/
+  })
+})
