@@ -48,7 +48,7 @@ jobs:
           cp -r /tmp/etcd-raft/quorum/testdata /tmp/raft-scenarios/quorum
           cp -r /tmp/etcd-raft/confchange/testdata /tmp/raft-scenarios/confchange
 
-      - run: .ci/run "$JOB"
+      - run: .ci/run ${CI_FULL:+all} "$JOB"
         env:
           JOB: ${{ inputs.job }}
           SHARD: ${{ inputs.shard }}

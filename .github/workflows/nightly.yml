@@ -1,4 +1,5 @@
-# The long forms of all tests, all mutants, and simulator seeds that change with the date. Releases require this workflow too.
+# `.ci/run all` with the long forms of the tests, all mutants, and simulator seeds that change with the date. Releases require this
+# workflow too.
 name: Nightly
 
 on:

@@ -1,8 +1,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import { repository } from '../support/repository.js'
 import { readReport } from './report.js'
-import { shareOf } from './test-kinds.js'
+import { isSlow, shareOf } from './test-kinds.js'
 
 t.test('top-level tests are counted, and failures keep their diagnostics', async t => {
   const failure = '    not ok 1 - inner\n      ---\n      found: 2\n      ...\n'
@@ -29,6 +32,14 @@ t.test('every file belongs to exactly one shard', async t => {
     [['a', 'd'], ['b', 'e'], ['c']]
   )
   for (const shard of ['0/3', '4/3', '2', 'a/b']) t.throws(() => shareOf(files, shard), /must look like/)
+})
+
+t.test('the files that the gate leaves out exist, and are slow', async t => {
+  const deferred = readFileSync(join(repository, '.ci/deferred'), 'utf8').match(/^[^#\n].*/gm) ?? []
+  t.same(
+    deferred.filter(file => !isSlow(file) || !existsSync(join(repository, file))),
+    []
+  )
 })
 
 t.test('a guarded process exits when its test is killed', { timeout: 60_000 }, async t => {
