@@ -53,7 +53,7 @@ t.test(
         const asksFirst = ['repair', 'continue-alone'].includes(argv[0]!) ? ['--yes'] : []
         await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
         reached.push(
-          `${argv[0]} ${/^\/(\w)\/\$it's\/v1\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`
+          `${argv[0]} ${/^\/(\w)\/\$it's\/(?:v1|internal)\//.exec(paths.get(token) ?? '')?.[1] ?? output.at(-1)}`
         )
       }
       t.same(reached, situation.commands, name)
