@@ -17,7 +17,8 @@ import {
   HealthCheck,
   Logger,
   MetricsSource,
-  PluginSettings,
+  Settings,
+  type Token,
   provide,
   type Resolved,
   reasonOf,
@@ -42,12 +43,13 @@ import { restoreTarget } from './restore-target.js'
 import { BackupScriptSessions } from './script-backups.js'
 import { backupScriptRoutes } from './script-routes.js'
 
+const SETTINGS = Settings as Token<BackupSettings>
 const NODE = {
   administration: Administration,
   eventStore: EventStoreToken,
   fs: FileSystem,
   objectStores: all(ObjectStore),
-  settings: PluginSettings,
+  settings: SETTINGS,
   clock: Clock,
   log: Logger
 }
@@ -121,7 +123,7 @@ export default definePlugin({
       })
       return { schedule }
     }),
-    provide(HasBackupSchedule, PluginSettings, settings =>
+    provide(HasBackupSchedule, SETTINGS, settings =>
       Boolean(settings.string('myelin.backup.schedule'))
     ),
     provide(LastBackup, BackupService, backups => ({

@@ -5,7 +5,8 @@ import {
   contribute,
   definePlugin,
   MetricsSource,
-  PluginSettings,
+  Settings,
+  type Token,
   provide
 } from '../../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../../src/wire/grpc/index.js'
@@ -16,6 +17,8 @@ import PROPERTIES, { type SearchSettings } from './properties.js'
 import { decodeSearchRequest, SearchCall } from './search-call.js'
 import { type SearchLimits, SearchManager } from './search-manager.js'
 
+const SETTINGS = Settings as Token<SearchSettings>
+
 /** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
 export default definePlugin({
   name: 'search',
@@ -23,16 +26,16 @@ export default definePlugin({
   kernel: '*',
   config: PROPERTIES,
   services: [
-    provide(MemoryMonitor, PluginSettings, settings => new MemoryMonitor(limitsOf(settings).rssBytesMax)),
+    provide(MemoryMonitor, SETTINGS, settings => new MemoryMonitor(limitsOf(settings).rssBytesMax)),
     provide(
       SearchManager,
-      { settings: PluginSettings, clock: Clock, admission: Admission, monitor: MemoryMonitor },
+      { settings: SETTINGS, clock: Clock, admission: Admission, monitor: MemoryMonitor },
       ({ settings, clock, admission, monitor }) =>
         new SearchManager(limitsOf(settings), clock, admission, monitor)
     ),
     provide(
       PooledEventSelector,
-      { settings: PluginSettings, clock: Clock, monitor: MemoryMonitor },
+      { settings: SETTINGS, clock: Clock, monitor: MemoryMonitor },
       ({ settings, clock, monitor }) => {
         const evaluatorsMax = settings.number('axoniq.axonserver.streams.thread-count')
         return new PooledEventSelector({ ...limitsOf(settings), evaluatorsMax }, clock, monitor)

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { documentedMetrics } from '../../monitoring/shipped-files.js'
 import type { ServerProcess } from '../../support/server-process.js'
 
 /** Matches log entries that indicate a bug, no matter what clients send. */
@@ -39,13 +40,13 @@ export class ServerMonitor {
     return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024
   }
 
-  /** Returns the sum of a metric over all its labels. */
+  /** Returns the sum of a metric over all its labels. Throws if the name is unknown, because a test that expects 0 could then never fail. */
   async metric(name: string): Promise<number> {
     const response = await fetch(`${this.server.url}/actuator/prometheus?diagnostic=true`)
     const lines = (await response.text()).split('\n')
-    return lines
-      .filter(line => line.startsWith(`${name}{`) || line.startsWith(`${name} `))
-      .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0)
+    const series = lines.filter(line => line.startsWith(`${name}{`) || line.startsWith(`${name} `))
+    if (series.length === 0 && !documentedMetrics().has(name)) throw new Error(`There is no metric ${name}`)
+    return series.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0)
   }
 
   /** Waits until a metric has fallen to `value` or the timeout expires, and returns the last reading. */

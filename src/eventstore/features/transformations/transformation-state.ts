@@ -184,7 +184,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   startWork(services: BackgroundServices): void {
     this.#services = services
-    // A state transfer may have brought an erasure, or a restart may have interrupted the flush.
+    // A state transfer may have brought an erasure.
     if (this.oldContent !== 'erased') this.#invalidateReads()
     this.wake()
   }
