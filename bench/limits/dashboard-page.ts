@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { COLLECTION_INTERVAL_MS } from '../../plugins/add-ons/dashboard/stats-collector.js'
-import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
+import { startLarge } from '../../test/plugins/add-ons/dashboard/simulated-cluster.js'
 import { Tab, withBrowser } from '../../test/support/browser.js'
 import { shippedServer } from '../../test/support/shipped-server.js'
 import { quantile } from '../measuring/rounds.js'

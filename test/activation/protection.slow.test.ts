@@ -1,5 +1,5 @@
 import t from 'tap'
-import { EMAIL, FIELDS, joined, start } from '../plugins/encryption/server-fixture.js'
+import { EMAIL, FIELDS, joined, start } from '../plugins/add-ons/encryption/server-fixture.js'
 import { allSettled, until } from '../support/cluster-processes.js'
 import { filesWith } from '../support/files-with.js'
 import { label, labelOfNext } from './fixtures.js'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { withSecret } from '../plugins/encryption/fixtures.js'
+import { withSecret } from '../plugins/add-ons/encryption/fixtures.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
 import { ClusterProcesses, until } from '../support/cluster-processes.js'

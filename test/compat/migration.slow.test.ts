@@ -7,7 +7,7 @@ import {
   RunningCommand,
   startServer,
   withoutAppendAt
-} from '../cli/import-export/fixture.js'
+} from '../plugins/add-ons/import-export/fixture.js'
 import { missingProgram } from '../support/client-checks.js'
 import { taggedEvent } from '../support/dcb-messages.js'
 import { JAVA_21, javaProject } from '../support/java-project.js'

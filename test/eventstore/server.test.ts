@@ -1,5 +1,5 @@
 import t from 'tap'
-import { SearchClient } from '../search/search-client.js'
+import { SearchClient } from '../plugins/add-ons/search/search-client.js'
 import { BytesClient } from '../support/bytes-client.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type NewEvent, rpcs } from '../../src/client/index.js'
 import { collect, range, unique } from '../client/support/helpers.js'
-import { EMAIL, joined, start } from '../plugins/encryption/server-fixture.js'
+import { EMAIL, joined, start } from '../plugins/add-ons/encryption/server-fixture.js'
 import { until } from '../support/cluster-processes.js'
 import { filesWith } from '../support/files-with.js'
 

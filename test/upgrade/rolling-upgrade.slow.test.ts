@@ -1,7 +1,7 @@
 import semver from 'semver'
 import t, { type Test } from 'tap'
 import { rpcs } from '../../src/client/entry.js'
-import { classicEvent } from '../cli/import-export/fixture.js'
+import { classicEvent } from '../plugins/add-ons/import-export/fixture.js'
 import { collect } from '../client/support/helpers.js'
 import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'

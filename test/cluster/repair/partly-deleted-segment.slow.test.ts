@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
-import { BackupVolume, gapsIn } from '../../plugins/backup/memory-backups.js'
+import { BackupVolume, gapsIn } from '../../plugins/add-ons/backup/memory-backups.js'
 import { deleteStep } from '../../support/store-calls.js'
 import { until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'

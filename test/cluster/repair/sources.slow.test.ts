@@ -1,5 +1,5 @@
 import t from 'tap'
-import { BackupVolume } from '../../plugins/backup/memory-backups.js'
+import { BackupVolume } from '../../plugins/add-ons/backup/memory-backups.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 import { fileOf, flip, scrub, untilHealed, write } from './corruption.js'

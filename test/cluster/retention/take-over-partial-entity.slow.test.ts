@@ -5,7 +5,7 @@ import { MemoryKeyValueStore, StorageFullError, writeFileAndSync } from '../../.
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
-import { BackupVolume } from '../../plugins/backup/memory-backups.js'
+import { BackupVolume } from '../../plugins/add-ons/backup/memory-backups.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { flip } from '../repair/corruption.js'
 import { CONTEXT, TieredNodes } from './tiered-nodes.js'

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import { StreamEventsRequest } from '../../../src/wire/generated/dcb.js'
 import { encodeMessage } from '../../../src/wire/index.js'
-import { joined, start } from '../../plugins/encryption/server-fixture.js'
+import { joined, start } from '../../plugins/add-ons/encryption/server-fixture.js'
 import { BytesClient } from '../../support/bytes-client.js'
 import { at, reportOver } from './fixtures.js'
 

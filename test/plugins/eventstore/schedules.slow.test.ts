@@ -4,7 +4,7 @@ import { connect, rpcs } from '../../../src/client/entry.js'
 import { collect, range } from '../../client/support/helpers.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { testServer } from '../../support/test-server.js'
-import { checkPaths, EMAIL, joined, start } from '../encryption/server-fixture.js'
+import { checkPaths, EMAIL, joined, start } from '../add-ons/encryption/server-fixture.js'
 
 const overdue = (order: string, data?: unknown) => ({ type: 'Overdue', data, tags: { order } })
 

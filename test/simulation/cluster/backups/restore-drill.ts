@@ -1,6 +1,6 @@
 import { restoreIntoCluster } from '../../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { reasonOf } from '../../../../src/kernel/index.js'
-import { openDirectory } from '../../../plugins/backup/directory-backups.js'
+import { openDirectory } from '../../../plugins/add-ons/backup/directory-backups.js'
 import { mounted } from '../../../support/mounted-file-system.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
