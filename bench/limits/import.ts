@@ -2,8 +2,12 @@ import { randomUUID } from 'node:crypto'
 import { connect, rpcs } from '../../src/client/entry.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
-import { classicEvent, RunningCommand, withoutAppendAt } from '../../test/plugins/add-ons/import-export/fixture.js'
 import { collect } from '../../test/client/support/helpers.js'
+import {
+  classicEvent,
+  RunningCommand,
+  withoutAppendAt
+} from '../../test/plugins/add-ons/import-export/fixture.js'
 import { runMyelin } from '../../test/support/command-line.js'
 import { ServerProcess, type ServerProcessOptions } from '../../test/support/server-process.js'
 import { timed } from '../measuring/load.js'

@@ -81,7 +81,7 @@ async function runFile({ path, timeoutMs, isShared, lingerMsMax }: FileRequest):
   const changes = isShared ? changesSince(before) : []
   if (changes.length > 0)
     fail(
-      `The file has changed ${changes.join(', ')} for the files after it. Undo that, or name it *.isolated.test.ts.`
+      `The file has changed ${changes.join(', ')} for the files after it. Undo that, or put .isolated. in its name.`
     )
   process.stdout.write(END_OF_FILE)
 }

@@ -36,6 +36,8 @@ const jobs = Number(values.jobs ?? availableParallelism() + 1)
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 18_000 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
 const LINGER_MS_MAX = 10_000
+/** A module is never unloaded, so a process keeps whatever its files hold at their top level, and slow files hold much. */
+const SLOW_FILES_PER_PROCESS_MAX = 16
 const REPEATED_CHARACTERS = 500
 /** Saves about a fifth of each server's startup time, on Node 22 and later. Cached code would make the coverage imprecise. */
 const COMPILE_CACHE = process.env.NODE_V8_COVERAGE
@@ -104,6 +106,10 @@ async function work(waiting: string[]): Promise<void> {
     print(`${file} ${seconds.toFixed(1)} s`, report)
     if (report.failed === 0) {
       measured.set(file, { seconds, cpuSeconds: testProcess.cpuSeconds - cpuSecondsBefore })
+      if (isShared && isSlow(file) && testProcess.paths.length >= SLOW_FILES_PER_PROCESS_MAX) {
+        await retire(testProcess)
+        shared = undefined
+      }
       continue
     }
     if (earlier.length > 0)
@@ -111,9 +117,14 @@ async function work(waiting: string[]): Promise<void> {
     await testProcess.close()
     if (isShared) shared = undefined
   }
-  const exitCode = shared === undefined ? 0 : await shared.close()
+  if (shared !== undefined) await retire(shared)
+}
+
+/** Ends a shared process whose files have all passed. */
+async function retire(shared: TestProcess): Promise<void> {
+  const exitCode = await shared.close()
   if (exitCode === 0) return
-  const details = `It exited with ${exitCode ?? 'a signal'} after running ${shared!.paths.join(', ')}`
+  const details = `It exited with ${exitCode ?? 'a signal'} after running ${shared.paths.join(', ')}`
   print('a shared process', { passed: 0, failed: 1, skipped: [], details })
 }
 

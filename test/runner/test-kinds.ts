@@ -7,7 +7,7 @@ export function isSlow(file: string): boolean {
 
 /** Whether the file may run in a process that other files use before and after it. One that measures or alters its process must not. */
 export function sharesProcess(file: string): boolean {
-  return !isSlow(file) && !file.endsWith('.isolated.test.ts')
+  return !file.includes('.isolated.') && !runsAlone(file) && !runsInBackground(file)
 }
 
 /** Whether the file needs two cores to itself, because its clients must respond within the server's timeouts. Such files run last. */

@@ -8,7 +8,7 @@ import { sharesProcess } from '../runner/test-kinds.js'
 // Earlier files would leave garbage and compiled code behind, whose release could hide a leak.
 assert(
   !sharesProcess(process.argv[1]!.replace(/\.js$/, '.ts')),
-  'a file that measures memory must be named *.isolated.test.ts'
+  'a file that measures memory must have .isolated. in its name'
 )
 // What a buffer pins must be the same as in a server.
 limitBufferPool()

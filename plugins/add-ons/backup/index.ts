@@ -17,11 +17,11 @@ import {
   HealthCheck,
   Logger,
   MetricsSource,
-  Settings,
-  type Token,
   provide,
   type Resolved,
   reasonOf,
+  Settings,
+  type Token,
   token
 } from '../../../src/kernel/index.js'
 import { NodeCalls, NodeService } from '../../../src/peers/index.js'
@@ -123,9 +123,7 @@ export default definePlugin({
       })
       return { schedule }
     }),
-    provide(HasBackupSchedule, SETTINGS, settings =>
-      Boolean(settings.string('myelin.backup.schedule'))
-    ),
+    provide(HasBackupSchedule, SETTINGS, settings => Boolean(settings.string('myelin.backup.schedule'))),
     provide(LastBackup, BackupService, backups => ({
       of(group) {
         const { last } = backups.status

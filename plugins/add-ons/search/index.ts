@@ -5,9 +5,9 @@ import {
   contribute,
   definePlugin,
   MetricsSource,
+  provide,
   Settings,
-  type Token,
-  provide
+  type Token
 } from '../../../src/kernel/index.js'
 import { GrpcService, messageBytesMax } from '../../../src/wire/grpc/index.js'
 import { type Interception, InterceptionToken } from '../../../src/wire/index.js'

@@ -86,6 +86,11 @@ t.test('a daily backup runs once a day in its time zone, also when the clocks ch
 })
 
 t.test('a schedule has five or six fields, is in UTC, and must match a date', async t => {
+  const { TZ } = process.env
+  t.teardown(() => {
+    if (TZ === undefined) delete process.env.TZ
+    else process.env.TZ = TZ
+  })
   process.env.TZ = 'Asia/Tokyo'
   t.equal(parseSchedule('0 3 * * *', MIDNIGHT_MS)(MIDNIGHT_MS), MIDNIGHT_MS + 3 * HOUR_MS)
   t.equal(parseSchedule('*/10 * * * * *', MIDNIGHT_MS)(MIDNIGHT_MS), MIDNIGHT_MS + 10_000)

@@ -2,7 +2,10 @@ import t from 'tap'
 import { combineStats } from '../../../../plugins/add-ons/dashboard/cluster-stats.js'
 import { MessageRates } from '../../../../plugins/add-ons/dashboard/message-rates.js'
 import { RateTracker } from '../../../../plugins/add-ons/dashboard/rate-tracker.js'
-import { COLLECTION_INTERVAL_MS, StatsCollector } from '../../../../plugins/add-ons/dashboard/stats-collector.js'
+import {
+  COLLECTION_INTERVAL_MS,
+  StatsCollector
+} from '../../../../plugins/add-ons/dashboard/stats-collector.js'
 import { sumHandlers } from '../../../../plugins/add-ons/dashboard/sums.js'
 import { buildUserState } from '../../../../plugins/add-ons/dashboard/user-state.js'
 import { ManualClock } from '../../../../src/kernel/index.js'

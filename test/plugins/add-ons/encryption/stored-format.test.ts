@@ -1,5 +1,9 @@
 import t from 'tap'
-import { findEncryptedFields, replaceFields, unseal } from '../../../../plugins/add-ons/encryption/ciphertext.js'
+import {
+  findEncryptedFields,
+  replaceFields,
+  unseal
+} from '../../../../plugins/add-ons/encryption/ciphertext.js'
 import { KeyStore } from '../../../../plugins/add-ons/encryption/key-store.js'
 import type { PluginState } from '../../../../src/plugin-api.js'
 

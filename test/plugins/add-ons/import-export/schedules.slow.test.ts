@@ -4,11 +4,11 @@ import { handOver } from '../../../../plugins/add-ons/import-export/schedules.js
 import type { Copy } from '../../../../plugins/add-ons/import-export/switch-over.js'
 import type { TestServer } from '../../../../src/testing.js'
 import { collect, range } from '../../../client/support/helpers.js'
-import { MASTER } from '../encryption/fixtures.js'
-import { EMAIL, FIELDS, joined } from '../encryption/server-fixture.js'
 import { until } from '../../../support/cluster-processes.js'
 import { filesWith } from '../../../support/files-with.js'
 import { testServer } from '../../../support/test-server.js'
+import { MASTER } from '../encryption/fixtures.js'
+import { EMAIL, FIELDS, joined } from '../encryption/server-fixture.js'
 import { RunningCommand } from './fixture.js'
 
 const options = { plugins: ['encryption'], secrets: { master: MASTER } }

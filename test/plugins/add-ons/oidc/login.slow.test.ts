@@ -1,7 +1,11 @@
 import t, { type Test } from 'tap'
 import { codeFlow } from '../../../../plugins/add-ons/oidc/login.js'
 import { createAuthGuard } from '../../../../plugins/rest/access/guard.js'
-import { currentUserRoute, loginRoutes, plainLoginPage } from '../../../../plugins/rest/access/login-routes.js'
+import {
+  currentUserRoute,
+  loginRoutes,
+  plainLoginPage
+} from '../../../../plugins/rest/access/login-routes.js'
 import { ProviderLogins } from '../../../../plugins/rest/access/provider-logins.js'
 import { Sessions } from '../../../../plugins/rest/access/sessions.js'
 import type { LoginProvider } from '../../../../src/access/index.js'

@@ -21,7 +21,13 @@ import {
 import { PreservedState } from '../../../../../src/eventstore/replica/directory/preserved-state.js'
 import { SchedulerMode } from '../../../../../src/wire/generated/schedules.js'
 import { until } from '../../../../cluster/memory/memory-nodes.js'
-import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../../../../cluster/retention/tiered-nodes.js'
+import {
+  AT_ONCE,
+  CONTEXT,
+  eventually,
+  range,
+  TieredNodes
+} from '../../../../cluster/retention/tiered-nodes.js'
 import { append, source } from '../../../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../../../eventstore/store-fixture.js'
 import { streamOf } from '../../../../eventstore/transfer-fixture.js'
