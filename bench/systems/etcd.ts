@@ -1,5 +1,5 @@
-import { until } from '../../test/support/cluster-processes.js'
 import { freePorts } from '../../test/support/free-ports.js'
+import { until } from '../../test/support/until.js'
 import { Connection } from '../grpc/connection.js'
 import { FieldCursor, field, message } from '../grpc/protobuf.js'
 import { type Peer, PeerProcess, type PeerSystem, systemOf } from './peer.js'

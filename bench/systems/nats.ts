@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../../test/support/cluster-processes.js'
 import { freePorts } from '../../test/support/free-ports.js'
+import { until } from '../../test/support/until.js'
 import { NatsClient, STREAM } from './nats-client.js'
 import { type Peer, PeerProcess, systemOf } from './peer.js'
 import type { ConnectOptions } from './system.js'

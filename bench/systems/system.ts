@@ -1,4 +1,4 @@
-import { until } from '../../test/support/cluster-processes.js'
+import { until } from '../../test/support/until.js'
 
 /** The number of events in a batch. */
 export const BATCH_EVENTS = 100

@@ -1,8 +1,9 @@
 import t from 'tap'
 import { Client, definePlugin, PluginState, type PluginState as State } from '../../src/plugin-api.js'
 import type { TestServer } from '../../src/testing.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 import { label, labelOfNext } from './fixtures.js'
 
 const statusOf = (server: TestServer) => server.run('status').catch((error: Error) => error.message)

@@ -3,11 +3,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { connect } from '../../src/client/entry.js'
 import { collect } from '../client/support/helpers.js'
-import { allSettled, ClusterProcesses, until } from '../support/cluster-processes.js'
+import { allSettled, ClusterProcesses } from '../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../support/command-line.js'
 import { becomes } from '../support/retry.js'
 import { ServerProcess, type ServerProcessOptions } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
+import { until } from '../support/until.js'
 
 const CARD = '4111-1111-1111-1111'
 const NODES = ['node-1', 'node-2', 'node-3']

@@ -6,8 +6,9 @@ import type { InterceptedEvent } from '../../src/plugin-api.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
 import { collect } from '../client/support/helpers.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 import { intercepting, rewrite } from './fixtures.js'
 
 // Clients send SENT. The plugin stores STORED instead, and serves that as SERVED. So a reader sees SERVED only if both hooks have run.

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import type { Hooks } from '../../src/plugin-api.js'
 import { collect, gate, range } from '../client/support/helpers.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 import { intercepting, rewrite } from './fixtures.js'
 
 /** The hooks of the current test. */

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { EMAIL, FIELDS, joined, start } from '../plugins/add-ons/encryption/server-fixture.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { filesWith } from '../support/files-with.js'
+import { until } from '../support/until.js'
 import { label, labelOfNext } from './fixtures.js'
 
 const server = await start(t, { plugins: ['encryption', label] })

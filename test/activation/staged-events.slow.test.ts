@@ -6,9 +6,10 @@ import { ContextConfig, definePlugin, type InterceptedEvent } from '../../src/pl
 import { TransformationState } from '../../src/wire/generated/event.js'
 import { collect, failure, range } from '../client/support/helpers.js'
 import { MASTER } from '../plugins/add-ons/encryption/fixtures.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { filesWith } from '../support/files-with.js'
 import { probeOf, testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 import { intercepting, rewrite } from './fixtures.js'
 
 const NEVER_MS = Date.UTC(3000)

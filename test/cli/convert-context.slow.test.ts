@@ -5,12 +5,12 @@ import { ConfirmationWithConsistencyMarker } from '../../src/wire/generated/even
 import { decodeMessage } from '../../src/wire/index.js'
 import { GrpcClient } from '../plugins/messaging/grpc-fixture.js'
 import { BytesClient } from '../support/bytes-client.js'
-import { until } from '../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../support/command-line.js'
 import { appendRequest, tagsRequest } from '../support/dcb-messages.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
+import { until } from '../support/until.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 const DCB = `${PACKAGE}.dcb.DcbEventStore`

@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { rpcs } from '../../src/client/entry.js'
-import { until } from '../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../support/command-line.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 
 const server = await testServer(t, { properties: { 'axoniq.axonserver.devmode.enabled': true } })
 const { client } = server

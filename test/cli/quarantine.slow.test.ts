@@ -1,8 +1,9 @@
 import t, { type Test } from 'tap'
 import type { QuarantineStatus } from '../../src/api/index.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { EventClient } from '../support/event-client.js'
+import { until } from '../support/until.js'
 
 async function startThreeNodes(t: Test) {
   const nodes = new ClusterProcesses()

@@ -9,7 +9,7 @@ import {
   rpcs
 } from '../../src/client/index.js'
 import { ManualClock } from '../../src/kernel/manual-clock.js'
-import { until } from '../support/cluster-processes.js'
+import { until } from '../support/until.js'
 import { collect, countOf, failure, range } from './support/helpers.js'
 import { ScriptedChannel } from './support/scripted-channel.js'
 

@@ -2,8 +2,9 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connect } from '../../src/client/entry.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
+import { until } from '../support/until.js'
 import { collect, range } from './support/helpers.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']

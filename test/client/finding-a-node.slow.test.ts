@@ -4,8 +4,9 @@ import { type AddressInfo, connect as connectSocket, createServer } from 'node:n
 import { pipeline } from 'node:stream'
 import t, { type Test } from 'tap'
 import { type ConnectOptions, connect } from '../../src/client/entry.js'
-import { allSettled, ClusterProcesses, until } from '../support/cluster-processes.js'
+import { allSettled, ClusterProcesses } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
+import { until } from '../support/until.js'
 import { collect, failure } from './support/helpers.js'
 
 const [ADMIN_TOKEN, TOKEN] = ['token-of-the-administrator', 'token-of-the-application']

@@ -12,8 +12,9 @@ import {
   rpcs
 } from '../../src/client/entry.js'
 import { HistoryReport } from '../../src/wire/generated/stream-control.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
+import { until } from '../support/until.js'
 import { collect, failure, gate, range, unique } from './support/helpers.js'
 
 const REPLACED = { code: 'AXONIQ-2020', message: /was purged, recreated or restored/ }

@@ -15,8 +15,8 @@ import {
   defineSubscription,
   Rejection
 } from '../../src/client/entry.js'
-import { until } from '../support/cluster-processes.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 import { collect, failure } from './support/helpers.js'
 
 const server = await testServer(t, { dcb: true })

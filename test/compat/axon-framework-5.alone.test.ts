@@ -2,12 +2,13 @@ import t, { type Test } from 'tap'
 import { withSecret } from '../plugins/add-ons/encryption/fixtures.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runMyelin } from '../support/command-line.js'
 import { filesWith } from '../support/files-with.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
 import { TransformationClient } from '../support/transformation-client.js'
+import { until } from '../support/until.js'
 
 const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }
 const NODES = ['one', 'two', 'three']

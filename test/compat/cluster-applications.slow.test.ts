@@ -2,9 +2,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram, reportChecks } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { javaProject } from '../support/java-project.js'
 import { pythonPrograms, pythonWithClients } from '../support/python-environment.js'
+import { until } from '../support/until.js'
 import { javaApplication } from './support/cluster-application.js'
 
 /** Each name tags both a node and the client in the Java application that connects to that node. */

@@ -5,11 +5,11 @@ import type { EventPage } from '../../plugins/add-ons/dashboard/state.js'
 import { collect } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { until } from '../support/cluster-processes.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { repository } from '../support/repository.js'
 import { becomes } from '../support/retry.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 
 const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
 const samples = read('docs/how-to/schedule-events.md').match(/(?<=```java\n)[^`]+/g)!

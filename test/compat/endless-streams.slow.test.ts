@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import { Client, credentials, Metadata, type StatusObject, status } from '@grpc/grpc-js'
 import t from 'tap'
 import { wrapMessage } from '../../src/wire/index.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { until } from '../support/until.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc'
 const EMPTY = Buffer.alloc(0)

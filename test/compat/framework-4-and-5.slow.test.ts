@@ -4,10 +4,11 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { BytesClient } from '../support/bytes-client.js'
 import { missingProgram } from '../support/client-checks.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { sourceRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
 import { JAVA_21, javaProject } from '../support/java-project.js'
+import { until } from '../support/until.js'
 import { counterProgram } from './support/counter-program.js'
 
 const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_000 }

@@ -7,8 +7,9 @@ import type { ProcessorJson } from '../../src/api/index.js'
 import { connect } from '../../src/client/entry.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { until } from '../support/until.js'
 
 const TALLY = 'myelin.compat.tally.Tally'
 const ADDED = `${TALLY}$Added`

@@ -1,11 +1,12 @@
 import t from 'tap'
 import { TransformationState } from '../../src/wire/generated/event.js'
 import { event } from '../eventstore/store-fixture.js'
-import { allSettled, until } from '../support/cluster-processes.js'
+import { allSettled } from '../support/cluster-processes.js'
 import { appendRequest } from '../support/dcb-messages.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { TransformationClient } from '../support/transformation-client.js'
+import { until } from '../support/until.js'
 
 const APPEND = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore/Append'
 const UNLESS_ANY = appendRequest([{ id: '1', name: 'Taken', tags: ['seat=1'] }], {

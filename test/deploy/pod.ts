@@ -3,7 +3,7 @@ import http from 'node:http'
 import https from 'node:https'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../support/cluster-processes.js'
+import { until } from '../support/until.js'
 import { Container, type ContainerOptions, createRoot, IMAGE } from './container.js'
 import type { ContainerSpec, Labels, Manifest, Probe, Volume } from './manifests.js'
 

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { until } from '../support/cluster-processes.js'
 import { freePorts } from '../support/free-ports.js'
 import { createPackedProject } from '../support/packed-project.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { until } from '../support/until.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
 const TRACING = ['api', 'sdk-trace-node', 'instrumentation-http'].map(name => `@opentelemetry/${name}`)

@@ -2,9 +2,10 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { missingProgram } from '../support/client-checks.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
+import { until } from '../support/until.js'
 import { Walkthrough } from '../support/walkthrough.js'
 
 const options = { skip: missingProgram('curl') ?? false }

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
+import { until } from '../support/until.js'
 import { earlierData } from './earlier-data.js'
 
 const PROPERTIES = { 'axoniq.axonserver.event.segment-size': '16KB', 'myelin.checkpoint.interval': '1s' }

@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 import { fillDisk, mountSmallDisk, unmount } from '../support/small-disk.js'
+import { until } from '../support/until.js'
 
 const disk = mountSmallDisk(96)
 

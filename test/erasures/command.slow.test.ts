@@ -10,10 +10,10 @@ import { TransformationState } from '../../src/wire/generated/event.js'
 import { collect } from '../client/support/helpers.js'
 import { withSecret } from '../plugins/add-ons/encryption/fixtures.js'
 import { joined } from '../plugins/add-ons/encryption/server-fixture.js'
-import { until } from '../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../support/command-line.js'
 import { ServerProcess } from '../support/server-process.js'
 import { testDirectory } from '../support/test-directory.js'
+import { until } from '../support/until.js'
 
 const ADMIN = 'the-token-of-the-administrator'
 const service = rpcs.EventTransformationService

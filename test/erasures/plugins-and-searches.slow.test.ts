@@ -4,7 +4,7 @@ import { collect } from '../client/support/helpers.js'
 import { MASTER } from '../plugins/add-ons/encryption/fixtures.js'
 import { EMAIL, joined, start } from '../plugins/add-ons/encryption/server-fixture.js'
 import { KEY, TestReceiver } from '../plugins/add-ons/webhook/receiver-fixture.js'
-import { until } from '../support/cluster-processes.js'
+import { until } from '../support/until.js'
 
 const DISCARDED = { code: 'AXONIQ-1400', message: /erased or transformed/ }
 

@@ -7,8 +7,9 @@ import { connect } from '../../src/client/entry.js'
 import { GetAggregateEventsRequest } from '../../src/wire/generated/event.js'
 import { encodeMessage } from '../../src/wire/index.js'
 import { emails, withSecret } from '../plugins/add-ons/encryption/fixtures.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
+import { until } from '../support/until.js'
 
 const NODES = ['store', 'gateway']
 const FILLER_COUNT = 500

@@ -17,8 +17,8 @@ import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../support/admission.js'
-import { until } from '../support/cluster-processes.js'
 import { aggregateEvents } from '../support/store-calls.js'
+import { until } from '../support/until.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
 /** Returns a fresh disk that keeps its data across restarts. */

@@ -2,8 +2,8 @@ import t from 'tap'
 import { type NewEvent, rpcs } from '../../src/client/index.js'
 import { collect, range, unique } from '../client/support/helpers.js'
 import { EMAIL, joined, start } from '../plugins/add-ons/encryption/server-fixture.js'
-import { until } from '../support/cluster-processes.js'
 import { filesWith } from '../support/files-with.js'
+import { until } from '../support/until.js'
 
 // Encryption gives every attempt another payload.
 const server = await start(t, { dcb: true })

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { type Client, connect, type Handler, OutcomeUnknownError, Rejection } from '../../src/client/entry.js'
 import { collect, gate, range, unique } from '../client/support/helpers.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { until } from '../support/until.js'
 
 const NODES = ['primary', 'messaging']
 const cluster = new ClusterProcesses()

@@ -2,9 +2,9 @@ import t from 'tap'
 import { collect } from '../client/support/helpers.js'
 import { missingProgram } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { until } from '../support/cluster-processes.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 
 // Each framework has a program Retries.java. For each line of input it sends `Place` with that order as its key, through the framework's
 // retry mechanism. The handler stores two `Placed`, and an event handler answers each with the same `Ship`, which inherits the key and stores

@@ -14,10 +14,10 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { until } from '../support/until.js'
 
 t.setTimeout(300_000)
 

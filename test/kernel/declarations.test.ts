@@ -11,10 +11,10 @@ import {
   Settings
 } from '../../src/plugin-api.js'
 import { startServer } from '../../src/testing.js'
-import { until } from '../support/cluster-processes.js'
 import { loadConfiguration } from '../support/declarations.js'
 import { repository, repositoryFiles } from '../support/repository.js'
 import { testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 
 const problem = (kind: string, title: string) =>
   ({ kind, severity: 'degraded', title, meaning: 'Nothing is audited', remedy: 'Free up space' }) as const

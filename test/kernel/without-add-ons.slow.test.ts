@@ -6,11 +6,12 @@ import t from 'tap'
 import { Security } from '../cluster/processes/security.js'
 import { missingProgram, reportChecks, run, succeed } from '../support/client-checks.js'
 import { ClientProgram } from '../support/client-program.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { runInProcess } from '../support/command-line.js'
 import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { until } from '../support/until.js'
 
 const NAMES = ['a', 'b', 'c']
 const DEADLINE_MS = 300_000

@@ -8,8 +8,8 @@ import { Admission, systemClock } from '../../src/kernel/index.js'
 import { collect, failure, gate, range, unique } from '../client/support/helpers.js'
 import { KEY, TestReceiver } from '../plugins/add-ons/webhook/receiver-fixture.js'
 import { MIB } from '../support/admission.js'
-import { until } from '../support/cluster-processes.js'
 import { probeOf, testServer } from '../support/test-server.js'
+import { until } from '../support/until.js'
 
 const DENSE = Buffer.from(`[${'{},'.repeat(MIB / 4)}{}]`)
 const LARGE = Buffer.alloc(3 * MIB, 0xff)

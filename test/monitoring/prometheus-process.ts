@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { until } from '../support/cluster-processes.js'
 import { freePorts } from '../support/free-ports.js'
 import { killOnExit } from '../support/process-guard.js'
+import { until } from '../support/until.js'
 import { readShipped } from './shipped-files.js'
 
 interface Sample {

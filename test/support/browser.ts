@@ -2,7 +2,7 @@ import axe from 'axe-core'
 import { chromium, type Locator, type Page } from 'playwright-core'
 import type { Test } from 'tap'
 import { findProgram, missingProgram } from './client-checks.js'
-import { until } from './cluster-processes.js'
+import { until } from './until.js'
 
 const DEADLINE_MS = 60_000
 const TAB_PRESSES_MAX = 300

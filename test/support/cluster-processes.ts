@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { runInProcess } from './command-line.js'
 import { freePorts } from './free-ports.js'
 import { ServerProcess, type ServerProcessOptions } from './server-process.js'
+import { until } from './until.js'
 
 export interface ListedContext {
   readonly context: string
@@ -20,7 +21,7 @@ interface Ports {
 
 type Properties = Readonly<Record<string, string>>
 
-const DEADLINE_MS = 60_000
+const START_DEADLINE_MS = 60_000
 
 /** A set of server processes. Each keeps its name, ports and directory across restarts, as in a real deployment. */
 export class ClusterProcesses {
@@ -72,7 +73,7 @@ export class ClusterProcesses {
     const directory = this.#directories.get(name)
     const server = await ServerProcess.start({
       standalone: false,
-      startDeadlineMs: DEADLINE_MS,
+      startDeadlineMs: START_DEADLINE_MS,
       ...(directory !== undefined && { directory }),
       ...options,
       properties: {
@@ -175,17 +176,4 @@ function areSettled(contexts: readonly ListedContext[]): boolean {
 export function hasPrimaries(output: string, context: string, count: number): boolean {
   const line = output.split('\n').find(text => text.startsWith(`${context} `)) ?? ''
   return line.split('[PRIMARY]').length === count + 1 && !line.includes('changing')
-}
-
-/** Polls a condition until it holds. Rejects after `deadlineMs`, with `what` in the error message. */
-export async function until(
-  what: string,
-  condition: () => boolean | Promise<boolean>,
-  deadlineMs = DEADLINE_MS
-): Promise<void> {
-  const endMs = performance.now() + deadlineMs
-  while (!(await condition())) {
-    if (performance.now() > endMs) throw new Error(`timed out after ${deadlineMs} ms waiting until: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 50))
-  }
 }

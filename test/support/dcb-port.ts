@@ -6,8 +6,8 @@ import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { ALL_RIGHTS } from '../../src/wire/index.js'
 import { Caller } from '../peers/caller.js'
 import { testOwner } from './admission.js'
-import { until } from './cluster-processes.js'
 import { NO_INTERCEPTION } from './interception.js'
+import { until } from './until.js'
 
 export function dcbServiceOf(
   eventStore: EventStore,

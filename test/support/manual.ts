@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from './cluster-processes.js'
 import { runAtTerminal, runMyelin } from './command-line.js'
 import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
+import { until } from './until.js'
 
 export interface ManualOptions {
   /** Returns the URL that replaces `http://<node>:8024`. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { until } from './cluster-processes.js'
 import type { EventClient } from './event-client.js'
+import { until } from './until.js'
 
 /**
  * Polls until the result equals `expected`, or matches it if it is a regular expression. On timeout, rejects with the last result or error.

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from './cluster-processes.js'
 import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 import { inheritedEnvironment } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
+import { until } from './until.js'
 
 export interface WalkthroughOptions {
   /** The reader's working directory. */

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { EventCalls } from '../cluster/processes/event-calls.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
+import { until } from '../support/until.js'
 import { autocluster, LAST_RELEASE, NODES, releaseServer, waitUntilFormed } from './last-release.js'
 
 /** The election timeout is longer than the test may take, so only the report of the exit can start an election. */

@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import semver from 'semver'
 import { readProduct } from '../../src/kernel/index.js'
-import { type ClusterProcesses, until } from '../support/cluster-processes.js'
+import type { ClusterProcesses } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
+import { until } from '../support/until.js'
 
 const RELEASES = join(repository, 'test/upgrade/releases')
 

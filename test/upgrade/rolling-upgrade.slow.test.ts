@@ -5,9 +5,10 @@ import { collect } from '../client/support/helpers.js'
 import { Application } from '../cluster/processes/application.js'
 import { command } from '../messaging/fixtures.js'
 import { classicEvent } from '../plugins/add-ons/import-export/fixture.js'
-import { ClusterProcesses, until } from '../support/cluster-processes.js'
+import { ClusterProcesses } from '../support/cluster-processes.js'
 import { becomes } from '../support/retry.js'
 import { testDirectory } from '../support/test-directory.js'
+import { until } from '../support/until.js'
 import { withClient } from './content/feature.js'
 import {
   checkCluster,

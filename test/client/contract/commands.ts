@@ -1,6 +1,6 @@
 import type { Test } from 'tap'
 import { ConflictError, HandlerError, OutcomeUnknownError } from '../../../src/client/index.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
 

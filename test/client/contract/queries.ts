@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import { rpcs } from '../../../src/client/index.js'
 import { ProcessingKey } from '../../../src/wire/generated/common.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { collect, failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
 

@@ -1,8 +1,8 @@
 import type { Test } from 'tap'
 import { type BatchHandler, type Client, rpcs, type SubscribeOptions } from '../../../src/client/index.js'
 import { ManualClock } from '../../../src/kernel/manual-clock.js'
-import { until } from '../../support/cluster-processes.js'
 import { streamProperties } from '../../support/stream-client.js'
+import { until } from '../../support/until.js'
 import { collect, failure, gate, range, unique } from '../support/helpers.js'
 import type { OpenClient } from './open-client.js'
 

@@ -12,9 +12,10 @@ import {
   sqlite,
   withCorrelationId
 } from '../../../src/client/entry.js'
-import { allSettled, until } from '../../support/cluster-processes.js'
+import { allSettled } from '../../support/cluster-processes.js'
 import { runInProcess } from '../../support/command-line.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 import { collect, gate, range } from '../support/helpers.js'
 import { addDcbContext, CONTEXTS, startServer } from '../support/servers.js'
 import { applied, byKey, type Database, execute, openFixture, SEGMENTED } from './fixture.js'

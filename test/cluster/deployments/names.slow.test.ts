@@ -1,6 +1,6 @@
 import t from 'tap'
-import { until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 import { Namespaces } from '../processes/namespaces.js'
 import { DeployedNodes } from './deployed-nodes.js'
 

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { EventCalls } from './event-calls.js'
 
 const NAMES = ['a', 'b', 'c']

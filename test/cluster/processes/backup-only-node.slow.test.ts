@@ -1,12 +1,13 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
 import { appendOnce } from '../../support/retry.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 const PRIMARIES = ['node-1', 'node-2', 'node-3']
 const BACKUP = 'backup-1'

@@ -7,8 +7,9 @@ import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, type JoinRequest } from '../../..
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { RpcClient } from '../../../src/peers/index.js'
 import { call, json } from '../../plugins/rest/http-client.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 t.setTimeout(300_000)
 const nodes = new ClusterProcesses()

@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import t from 'tap'
 import { TestAuthority } from '../../support/certificates.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 const ssl = 'axoniq.axonserver.ssl'
 const names = ['node-1', 'node-2', 'node-3'] as const

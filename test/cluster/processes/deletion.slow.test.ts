@@ -1,10 +1,11 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { runAtTerminal } from '../../support/command-line.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
 import { Manual } from '../../support/manual.js'
+import { until } from '../../support/until.js'
 import { eventually } from '../retention/tiered-nodes.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']

@@ -1,8 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, type ListedContext } from '../../support/cluster-processes.js'
 import type { ServerProcess, ServerProcessOptions } from '../../support/server-process.js'
+import { until } from '../../support/until.js'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 export const NEWCOMER = 'node-4'

@@ -1,9 +1,10 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce, becomes } from '../../support/retry.js'
+import { until } from '../../support/until.js'
 
 t.test('nodes can get new names and ports, either one while the others run or all at once', async t => {
   const nodes = new ClusterProcesses()

@@ -1,9 +1,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { Manual } from '../../support/manual.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 const NAMES = ['node-1', 'node-2', 'node-3']
 

@@ -1,8 +1,8 @@
 import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 import { CLIENT_TOKEN, DoomedCluster, LOST } from './doomed-cluster.js'
 
 t.test(

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { command } from '../../messaging/fixtures.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { Application } from './application.js'
 import { RoamingClient } from './roaming-client.js'
 

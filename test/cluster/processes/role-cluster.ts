@@ -1,8 +1,9 @@
 import { command } from '../../messaging/fixtures.js'
 import { queryRequest } from '../../messaging/query/fixtures.js'
 import { call, json } from '../../plugins/rest/http-client.js'
-import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, type ListedContext } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 const PRIMARIES = ['p1', 'p2', 'p3', 'p4']
 const OTHERS = ['b1', 'b2']

@@ -2,8 +2,9 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { BackupList, NodeJson } from '../../../src/api/index.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 const ROLE = { 'myelin.autocluster.role': 'PASSIVE_BACKUP' }
 

@@ -1,10 +1,11 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
+import { until } from '../../support/until.js'
 
 const [FIRST, SECOND, THIRD] = ['node-1', 'node-2', 'node-3'] as const
 const OTHERS = [SECOND, THIRD]

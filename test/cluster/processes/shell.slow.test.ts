@@ -4,11 +4,12 @@ import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { call } from '../../plugins/rest/http-client.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { run } from '../../support/client-checks.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce, becomes } from '../../support/retry.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 t.test(
   'an operator can list and control the clients of all nodes from a shell',

@@ -9,11 +9,12 @@ import { decodeMessage } from '../../../src/wire/index.js'
 import { command } from '../../messaging/fixtures.js'
 import { GrpcClient } from '../../plugins/messaging/grpc-fixture.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { allSettled, ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { allSettled, ClusterProcesses } from '../../support/cluster-processes.js'
 import { runInProcess } from '../../support/command-line.js'
 import { shippedServer } from '../../support/shipped-server.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 /** While the file `fail` exists, this plugin makes every component of the node report WARN without a reason, and adds one of its own. */
 const PLUGIN = `

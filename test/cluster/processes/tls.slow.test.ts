@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import t from 'tap'
-import { ClusterProcesses, type ListedContext, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, type ListedContext } from '../../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 const ssl = 'axoniq.axonserver.ssl'
 

@@ -5,8 +5,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { GetAggregateEventsRequest } from '../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../src/wire/index.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient, testEvent } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
 const FLIPS = IS_FULL ? 100 : 30

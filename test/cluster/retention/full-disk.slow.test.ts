@@ -1,7 +1,8 @@
 import t from 'tap'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { mountSmallDisk, unmount } from '../../support/small-disk.js'
+import { until } from '../../support/until.js'
 
 const disk = mountSmallDisk(72)
 const skip = disk === undefined ? 'mounting a small disk requires root' : false

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { ClusterProcesses, hasPrimaries, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses, hasPrimaries } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
+import { until } from '../../support/until.js'
 
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const names = ['node-1', 'node-2', 'node-3'] as const

@@ -1,6 +1,6 @@
 import { type Client, connect, MyelinError } from '../../../src/client/entry.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import type { ContextHistories } from '../processes/context-histories.js'
 import { type ManyContexts, NODES } from '../processes/many-contexts.js'
 import { ClientPauses } from './client-pauses.js'

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { ContextHistories } from '../processes/context-histories.js'
 import { NODES } from '../processes/many-contexts.js'
 import {

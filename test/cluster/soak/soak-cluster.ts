@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { until } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
+import { until } from '../../support/until.js'
 import { ManyContexts, NODES } from '../processes/many-contexts.js'
 import { type Interval, quantile } from './evaluation.js'
 

@@ -4,12 +4,12 @@ import t from 'tap'
 import { TransformationState } from '../../../src/wire/generated/event.js'
 import { wrapMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { until } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { testDirectory } from '../../support/test-directory.js'
 import { TransformationClient } from '../../support/transformation-client.js'
+import { until } from '../../support/until.js'
 
 t.test(
   'a script that copies only new files makes a complete backup, both during and after a transformation',

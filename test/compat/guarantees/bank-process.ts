@@ -1,7 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 
 type Verb = 'deposit' | 'find'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import type { BankProcess, Deposit } from './bank-process.js'
 import { Deployment, type Stack } from './deployment.js'
 

@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { BankProcess, type Deposit } from './bank-process.js'
 
 export interface Stack {

@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import { ClientProgram } from '../../support/client-program.js'
-import { until } from '../../support/cluster-processes.js'
 import { JAVA_21, JAVA_OPTIONS, javaProject } from '../../support/java-project.js'
+import { until } from '../../support/until.js'
 import type { Stack } from './deployment.js'
 
 /** Builds the application, and starts the database that holds the tokens of its instances. */

@@ -8,10 +8,10 @@ import {
 } from '../../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage, ROLES } from '../../../src/wire/index.js'
 import { listRpcs } from '../../hostile/support/reflection.js'
-import { until } from '../../support/cluster-processes.js'
 import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { StreamClient } from '../../support/stream-client.js'
+import { until } from '../../support/until.js'
 import { GRPC_CASES, pathOf } from './grpc-cases.js'
 import { CLUSTER_HTTP_CASES, HTTP_CASES, OWN_ROUTES } from './http-cases.js'
 

@@ -1,13 +1,13 @@
 import { asDcbEvent, type ContextStore, dcbFeature, isConflict } from '../../../src/eventstore/index.js'
 import { Event } from '../../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../../src/wire/index.js'
-import { until } from '../../support/cluster-processes.js'
 import {
   appendRequest,
   type PlainEvent,
   type PlainSelection,
   sourceRequest
 } from '../../support/dcb-messages.js'
+import { until } from '../../support/until.js'
 import { sourceEvents } from '../batches.js'
 import { GroupHistory, type MemberOptions } from '../transfer-fixture.js'
 import { disk } from '../transfer-pair.js'

@@ -2,13 +2,13 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { until } from '../../support/cluster-processes.js'
 import { runMyelin } from '../../support/command-line.js'
 import { appendRequest } from '../../support/dcb-messages.js'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess, type ServerProcessOptions } from '../../support/server-process.js'
 import { listedSegments, StreamClient, streamProperties } from '../../support/stream-client.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 
 async function start(t: Test, options: ServerProcessOptions) {
   const server = await ServerProcess.start(options)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { SubscribeOptions } from '../../../src/client/index.js'
-import { until } from '../../support/cluster-processes.js'
 import { testServer } from '../../support/test-server.js'
+import { until } from '../../support/until.js'
 
 t.test(
   'several segments in a DCB context need a policy, and the one by tag keeps an order together',

@@ -2,8 +2,9 @@ import t from 'tap'
 import type { SchedulesJson } from '../../../src/api/index.js'
 import { connect, rpcs } from '../../../src/client/entry.js'
 import { collect, range } from '../../client/support/helpers.js'
-import { ClusterProcesses, until } from '../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../support/cluster-processes.js'
 import { testServer } from '../../support/test-server.js'
+import { until } from '../../support/until.js'
 import { checkPaths, EMAIL, joined, start } from '../add-ons/encryption/server-fixture.js'
 
 const overdue = (order: string, data?: unknown) => ({ type: 'Overdue', data, tags: { order } })

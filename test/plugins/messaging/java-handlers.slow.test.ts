@@ -6,7 +6,7 @@ import { connect } from '../../../src/client/entry.js'
 import { gate } from '../../client/support/helpers.js'
 import { startServer } from '../../client/support/servers.js'
 import { Caller, Handler, queriesWith, queryRequest } from '../../messaging/query/fixtures.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 
 t.test('without a known user-agent, the reported version decides whose streams are limited', async t => {
   for (const [version, expected] of [

@@ -12,8 +12,8 @@ import { createLogger } from '../../../src/kernel/logging/index.js'
 import { BadRequest, type HttpRoute } from '../../../src/wire/index.js'
 import { createNodes } from '../../cluster/memory/memory-nodes.js'
 import { accessControl } from '../../support/access-control.js'
-import { until } from '../../support/cluster-processes.js'
 import { manualScheduler } from '../../support/scheduler.js'
+import { until } from '../../support/until.js'
 import { inject, listener, plainNodeRoutes, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {

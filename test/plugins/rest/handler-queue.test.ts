@@ -12,8 +12,8 @@ import { LimitMeters } from '../../../plugins/rest/meters/limit-meters.js'
 import { type Reservation, SERVER_OWNER } from '../../../src/kernel/index.js'
 import type { HttpRoute, RouteInput } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
-import { until } from '../../support/cluster-processes.js'
 import { manualScheduler } from '../../support/scheduler.js'
+import { until } from '../../support/until.js'
 import { listener } from './fixtures.js'
 
 const ROLES = ['READ_EVENTS@default']

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { Scheduler } from '../../../src/kernel/index.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { listener, textRoute } from './fixtures.js'
 
 const HEAD =

@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import t from 'tap'
 import { checkJsonValues } from '../../../plugins/rest/incoming-request.js'
 import { MIB, smallAdmission } from '../../support/admission.js'
-import { until } from '../../support/cluster-processes.js'
+import { until } from '../../support/until.js'
 import { listener, textRoute } from './fixtures.js'
 
 t.test('a request stays charged while its handler runs, even if the caller has disconnected', async t => {

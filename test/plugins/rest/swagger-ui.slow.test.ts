@@ -1,8 +1,8 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../support/browser.js'
-import { until } from '../../support/cluster-processes.js'
 import { prefixingProxy } from '../../support/http-servers.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { until } from '../../support/until.js'
 
 t.test(
   'Swagger UI creates a context under a context path, behind a proxy that adds its own prefix',

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { until } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
+import { until } from '../../support/until.js'
 
 t.test('a LevelDB store is a finding, unless the operator has asked for it', async t => {
   const engine = 'classic-level'

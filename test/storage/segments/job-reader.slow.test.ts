@@ -11,8 +11,8 @@ import {
 } from '../../../src/storage/index.js'
 import { testPool } from '../../plugins/eventstore/read-workers/test-pool.js'
 import { concatTask } from '../../plugins/eventstore/read-workers/test-tasks.js'
-import { until } from '../../support/cluster-processes.js'
 import { testDirectory } from '../../support/test-directory.js'
+import { until } from '../../support/until.js'
 import { Model, optionsOn } from './transactions.js'
 
 const ENCODING = { task: concatTask, format: null }

@@ -1,11 +1,12 @@
 import { type Client, connect } from '../../../src/client/entry.js'
 import { formerPathOf } from '../../../src/wire/index.js'
 import { BytesClient } from '../../support/bytes-client.js'
-import { allSettled, listContexts, until } from '../../support/cluster-processes.js'
+import { allSettled, listContexts } from '../../support/cluster-processes.js'
 import { type Outcome, runInProcess } from '../../support/command-line.js'
 import { EventClient } from '../../support/event-client.js'
 import { becomes } from '../../support/retry.js'
 import type { ServerProcess } from '../../support/server-process.js'
+import { until } from '../../support/until.js'
 
 /**
  * A feature that stores data. `write` runs against the release being saved, and the other steps run against later versions, so all steps

@@ -13,10 +13,10 @@ import { createHttpAgent } from '../../../src/wire/index.js'
 import { proxyGlobalFetch } from '../../../src/wire/proxy/global-fetch.js'
 import { KEY, TestReceiver } from '../../plugins/add-ons/webhook/receiver-fixture.js'
 import { TestAuthority } from '../../support/certificates.js'
-import { until } from '../../support/cluster-processes.js'
 import { runInProcess } from '../../support/command-line.js'
 import { inheritedEnvironment, ServerProcess } from '../../support/server-process.js'
 import { shippedServer } from '../../support/shipped-server.js'
+import { until } from '../../support/until.js'
 import { ForwardProxy } from './forward-proxy.js'
 
 const authority = new TestAuthority(t.testdir())

@@ -2,11 +2,12 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { Manual } from '../../../support/manual.js'
 import { appendOnce, becomes } from '../../../support/retry.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 
 const OLD = ['node-1', 'node-2', 'node-3']
 const NEW = ['new-1', 'new-2', 'new-3']

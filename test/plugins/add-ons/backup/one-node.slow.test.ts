@@ -22,11 +22,11 @@ import type { BackupList } from '../../../../src/api/index.js'
 import { NodeFileSystem } from '../../../../src/storage/index.js'
 import { GetEventsRequest } from '../../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../../src/wire/index.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runMyelin } from '../../../support/command-line.js'
 import { EventClient, testEvent } from '../../../support/event-client.js'
 import { ServerProcess } from '../../../support/server-process.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { openDirectory, verifyDirectory } from './directory-backups.js'
 
 const fs = new NodeFileSystem()

@@ -1,8 +1,9 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../../support/browser.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { appendOnce } from '../../../support/retry.js'
+import { until } from '../../../support/until.js'
 import { GrpcClient } from '../../messaging/grpc-fixture.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../../support/browser.js'
-import { until } from '../../../support/cluster-processes.js'
 import { appendRequest } from '../../../support/dcb-messages.js'
 import { EventClient } from '../../../support/event-client.js'
 import { listen } from '../../../support/http-servers.js'
 import { becomes } from '../../../support/retry.js'
 import { ServerProcess } from '../../../support/server-process.js'
+import { until } from '../../../support/until.js'
 import { call } from '../../rest/http-client.js'
 
 t.test('one node without access control', withBrowser(), async t => {

@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { Tab, withBrowser } from '../../../support/browser.js'
 import { TestAuthority } from '../../../support/certificates.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { appendOnce } from '../../../support/retry.js'
+import { until } from '../../../support/until.js'
 
 const DAY_MS = 24 * 60 * 60_000
 

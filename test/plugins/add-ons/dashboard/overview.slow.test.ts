@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Tab, withBrowser } from '../../../support/browser.js'
-import { until } from '../../../support/cluster-processes.js'
 import { shippedServer } from '../../../support/shipped-server.js'
+import { until } from '../../../support/until.js'
 import { nodeStats } from './fixtures.js'
 import { start, startLarge } from './simulated-cluster.js'
 

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { connect } from '../../../../src/client/entry.js'
 import { Tab, withBrowser } from '../../../support/browser.js'
-import { until } from '../../../support/cluster-processes.js'
 import { ServerProcess } from '../../../support/server-process.js'
+import { until } from '../../../support/until.js'
 
 t.test(
   "a stream's page names the failing event, and skips, retries and discards it",

@@ -7,11 +7,11 @@ import { responsesOf } from '../../../../src/cli/commands/admin/grpc-connection.
 import { connect, rpcs } from '../../../../src/client/entry.js'
 import { readProduct } from '../../../../src/kernel/index.js'
 import { formatTextLine } from '../../../../src/kernel/logging/text-layout.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runMyelin } from '../../../support/command-line.js'
 import { freePorts } from '../../../support/free-ports.js'
 import { ServerProcess } from '../../../support/server-process.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 
 /** Every secret and every piece of content contains this word. */
 const CANARY = /canary/i

@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { connect } from '../../../../src/client/entry.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { runInProcess } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { becomes } from '../../../support/retry.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { withSecret } from './fixtures.js'
 import { EMAIL, joined } from './server-fixture.js'
 

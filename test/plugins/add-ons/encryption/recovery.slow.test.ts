@@ -1,9 +1,10 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { becomes } from '../../../support/retry.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { emails, filesWithKey, register, withSecret, wrappedKeys } from './fixtures.js'
 
 /** Starts a single node on which `ada` has been shredded, and `bob` has not. */

@@ -4,12 +4,12 @@ import { type AddressInfo, createConnection, createServer } from 'node:net'
 import t from 'tap'
 import { type Client, connect, type NewEvent, rpcs } from '../../../../src/client/entry.js'
 import { TransformationState } from '../../../../src/wire/generated/event.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runAtTerminal, runInProcess, runMyelin } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { killOnExit } from '../../../support/process-guard.js'
 import { ServerProcess } from '../../../support/server-process.js'
 import { shippedServer } from '../../../support/shipped-server.js'
+import { until } from '../../../support/until.js'
 
 const { ApplyTransformation, CancelTransformation, StartTransformation, TransformEvents, Transformations } =
   rpcs.EventTransformationService

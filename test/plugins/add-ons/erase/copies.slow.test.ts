@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap'
 import { rpcs } from '../../../../src/client/index.js'
 import { collect } from '../../../client/support/helpers.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runAtTerminal, runInProcess } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { testServer } from '../../../support/test-server.js'
+import { until } from '../../../support/until.js'
 import { MASTER } from '../encryption/fixtures.js'
 
 const ANN = 'ann@masked.example'

@@ -8,9 +8,9 @@ import { BATCH_BYTES_MAX, BATCH_EVENTS_MAX } from '../../../../plugins/add-ons/i
 import { rpcs } from '../../../../src/client/entry.js'
 import { Event } from '../../../../src/wire/generated/event.js'
 import { encodeKeyValuePair, encodeMessage, wrapMessage } from '../../../../src/wire/index.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../../../support/command-line.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import {
   Context,
   classicEvent,

@@ -8,7 +8,6 @@ import { type Client, type ConnectOptions, connect, type Rpc, rpcs } from '../..
 import { Event } from '../../../../src/wire/generated/event.js'
 import { encodeMessage } from '../../../../src/wire/index.js'
 import { collect } from '../../../client/support/helpers.js'
-import { until } from '../../../support/cluster-processes.js'
 import type { Outcome } from '../../../support/command-line.js'
 import { type PlainEvent, taggedEvent, tagText } from '../../../support/dcb-messages.js'
 import { killOnExit } from '../../../support/process-guard.js'
@@ -19,6 +18,7 @@ import {
   type ServerProcessOptions
 } from '../../../support/server-process.js'
 import { shippedServer } from '../../../support/shipped-server.js'
+import { until } from '../../../support/until.js'
 
 export const START_MS = Date.parse('2026-03-01T12:00:00Z')
 

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { rpcs } from '../../../../src/client/entry.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runInProcess } from '../../../support/command-line.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import {
   Context,
   classicEvent,

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { rpcs } from '../../../../src/client/entry.js'
-import { until } from '../../../support/cluster-processes.js'
 import { runInProcess } from '../../../support/command-line.js'
 import { filesWith } from '../../../support/files-with.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { Context, classicEvent, RunningCommand, startServer } from './fixture.js'
 
 const directory = testDirectory(t, { secrets: { master: 'the master secret of this test file' } })

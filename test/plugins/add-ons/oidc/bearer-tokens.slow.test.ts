@@ -4,7 +4,7 @@ import { decodeJwt, UnsecuredJWT } from 'jose'
 import t from 'tap'
 import { CallRights, encodeCaller, forwardedRights } from '../../../../src/wire/index.js'
 import { accessControl } from '../../../support/access-control.js'
-import { until } from '../../../support/cluster-processes.js'
+import { until } from '../../../support/until.js'
 import { assemble } from './fixtures.js'
 import { IdentityProvider, newKey } from './identity-provider.js'
 

@@ -9,7 +9,7 @@ import {
 import { ProviderLogins } from '../../../../plugins/rest/access/provider-logins.js'
 import { Sessions } from '../../../../plugins/rest/access/sessions.js'
 import type { LoginProvider } from '../../../../src/access/index.js'
-import { until } from '../../../support/cluster-processes.js'
+import { until } from '../../../support/until.js'
 import { serve } from '../../rest/fixtures.js'
 import { assemble } from './fixtures.js'
 import { CLIENT_SECRET, IdentityProvider, newKey, REGISTRATION } from './identity-provider.js'

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { until } from '../../../support/cluster-processes.js'
 import { runInProcess } from '../../../support/command-line.js'
 import { EventClient } from '../../../support/event-client.js'
 import { ServerProcess } from '../../../support/server-process.js'
+import { until } from '../../../support/until.js'
 import { call } from '../../rest/http-client.js'
 import { CLIENT_SECRET, IdentityProvider } from './identity-provider.js'
 

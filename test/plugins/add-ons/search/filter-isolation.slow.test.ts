@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap'
 import { PooledEventSelector } from '../../../../plugins/add-ons/search/pooled-event-selector.js'
 import { systemClock } from '../../../../src/kernel/index.js'
-import { until } from '../../../support/cluster-processes.js'
 import { testEvent } from '../../../support/event-client.js'
+import { until } from '../../../support/until.js'
 
 const ENDLESS = `xpath("<a>${'<b/>'.repeat(40)}</a>", "${'count(//*['.repeat(8)}1${'])'.repeat(8)}") = "1"`
 /** Returns an expression whose value has `100 * 10 ** digits` characters. */

@@ -2,7 +2,7 @@ import type { ClientDuplexStream } from '@grpc/grpc-js'
 import { QueryEventsRequest, QueryEventsResponse } from '../../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../../src/wire/index.js'
 import type { BytesClient } from '../../../support/bytes-client.js'
-import { until } from '../../../support/cluster-processes.js'
+import { until } from '../../../support/until.js'
 
 const DEFAULTS: QueryEventsRequest = {
   query: '',

@@ -8,10 +8,11 @@ import { systemClock } from '../../../../src/kernel/index.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../../../src/wire/index.js'
 import { BytesClient } from '../../../support/bytes-client.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { appendRequest } from '../../../support/dcb-messages.js'
 import { testEvent } from '../../../support/event-client.js'
 import { shippedServer } from '../../../support/shipped-server.js'
+import { until } from '../../../support/until.js'
 import { SearchClient } from './search-client.js'
 
 // Node a stores the context `shop`. All requests go to node b, which only routes its messages.

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { until } from '../../../support/cluster-processes.js'
+import { until } from '../../../support/until.js'
 import { setUp } from './server-fixture.js'
 
 // Each test has its own node, and spends most of its time waiting for it.

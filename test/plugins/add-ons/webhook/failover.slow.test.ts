@@ -2,8 +2,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { connect } from '../../../../src/client/entry.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { KEY, type SentEvent, TestReceiver } from './receiver-fixture.js'
 
 const NODES = ['node-1', 'node-2', 'node-3']

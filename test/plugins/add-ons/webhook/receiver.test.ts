@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap'
 import { Receiver } from '../../../../plugins/add-ons/webhook/receiver.js'
 import { ManualClock } from '../../../../src/kernel/index.js'
-import { until } from '../../../support/cluster-processes.js'
 import { freePorts } from '../../../support/free-ports.js'
+import { until } from '../../../support/until.js'
 import { KEY, OPTIONS, receiverWithoutDelays, TestReceiver, TIMEOUT_MS, verify } from './receiver-fixture.js'
 
 const BODY = Buffer.from('{"events":[]}')

@@ -1,7 +1,7 @@
 import type { Test } from 'tap'
 import type { TestServerOptions } from '../../../../src/testing.js'
-import { until } from '../../../support/cluster-processes.js'
 import { testServer } from '../../../support/test-server.js'
+import { until } from '../../../support/until.js'
 import { KEY, TestReceiver } from './receiver-fixture.js'
 
 /** Starts a receiver, and a node in this process that has loaded the plugin. */

@@ -1,11 +1,12 @@
 import { closeSync, openSync, readdirSync, readlinkSync, writeSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { TransformationState } from '../../../../src/wire/generated/event.js'
-import { ClusterProcesses, until } from '../../../support/cluster-processes.js'
+import { ClusterProcesses } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { filesWith } from '../../../support/files-with.js'
 import { becomes } from '../../../support/retry.js'
 import { TransformationClient } from '../../../support/transformation-client.js'
+import { until } from '../../../support/until.js'
 import { EVENTS, eventAt, VerifiedReaders } from './verified-readers.js'
 
 const EVENTS_PER_APPEND = 50

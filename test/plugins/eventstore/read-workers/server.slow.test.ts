@@ -1,9 +1,9 @@
 import t from 'tap'
 import { defaultWorkersMax } from '../../../../plugins/eventstore/read-workers/index.js'
 import { MIB } from '../../../support/admission.js'
-import { until } from '../../../support/cluster-processes.js'
 import { EventClient } from '../../../support/event-client.js'
 import { ServerProcess } from '../../../support/server-process.js'
+import { until } from '../../../support/until.js'
 
 t.test('the number of workers follows the cores, within a quarter of the memory', async t => {
   t.same(

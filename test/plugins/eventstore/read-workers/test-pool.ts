@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads'
 import type { Test } from 'tap'
 import { WorkerPool } from '../../../../plugins/eventstore/read-workers/worker-pool.js'
 import { ManualClock, systemClock, unlimitedReservation } from '../../../../src/kernel/index.js'
-import { until } from '../../../support/cluster-processes.js'
+import { until } from '../../../support/until.js'
 import { stepTask } from './test-tasks.js'
 
 export const WORKER_BYTES = 1000

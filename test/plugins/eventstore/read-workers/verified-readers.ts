@@ -6,9 +6,9 @@ import { StreamSignal } from '../../../../src/wire/generated/persistent-streams.
 import { decodeMessage, encodeInt64Fields, wrapMessage } from '../../../../src/wire/index.js'
 import { event } from '../../../eventstore/store-fixture.js'
 import { BytesClient } from '../../../support/bytes-client.js'
-import { until } from '../../../support/cluster-processes.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../../../support/stream-client.js'
+import { until } from '../../../support/until.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
 export const EVENTS = IS_FULL ? 2000 : 1000

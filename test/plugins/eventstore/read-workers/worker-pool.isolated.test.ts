@@ -13,9 +13,9 @@ import {
   NodeFileSystem,
   type ReadWorkers
 } from '../../../../src/storage/index.js'
-import { until } from '../../../support/cluster-processes.js'
 import { collectGarbage } from '../../../support/live-memory.js'
 import { testDirectory } from '../../../support/test-directory.js'
+import { until } from '../../../support/until.js'
 import { testPool, WORKER_BYTES } from './test-pool.js'
 import { type Step, sharedNumber, stepTask } from './test-tasks.js'
 

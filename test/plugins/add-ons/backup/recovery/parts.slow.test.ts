@@ -21,7 +21,7 @@ import {
 import { ContextInfo, definePlugin } from '../../../../../src/plugin-api.js'
 import { append, source } from '../../../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../../../eventstore/store-fixture.js'
-import { allSettled, until } from '../../../../support/cluster-processes.js'
+import { allSettled } from '../../../../support/cluster-processes.js'
 import { runInProcess, runMyelin } from '../../../../support/command-line.js'
 import { tagsRequest } from '../../../../support/dcb-messages.js'
 import { appendWith, CALLER } from '../../../../support/keyed-appends.js'
@@ -29,6 +29,7 @@ import { repository } from '../../../../support/repository.js'
 import { deleteStep } from '../../../../support/store-calls.js'
 import { streamProperties } from '../../../../support/stream-client.js'
 import { probeOf, testServer } from '../../../../support/test-server.js'
+import { until } from '../../../../support/until.js'
 
 const KEY = Buffer.from('key')
 const NEVER_MS = 2 ** 46
