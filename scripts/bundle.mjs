@@ -25,13 +25,13 @@ const INPUT_FILES = [
   'node_modules/.package-lock.json'
 ]
 
-/** An esbuild plugin that declares all modules free of side effects, so that importing from an index file does not load the whole area. */
+/** An esbuild plugin that declares our modules free of side effects, so that importing from an index file does not load the whole area. */
 const dropUnusedModules = {
   name: 'drop-unused-modules',
   setup(builder) {
-    builder.onResolve({ filter: /./ }, async ({ path, kind, resolveDir, pluginData }) => {
-      if (pluginData || kind === 'entry-point') return undefined
-      return { ...(await builder.resolve(path, { kind, resolveDir, pluginData: true })), sideEffects: false }
+    builder.onResolve({ filter: /^\..*\.js$/ }, ({ path, resolveDir }) => {
+      const source = join(resolveDir, path).replace(/\.js$/, '.ts')
+      return existsSync(source) ? { path: source, sideEffects: false } : undefined
     })
   }
 }
