@@ -4,16 +4,19 @@ import { addCommand } from './add-command.js'
 import type { CliCommand, NamedCommand } from './cli-command.js'
 import type { CliEnvironment } from './environment.js'
 
+const PLUGINS_GROUP = 'Plugins'
+
 /**
- * Loads the commands of the add-ons, whether or not `myelin.plugins` lists them: only the one called `requested`, or else all. A file may
- * export a list, for subcommands or for commands that share their code.
+ * Loads the commands of the add-ons, whether or not `myelin.plugins` lists them: only the one called `requested`, or else all. A file
+ * exports a command as a third-party plugin does, or else a list of named ones, for subcommands or for commands that share their code.
  */
 export async function loadAddOnCommands(requested?: string): Promise<NamedCommand[]> {
   const all = findAddOns().flatMap(addOn => [...addOn.commands.keys()].map(name => ({ addOn, name })))
   const matching = all.filter(({ name }) => name === requested)
   const lists = (matching.length > 0 ? matching : all).map(async ({ addOn, name }) => {
-    const exported = (await loadAddOnCommand(addOn, name)) as NamedCommand | NamedCommand[]
-    return [exported].flat().filter(command => firstWordOf(command) === name)
+    const exported = (await loadAddOnCommand(addOn, name)) as CliCommand | NamedCommand | NamedCommand[]
+    const commands = [exported].flat().map(command => ({ name, group: PLUGINS_GROUP, ...command }))
+    return commands.filter(command => firstWordOf(command) === name)
   })
   return (await Promise.all(lists)).flat()
 }
@@ -49,11 +52,11 @@ export async function addPluginCommands(
     else if (name === requested)
       addCommand(
         program,
-        { ...(await load(file)), name, group: 'Plugins', isAxonCompatible: false },
+        { ...(await load(file)), name, group: PLUGINS_GROUP, isAxonCompatible: false },
         environment,
         finish
       )
-    else program.command(name).helpGroup('Plugins:').summary(`provided by ${plugin}`)
+    else program.command(name).helpGroup(`${PLUGINS_GROUP}:`).summary(`provided by ${plugin}`)
   }
 }
 

@@ -1,4 +1,4 @@
-import { type ConfigCheckOutput, checkConfiguration } from './config/check.js'
+import { type ConfigCheckOutput, checkConfiguration, NO_FINDINGS } from './config/check.js'
 import { type ConfigLoadOptions, readConfiguration } from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import { wiringOf } from './di/wiring.js'
@@ -50,8 +50,10 @@ async function trySelectPlugins(options: ConfigLoadOptions): Promise<LoadedSelec
 
 async function runPluginChecks(plugins: readonly Plugin[], options: ConfigLoadOptions): Promise<Findings> {
   const checks = plugins.flatMap(({ check }) => check ?? [])
-  if (checks.length === 0) return { problems: [], warnings: [], notes: [] }
-  const { settings } = readConfiguration(options)
+  if (checks.length === 0) return NO_FINDINGS
+  const { settings, problems } = readConfiguration(options)
+  // If a plugin's own property is invalid, there are no values to check.
+  if (problems.length > 0) return NO_FINDINGS
   const context: CheckContext = {
     isProvided: service => plugins.some(plugin => wiringOf(plugin).provides.includes(service))
   }

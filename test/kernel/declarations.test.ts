@@ -1,18 +1,22 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { checkServerConfiguration } from '../../src/kernel/check-server.js'
 import { checkManifest } from '../../src/kernel/loader/manifest-check.js'
 import {
   contribute,
   definePlugin,
+  gauge,
   HealthCheck,
   healthOf,
+  MetricsSource,
   type Plugin,
   Settings
 } from '../../src/plugin-api.js'
 import { startServer } from '../../src/testing.js'
 import { loadConfiguration } from '../support/declarations.js'
 import { repository, repositoryFiles } from '../support/repository.js'
+import { testDirectory } from '../support/test-directory.js'
 import { testServer } from '../support/test-server.js'
 import { until } from '../support/until.js'
 
@@ -80,6 +84,36 @@ t.test('its properties are bounded, fail closed, and fit the memory limit', asyn
   t.equal(load([], 2 ** 30).memory?.lowered.has('acme.buffer'), true)
 })
 
+t.test('myelin config check reports an invalid value of its properties', async t => {
+  const manifest = { name: 'audit', version: '1.0.0', kernel: '*', config: audit.config }
+  const cwd = testDirectory(t, { 'audit.mjs': `export default ${JSON.stringify(manifest)}` })
+  const argv = ['--myelin.plugins=+./audit.mjs', '--acme.level=some']
+  t.match(await checkServerConfiguration({ argv, env: {}, cwd }), {
+    exitCode: 1,
+    text: /Errors:\n.*acme\.level.*all, writes/
+  })
+})
+
+t.test('a malformed metric or problem of a plugin affects no other', async t => {
+  const services = [
+    contribute(MetricsSource, {}, () => ({
+      measurements: () => [gauge('acme.level', 5 as never, undefined!)]
+    })),
+    contribute(HealthCheck, {}, () => ({
+      name: 'audit',
+      check: () => healthOf([{ kind: 'auditFileFull' } as never])
+    }))
+  ]
+  const { url, log } = await testServer(t, { plugins: [{ ...audit, services }] })
+  const metrics = await (await fetch(`${url}/actuator/prometheus`)).text()
+  t.match(metrics, /^myelin_/m)
+  t.notMatch(metrics, /acme_level/)
+  t.match(JSON.stringify(log), /The metric acme\.level needs a name, a description and a number/)
+  const report = async () => (await fetch(`${url}/v1/public/health-report`)).text()
+  await until('the finding is reported', async () => (await report()).includes('auditFileFull'))
+  t.match(await report(), /The health component audit has a problem/)
+})
+
 t.test('it cannot take a property of an add-on, even of one that is not loaded', async t => {
   const config = [{ name: 'myelin.oidc.issuer', type: 'string', doc: 'Mine.' }] as const
   await t.rejects(startServer({ plugins: [{ ...audit, config }] }), /myelin\.oidc\.issuer.*oidc/s)
@@ -92,6 +126,11 @@ t.test('a malformed declaration is refused', async t => {
   t.throws(check({ findings: { auditFull: { meaning: 'a' } } }), /auditFull: remedy must be/)
   t.throws(check({ config: [{ name: 'acme.level', type: 'choice', doc: '' }] }), /choices must be/)
   t.throws(check({ config: [{ name: 'acme.size', type: 'int', min: '1', doc: '' }] }), /min must be a number/)
+  t.throws(check({ config: [{ name: 'acme.a', type: 'string', choices: ['a'], doc: '' }] }), /for no other/)
+  t.throws(
+    check({ config: [{ name: 'acme.size', type: 'int', default: 10, max: 9, doc: '' }] }),
+    /acme\.size: default must be an integer, 9 or less/
+  )
 })
 
 t.test('the code of the core names no add-on, apart from the exceptions in ADR 72', async t => {

@@ -79,6 +79,15 @@ t.test('the recipe for a page works', async t => {
   await follow(t, 'A page')
 })
 
+t.test('the recipe for a finding and a metric works', async t => {
+  const { url } = await follow(t, 'A finding and a metric')
+  const metrics = async () => (await fetch(`${url}/actuator/prometheus`)).text()
+  await until('the finding is reported', async () =>
+    /^myelin_status_finding.*"tankLow"/m.test(await metrics())
+  )
+  t.match(await metrics(), /^tank_level\{.*fuel="diesel".*\} 5/m)
+})
+
 t.test('the example of dependency injection works', async t => {
   await follow(t, 'Dependency injection')
 })
@@ -185,7 +194,7 @@ t.test('every plugin on the page compiles as strict TypeScript', async t => {
     [join(repository, 'node_modules/typescript/bin/tsc'), ...args],
     { cwd: project }
   )
-  t.same([plugins.length, (await compiled.catch(error => error)).stdout], [6, ''])
+  t.same([plugins.length, (await compiled.catch(error => error)).stdout], [7, ''])
 })
 
 t.test('the sample test passes', async t => {

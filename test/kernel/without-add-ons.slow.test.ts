@@ -1,5 +1,5 @@
 // The core needs no add-on (ADR 72). These tests build and run a copy of the product that has none.
-import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -81,11 +81,11 @@ t.test(
   }
 )
 
-t.test('a request for a missing add-on gets an error that says so', async t => {
+await t.test('a request for a missing add-on gets an error that says so', async t => {
   t.match(await myelin('backup', 'list'), { code: 64, output: /unknown command 'backup'.*\n.*add-on/s })
   // The product's own command line has the add-ons.
-  for (const command of [['backup', 'list'], ['events']])
-    t.match(await runInProcess([...command, ...asOperator('a')]), { errors: /404.*add-on/ })
+  t.match(await runInProcess(['backup', 'list', ...asOperator('a')]), { errors: /the add-on backup/ })
+  t.match(await runInProcess(['events', ...asOperator('a')]), { errors: /add-ons rest-messages and search/ })
 
   const refusal = async (properties: Record<string, string>) => {
     const server = ServerProcess.launch({ checkout, properties })
@@ -103,4 +103,18 @@ t.test('a request for a missing add-on gets an error that says so', async t => {
     code: 1,
     output: /myelin\.backup\.schedule/
   })
+})
+
+t.test('a new add-on needs only its own directory', async t => {
+  const directory = join(checkout, 'plugins/add-ons/hello')
+  mkdirSync(directory, { recursive: true })
+  const manifest = { type: 'module', myelin: { commands: { hello: './command.js' } } }
+  writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(
+    join(directory, 'command.ts'),
+    "export default { summary: 'greet', isLocal: true, run: async () => 'Hello\\n' }"
+  )
+  await succeed(['npm', 'run', 'bundle'], { cwd: checkout, deadlineMs: DEADLINE_MS })
+  t.match(await myelin('hello'), { code: 0, output: /^Hello$/m })
+  t.match(await myelin('help'), { code: 0, output: /Plugins:\n( .*\n)* +hello .*greet/ })
 })

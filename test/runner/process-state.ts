@@ -41,6 +41,8 @@ const MEMBERS = Object.entries(SHARED_OBJECTS).flatMap(([name, object]) =>
     // A getter may load a module, or warn of a deprecation.
     .filter(([, descriptor]) => 'value' in descriptor)
     .map(([key]) => ({ name: `${name}.${key}`, object, key }))
+    // graceful-fs, which Playwright contains, wraps these when it is loaded, and leaves their behaviour as it is.
+    .filter(member => member.name !== 'fs.close' && member.name !== 'fs.closeSync')
 )
 
 export function processState(): ProcessState {

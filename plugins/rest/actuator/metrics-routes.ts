@@ -64,7 +64,11 @@ export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
         const body = await respond(request, JSON.stringify([name, tags]), metrics =>
           meter(metrics, name, tags)
         )
-        if (body === undefined) throw new BadRequest('No metric has this name and these tags', 404)
+        if (body === undefined)
+          throw new BadRequest(
+            'No metric has this name and these tags. A diagnostic one needs ?diagnostic=true',
+            404
+          )
         return { type: actuatorMediaType(request), body }
       }
     })

@@ -36,6 +36,7 @@ export class Scrape {
       const names = new Set<string>()
       try {
         await forEachInTurns(source.measurements(), measurement => {
+          assertWellFormed(measurement)
           names.add(measurement.name)
           table.add(measurement)
         })
@@ -69,6 +70,12 @@ export class Scrape {
     )
     return view.set(restricted.name, [{ ...restricted, tags: { axonserver: this.nodeName } }])
   }
+}
+
+/** A plugin in JavaScript may report anything, which must not fail the whole response while it is formatted. */
+function assertWellFormed({ name, description, value }: Measurement): void {
+  if (typeof name !== 'string' || typeof description !== 'string' || typeof value !== 'number')
+    throw new TypeError(`The metric ${name} needs a name, a description and a number, in this order`)
 }
 
 /**

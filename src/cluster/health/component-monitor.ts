@@ -86,7 +86,8 @@ export class ComponentMonitor {
 /** Returns a component's problems, which are never empty if it is unhealthy. */
 function explain(name: string, { status, problems = [] }: Health): readonly Problem[] {
   if (problems.length > 0 || status === 'UP' || status === 'UNKNOWN')
-    return problems.map(problem => ({ ...problem }))
+    // A plugin in JavaScript may leave out the texts.
+    return problems.map(problem => ({ ...genericProblem(name, 'degraded', 'has a problem'), ...problem }))
   return [genericProblem(name, status === 'WARN' ? 'degraded' : 'broken', `is ${status}`)]
 }
 

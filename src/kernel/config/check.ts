@@ -24,7 +24,7 @@ export function checkConfiguration(
   }
 }
 
-const NO_FINDINGS: Findings = { problems: [], warnings: [], notes: [] }
+export const NO_FINDINGS: Findings = { problems: [], warnings: [], notes: [] }
 
 function describe(reading: UncheckedConfiguration, found: Findings): ConfigCheckOutput {
   const problems = [...reading.problems, ...reading.refusals, ...reading.exposures, ...found.problems]

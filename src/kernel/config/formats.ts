@@ -70,17 +70,16 @@ function bounded(
   kind: string,
   unit = ''
 ): Omit<ValueFormat, 'name'> {
-  const range =
-    min === -Infinity && max === Infinity
-      ? ''
-      : max === Infinity
-        ? `, ${min}${unit} or more`
-        : ` from ${min === -Infinity ? 'any' : min} to ${max}${unit}`
   return {
     parse,
     accepts: value => accepts(value) && (value as number) >= min && (value as number) <= max,
-    expected: kind + range
+    expected: kind + describeRange(min, max, unit)
   }
+}
+
+function describeRange(min: number, max: number, unit: string): string {
+  if (max === Infinity) return min === -Infinity ? '' : `, ${min}${unit} or more`
+  return min === -Infinity ? `, ${max}${unit} or less` : ` from ${min} to ${max}${unit}`
 }
 
 function durationFormat(property: Property): Omit<ValueFormat, 'name'> {

@@ -1,4 +1,6 @@
 import validRange from 'semver/ranges/valid.js'
+import { fromDeclaration } from '../config/declared-settings.js'
+import { valueFormat } from '../config/formats.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { LocatedPlugin } from './locate-plugin.js'
@@ -16,9 +18,7 @@ type Checks = Readonly<Record<string, Check>>
 const declarations: Check = value => {
   if (!Array.isArray(value)) return 'must be an array of property declarations'
   const problems = value.flatMap((item, i) =>
-    findProblems(Object(item), { ...DECLARATION, ...REQUIRED_BY_TYPE[item?.type] }, DECLARATION_OPTIONS).map(
-      problem => `${item?.name ?? `item ${i}`}: ${problem}`
-    )
+    findDeclarationProblems(Object(item)).map(problem => `${item?.name ?? `item ${i}`}: ${problem}`)
   )
   return problems.length === 0 ? undefined : `has invalid property declarations (${problems.join('; ')})`
 }
@@ -111,10 +111,6 @@ const DECLARATION_OPTIONS: Checks = {
   needsUpgradedCluster: flag
 }
 
-const REQUIRED_BY_TYPE: Readonly<Record<string, Checks>> = {
-  choice: { choices: DECLARATION_OPTIONS.choices! }
-}
-
 /** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
 export function checkManifest(
   exported: unknown,
@@ -124,6 +120,16 @@ export function checkManifest(
   if (problems.length > 0)
     throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: problems.join('; ') })
   return exported as Plugin
+}
+
+function findDeclarationProblems(declaration: PropertyDeclaration): string[] {
+  const problems = findProblems(declaration, DECLARATION, DECLARATION_OPTIONS)
+  if (problems.length > 0) return problems
+  if ((declaration.type === 'choice') !== (declaration.choices !== undefined))
+    return ['choices must be given for the type choice, and for no other']
+  const property = fromDeclaration(declaration)
+  const { accepts, parse, expected } = valueFormat(property)
+  return property.default === null || accepts(parse(property.default)) ? [] : [`default must be ${expected}`]
 }
 
 function findProblems(exported: unknown, required: Checks, optional: Checks): string[] {

@@ -2,6 +2,7 @@ import type { NamedCommand } from '../../../../src/cli/index.js'
 import type { BackupProgress, BackupReport, BackupStarted, BackupStatus } from '../backup-status.js'
 import { isContextMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { isUrl, parseBucketUrl } from '../repository/locations.js'
+import { explainNotLoaded } from './not-loaded.js'
 import { describeContext, joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
@@ -25,13 +26,13 @@ export const createCommand: NamedCommand['run'] = async (options, server, warn) 
       progressOf: ({ running }) => (running?.folder === folder ? describeBytes(running) : undefined)
     })
   // If a backup is running under the same prefix, the node would answer with that one, which lacks the latest events.
-  const { running } = isUrl(target) ? await server.get<BackupStatus>(STATUS_PATH) : {}
+  const { running } = isUrl(target) ? await server.get<BackupStatus>(STATUS_PATH).catch(explainNotLoaded) : {}
   if (running !== undefined) {
     warn(`Waiting for the node to finish ${running.folder}`)
     await waitFor(running.folder)
   }
   const { folder, warning } = JSON.parse(
-    await server.change('POST', '/internal/backups', request)
+    await server.change('POST', '/internal/backups', request).catch(explainNotLoaded)
   ) as BackupStarted
   if (warning !== undefined) warn(warning)
   const { last, failed } = await waitFor(folder)

@@ -3,6 +3,7 @@ import { autoWidthTable, type NamedCommand } from '../../../../src/cli/index.js'
 import { BackupCatalog } from '../backup-catalog.js'
 import { formatTime } from '../format-time.js'
 import { locate, prepareKernel } from './locate.js'
+import { explainNotLoaded } from './not-loaded.js'
 import { joinLines } from './output.js'
 
 /** The node reads every manifest the first time. */
@@ -15,7 +16,7 @@ export async function listCommand(
   const [operand] = options.operands
   const list: Omit<BackupList, 'node'> & { node?: string } =
     operand === undefined
-      ? await server.get<BackupList>('/internal/backups/list', TIMEOUT_MS)
+      ? await server.get<BackupList>('/internal/backups/list', TIMEOUT_MS).catch(explainNotLoaded)
       : await new BackupCatalog(await locate(operand, () => prepareKernel([]))).list()
   if (server.isJson) return joinLines([JSON.stringify(list)])
   const { node, location, backups, isTruncated, schedule } = list

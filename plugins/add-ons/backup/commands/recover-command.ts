@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type NamedCommand, parseTimeOrAge, UsageError } from '../../../../src/cli/index.js'
 import type { CutPoint } from '../../../../src/eventstore/index.js'
 import type { RecoveryReport, RecoveryRequest, RecoveryStatus, Transaction } from '../recovery/schemas.js'
+import { explainNotLoaded } from './not-loaded.js'
 import { disarmedNotice, joinLines } from './output.js'
 import { pollUntilEnded } from './poll.js'
 
@@ -18,7 +19,7 @@ export const recoverCommand: NamedCommand['run'] = async (args, server, warn) =>
     ignoreErasures: args.has('ignore-erasures'),
     dryRun: args.has('dry-run')
   }
-  await server.change('POST', PATH, request)
+  await server.change('POST', PATH, request).catch(explainNotLoaded)
   const { node, report, failure } = await pollUntilEnded<RecoveryStatus>(server, warn, {
     path: PATH,
     advice: ADVICE,

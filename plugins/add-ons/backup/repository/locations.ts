@@ -42,7 +42,7 @@ export function repositoryOf(
   const store = objectStores.find(({ scheme }) => location.startsWith(`${scheme}:`))
   if (store === undefined)
     throw new BadRequest(
-      `No plugin can store backups in ${location}. Check the scheme, which is s3 for all S3-compatible services, and myelin.plugins`
+      `No plugin can store backups in ${location}. Check the scheme, which is s3 for all S3-compatible services, and that myelin.plugins has the add-on s3`
     )
   return new BucketRepository(new Bucket(store, signal))
 }

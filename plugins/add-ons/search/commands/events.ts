@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { LosslessNumber, parse, stringify } from 'lossless-json'
 import type { NamedCommand } from '../../../../src/cli/cli-command.js'
-import type { AdminClient } from '../../../../src/cli/commands/admin/admin-client.js'
+import { type AdminClient, explainMissingRoute } from '../../../../src/cli/commands/admin/admin-client.js'
 import { fixedWidthTable } from '../../../../src/cli/commands/admin/table.js'
 import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js'
 import { escapeLine } from '../../../../src/kernel/index.js'
@@ -11,6 +11,7 @@ const DEFAULT_LIMIT = 200
 /** The row limit for `--follow`. It is larger than the server's row buffer, so no row is evicted before it has been sent. */
 const FOLLOW_LIMIT = 20_000
 const REOPEN_DELAY_MS = 500
+const NOT_LOADED = 'The node must have both add-ons rest-messages and search in myelin.plugins'
 const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
 const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
 
@@ -107,10 +108,16 @@ async function* search(
   client: AdminClient,
   parameters: Record<string, string>
 ): AsyncGenerator<SearchRow | 'done'> {
-  for await (const { name, data } of client.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
-    if (name === 'error') throw new Error(escapeLine(data))
-    if (name === 'row') yield parseRow(data)
-    if (name === 'done') yield 'done'
+  try {
+    for await (const { name, data } of client.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
+      if (name === 'error') throw new Error(escapeLine(data))
+      if (name === 'row') yield parseRow(data)
+      if (name === 'done') yield 'done'
+    }
+  } catch (error) {
+    // The route belongs to one add-on, and the rpc that it calls to the other.
+    if (/does not serve \S+QueryEvents/.test(String(error))) throw new Error(NOT_LOADED, { cause: error })
+    explainMissingRoute(NOT_LOADED)(error)
   }
 }
 

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +12,7 @@ import { currentRuntime } from '../../../../plugins/rocksdb/runtime.js'
 import { verifyBinding } from '../../../../plugins/rocksdb/verify-binding.js'
 import { type Logger, silentLogger } from '../../../../src/kernel/index.js'
 import { NodeFileSystem } from '../../../../src/storage/index.js'
+import { sharesProcess } from '../../../runner/test-kinds.js'
 
 export async function temporaryDirectory(t: Test): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'myelin-state-'))
@@ -19,6 +21,12 @@ export async function temporaryDirectory(t: Test): Promise<string> {
 }
 
 export function storeIn(directory: string, engine: string, log: Logger = silentLogger): EngineStore {
+  const file = process.argv[1]!.replace(/\.js$/, '.ts')
+  // A process keeps the first engine that it loads, and other files need the one that a server chooses.
+  assert(
+    engine === 'auto' || engine === 'harperfast' || !file.endsWith('.test.ts') || !sharesProcess(file),
+    `a file that loads ${engine} must have .isolated. in its name`
+  )
   return createStateStore({ directory, engine, createdBy: 'a test', fs: new NodeFileSystem(), log })
 }
 
