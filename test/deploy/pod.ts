@@ -78,10 +78,12 @@ export class Pod {
   until(what: string, condition: () => boolean): Promise<void> {
     const check = () => {
       if (this.#init?.exitCode || this.#container?.exitCode !== undefined)
-        throw new Error(`${this.name} exited:\n${this.output}`)
+        throw new Error(`${this.name} exited`)
       return condition()
     }
-    return until(`${this.name} ${what}`, check, 120_000)
+    return until(`${this.name} ${what}`, check, 120_000).catch((error: Error) => {
+      throw new Error(`${error.message}:\n${this.output.slice(-10_000)}`)
+    })
   }
 
   /** Runs a command with the container's files, user and environment, as `kubectl exec` does. Rejects unless it exits with 0. */

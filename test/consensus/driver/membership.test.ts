@@ -1,9 +1,20 @@
 import t from 'tap'
 import { ConfChangeType, MessageType, Transition } from '../../../src/consensus/core/index.js'
-import { MembershipError, NotLeaderError } from '../../../src/consensus/index.js'
+import { type MemberChange, MembershipError, NotLeaderError } from '../../../src/consensus/index.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
 const priority = 0
+
+/** Commits and applies a change on node a, whose disk gets the entry but not the write of its commit index. */
+async function changeWithoutStoringCommit(cluster: TestCluster, change: MemberChange): Promise<void> {
+  const { log, consensus } = cluster.a
+  log.hold()
+  const changed = consensus.proposeMembership(GROUP, [change])
+  await cluster.settle()
+  log.releaseWrites()
+  await cluster.settle()
+  await changed
+}
 
 t.test('a new primary catches up as a learner, then votes', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY'] })
@@ -20,6 +31,25 @@ t.test('a new primary catches up as a learner, then votes', async t => {
   const learner = (await cluster.a.log.entries(GROUP, 1, 99, 1e6)).filter(({ kind }) => kind === 2)
   t.equal(learner.length, 3, 'bootstrap, learner, voter')
 })
+
+t.test(
+  'a promotion survives a crash, so that the members can elect a leader without the old one',
+  async t => {
+    const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
+    const c = await cluster.addNode('c', 3)
+    const changed = cluster.a.consensus.proposeMembership(GROUP, [
+      { kind: 'add', member: { id: 3, node: 'c', role: 'PRIMARY', priority } }
+    ])
+    await cluster.advance(1000)
+    await changed
+
+    // No entry follows the promotion, so no write of entries has carried its commit index to the disks.
+    for (const node of cluster.nodes) cluster.crash(node)
+    for (const node of [cluster.b, c]) await cluster.restart(node)
+    await cluster.until(() => cluster.leader !== undefined)
+    t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
+  }
+)
 
 t.test(
   'only the leader changes the membership, one change at a time, and invalid changes are rejected with a reason',
@@ -255,9 +285,7 @@ for (const change of [
     async t => {
       const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP'] })
       const { a, b } = cluster
-      const changed = a.consensus.proposeMembership(GROUP, [change])
-      await cluster.settle()
-      await changed
+      await changeWithoutStoringCommit(cluster, change)
       cluster.crash(b)
       cluster.crash(a)
       await cluster.restart(a)
@@ -346,9 +374,7 @@ for (const change of [
 t.test("a leader that lost the commit of a backup's departure still waits for one that stays", async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP', 'ACTIVE_BACKUP'] })
   const { a, b, c } = cluster
-  const changed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 2 }])
-  await cluster.settle()
-  await changed
+  await changeWithoutStoringCommit(cluster, { kind: 'remove', id: 2 })
   for (const node of [b, c, a]) cluster.crash(node)
   await cluster.restart(a)
   await cluster.until(() => a.status.role === 'leader')

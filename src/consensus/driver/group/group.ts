@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { isDeepStrictEqual } from 'node:util'
 import { StorageFullError } from '../../../storage/index.js'
 import {
   decodeConfChange,
@@ -378,13 +379,18 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
    * full disk, it stays pending until space is freed.
    */
   #persistCommit(index: Index): Promise<void> {
+    this.#writeCommit(index)
+    return new Promise(resolve => {
+      this.#onWritten = resolve
+    })
+  }
+
+  /** Starts a write of the hard state alone, whose commit index includes `index`. */
+  #writeCommit(index: Index): void {
     assert(index <= this.#hard.commit, 'cannot persist a commit index beyond the last committed entry')
     this.writeBootstrapEntries()
     this.shared.writer.write(this, this.#hard, { entries: [], responses: [] })
     this.replica.wake()
-    return new Promise(resolve => {
-      this.#onWritten = resolve
-    })
   }
 
   #applyConfChange({ index, data }: Entry): void {
@@ -395,6 +401,10 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
       replica.membership = membershipAfter(before, conf, change)
       return gate.rule
     })
+    // Otherwise a crash would bring back the old configuration, whose quorum may be gone by then. The change does not wait for the write,
+    // so that a member with a full disk still learns of it.
+    if (index > this.#durableCommit && !isDeepStrictEqual(replica.membership.conf, before.conf))
+      this.#writeCommit(index)
     if (replica.membership.rules !== before.rules) replica.applyFeatureVersion()
     snapshots.requireForNewMembers(before)
     this.#membersOrLeaderChanged()
