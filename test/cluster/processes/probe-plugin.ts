@@ -1,5 +1,5 @@
 import { ADMIN_GROUP, Administration } from '../../../src/cluster/index.js'
-import { ConsensusToken } from '../../../src/consensus/index.js'
+import { ConsensusToken, NotLeaderError } from '../../../src/consensus/index.js'
 import { aggregateFeature, EventStoreToken } from '../../../src/eventstore/index.js'
 import { definePlugin, Logger, type Resolved, Settings } from '../../../src/plugin-api.js'
 import { LogStorage } from '../../../src/storage/index.js'
@@ -23,10 +23,9 @@ export default definePlugin({
   // The administration is injected so that the probe starts after the cluster.
   inject: { ...INTERNALS, administration: Administration, settings: Settings, log: Logger },
   start: async ({ settings, log, ...internals }) => {
-    const { eventStore, raft } = internals
     const port = new ProbePort({
-      append: events => eventStore.get(CONTEXT).feature(aggregateFeature).append(events),
-      propose: (group, data) => raft.propose(group, data),
+      append: events => append(internals, events),
+      propose: (group, data) => internals.raft.propose(group, data),
       command: (op, args) => command(internals, op, args)
     })
     log.info(`Probe started on port: ${await port.listen(settings.string('probe.host')!)}`)
@@ -34,6 +33,15 @@ export default definePlugin({
   },
   stop: (_injected, port) => port.close()
 })
+
+function append({ eventStore, raft }: Resolved<typeof INTERNALS>, events: Buffer[]): Promise<unknown> {
+  const store = eventStore.get(CONTEXT)
+  const { group } = store.options
+  // Unlike the gRPC port, the probe still takes calls once the store has closed, which is milliseconds after the leadership has moved.
+  if (store.closedReason !== undefined && raft.status(group)?.role !== 'leader')
+    throw new NotLeaderError(group, raft.leaderOf(group))
+  return store.feature(aggregateFeature).append(events)
+}
 
 async function command(
   { eventStore, raft, journal }: Resolved<typeof INTERNALS>,
