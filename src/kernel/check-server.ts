@@ -52,7 +52,7 @@ async function runPluginChecks(plugins: readonly Plugin[], options: ConfigLoadOp
   const checks = plugins.flatMap(({ check }) => check ?? [])
   if (checks.length === 0) return NO_FINDINGS
   const { settings, problems } = readConfiguration(options)
-  // If a plugin's own property is invalid, there are no values to check.
+  // The checks need valid settings. `checkConfiguration` reports the invalid ones.
   if (problems.length > 0) return NO_FINDINGS
   const context: CheckContext = {
     isProvided: service => plugins.some(plugin => wiringOf(plugin).provides.includes(service))

@@ -72,7 +72,7 @@ export class Scrape {
   }
 }
 
-/** A plugin in JavaScript may report anything, which must not fail the whole response while it is formatted. */
+/** Plugins may not be type-checked. Throwing here fails only their own source, whereas an error in formatting would fail the scrape. */
 function assertWellFormed({ name, description, value }: Measurement): void {
   if (typeof name !== 'string' || typeof description !== 'string' || typeof value !== 'number')
     throw new TypeError(`The metric ${name} needs a name, a description and a number, in this order`)

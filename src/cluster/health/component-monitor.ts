@@ -86,7 +86,7 @@ export class ComponentMonitor {
 /** Returns a component's problems, which are never empty if it is unhealthy. */
 function explain(name: string, { status, problems = [] }: Health): readonly Problem[] {
   if (problems.length > 0 || status === 'UP' || status === 'UNKNOWN')
-    // A plugin in JavaScript may leave out the texts.
+    // Plugins may not be type-checked, so fill in any fields that a problem lacks.
     return problems.map(problem => ({ ...genericProblem(name, 'degraded', 'has a problem'), ...problem }))
   return [genericProblem(name, status === 'WARN' ? 'degraded' : 'broken', `is ${status}`)]
 }

@@ -115,7 +115,7 @@ async function* search(
       if (name === 'done') yield 'done'
     }
   } catch (error) {
-    // The route belongs to one add-on, and the rpc that it calls to the other.
+    // Without search, the QueryEvents rpc is missing. Without rest-messages, /v1/search is.
     if (/does not serve \S+QueryEvents/.test(String(error))) throw new Error(NOT_LOADED, { cause: error })
     explainMissingRoute(NOT_LOADED)(error)
   }

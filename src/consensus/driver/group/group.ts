@@ -385,7 +385,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     })
   }
 
-  /** Starts a write of the hard state alone, whose commit index includes `index`. */
+  /** Queues a write of the hard state without any entries, and does not wait for it. `index` must already be committed. */
   #writeCommit(index: Index): void {
     assert(index <= this.#hard.commit, 'cannot persist a commit index beyond the last committed entry')
     this.writeBootstrapEntries()
@@ -401,8 +401,8 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
       replica.membership = membershipAfter(before, conf, change)
       return gate.rule
     })
-    // Otherwise a crash would bring back the old configuration, whose quorum may be gone by then. The change does not wait for the write,
-    // so that a member with a full disk still learns of it.
+    // A restarted node applies only the changes up to its stored commit index. If that excluded this one, the node would campaign with the
+    // old voters, of which a quorum may no longer exist. Do not wait for the write, because a full disk would then block the change.
     if (index > this.#durableCommit && !isDeepStrictEqual(replica.membership.conf, before.conf))
       this.#writeCommit(index)
     if (replica.membership.rules !== before.rules) replica.applyFeatureVersion()
