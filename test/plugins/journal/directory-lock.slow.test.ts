@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process'
 import {
   chmodSync,
   closeSync,
-  existsSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -239,7 +238,7 @@ t.test('a suspended holder learns that it lost the lock before the next holder c
   const taking = next.lock.acquire().then(() => {
     isTaken = true
   })
-  await until(() => idIn(path) !== undefined && idIn(path) !== rest.id)
+  await until(() => ![undefined, rest.id].includes(idIn(path)))
   wakeUp()
   await until(() => holder.lost.length > 0)
   t.notOk(isTaken)
@@ -289,8 +288,14 @@ t.test('failing to renew the lock logs one warning and does not stop the server'
   await lock.release()
 })
 
+/** Returns the id in a lock file. A takeover may remove the file at any moment, so checking for it first would not help. */
 function idIn(path: string): string | undefined {
-  return existsSync(path) ? /"id":"([^"]+)"/.exec(readFileSync(path, 'utf8'))?.[1] : undefined
+  try {
+    return /"id":"([^"]+)"/.exec(readFileSync(path, 'utf8'))?.[1]
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
 }
 
 t.test('JSON that does not describe a process names no holder', async t => {
