@@ -31,8 +31,9 @@ async function myelin(...args: string[]): Promise<void> {
 }
 
 /** Returns the sum of a metric's samples that have this label. */
-async function metric(name: string, label = ''): Promise<number> {
-  const lines = (await (await fetch(`${server.url}/actuator/prometheus?diagnostic=true`)).text()).split('\n')
+async function metric(name: string, label = '', node = 'a'): Promise<number> {
+  const response = await fetch(`${nodes.server(node).url}/actuator/prometheus?diagnostic=true`)
+  const lines = (await response.text()).split('\n')
   return lines
     .filter(line => line.startsWith(`${name}{`) && line.includes(label))
     .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)
@@ -123,6 +124,8 @@ t.test('once a transformation is applied, no read returns the old content', asyn
 
 t.test('reads continue while a file is corrupted and repaired, and while files are offloaded', async t => {
   const readers = await startReading(t, 'tiered', '-s', 'b')
+  // Appends do not wait for a secondary, and it is the only source for the repair.
+  await becomes('b has every event', () => metric('axon_event_lastToken', 'tiered', 'b'), EVENTS - 1)
   const text = '0 of 700 '
   const eventFiles = () => filesWith(server.directory, text).filter(path => /tiered.*\.events$/.test(path))
   const file = openSync(eventFiles()[0]!, 'r+')
