@@ -172,9 +172,10 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
       data: { name: 'webhook', context: 'default', properties: { webhook: { url: 'http://10.0.0.1' } } }
     })
     t.match([refused.status(), await refused.text()], [403, /CONFIGURE_PLUGIN|ADMIN/])
-    await server.run('delete-user', '-u', 'tenant')
 
     await logIn(ADMIN, 'secret', 'plugins')
+    // Only now, because a deleted user's page goes to the login form by itself, which would interrupt the navigation above.
+    await server.run('delete-user', '-u', 'tenant')
     await tab.shows('default Inactive')
     t.same(await actions(), ['Configure', 'Activate', 'Unregister'])
   })
