@@ -115,7 +115,7 @@ async function* search(
       if (name === 'done') yield 'done'
     }
   } catch (error) {
-    // Without search, the QueryEvents rpc is missing. Without rest-messages, /v1/search is.
+    // This command needs two add-ons: search provides the QueryEvents rpc, and rest-messages provides /v1/search.
     if (/does not serve \S+QueryEvents/.test(String(error))) throw new Error(NOT_LOADED, { cause: error })
     explainMissingRoute(NOT_LOADED)(error)
   }

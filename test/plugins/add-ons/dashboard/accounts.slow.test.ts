@@ -174,7 +174,7 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     t.match([refused.status(), await refused.text()], [403, /CONFIGURE_PLUGIN|ADMIN/])
 
     await logIn(ADMIN, 'secret', 'plugins')
-    // Only now, because a deleted user's page goes to the login form by itself, which would interrupt the navigation above.
+    // Delete the user after leaving its page. That page would redirect to the login form, and so interrupt the navigation in `logIn`.
     await server.run('delete-user', '-u', 'tenant')
     await tab.shows('default Inactive')
     t.same(await actions(), ['Configure', 'Activate', 'Unregister'])
