@@ -54,8 +54,13 @@ export type TransferResult =
 
 type Completed = Extract<TransferResult, { ok: true }>
 
-export interface SendRequest {
+interface TransferRequest {
   readonly header: TransferHeader
+  /** Returns why the transfer can no longer succeed, or undefined while it can. See `TransferManager.abortObsolete`. */
+  obsoleteReason?(): string | undefined
+}
+
+export interface SendRequest extends TransferRequest {
   /** Always released, whether or not the transfer succeeds. */
   readonly source: StateSource
   readonly isSmall?: boolean
@@ -64,8 +69,7 @@ export interface SendRequest {
   onChunk?(bytes: number): void
 }
 
-export interface ReceiveRequest {
-  readonly header: TransferHeader
+export interface ReceiveRequest extends TransferRequest {
   readonly stream: PeerStream
   isSmall?(manifest: Buffer): boolean
   /** Opens the sink for an offered state. Throw to reject the state; the error message is sent to the peer. */
@@ -75,6 +79,7 @@ export interface ReceiveRequest {
 }
 
 interface RunningTransfer {
+  readonly request: TransferRequest
   readonly stream: PeerStream
   readonly done: Promise<unknown>
 }
@@ -150,7 +155,7 @@ export class TransferManager {
     try {
       if (this.#closed || this.#largeOut.size > this.#limits.outMax) throw busy('sends', this.#limits.outMax)
       const stream = request.open(encodeTransferHeader(header))
-      return this.#ended(header, await this.#run(stream, frames => this.#send(request, frames)))
+      return this.#ended(header, await this.#run(request, stream, frames => this.#send(request, frames)))
     } catch (error) {
       return this.#failed(header, toTransferFailure(error, 'failed'))
     } finally {
@@ -166,12 +171,22 @@ export class TransferManager {
     const { header, stream } = request
     this.stats.receiving++
     try {
-      return this.#ended(header, await this.#run(stream, frames => this.#receive(request, frames)))
+      return this.#ended(header, await this.#run(request, stream, frames => this.#receive(request, frames)))
     } catch (error) {
       return this.#failed(header, toTransferFailure(error, 'failed'))
     } finally {
       this.stats.receiving--
-      this.#largeIn.delete(request)
+    }
+  }
+
+  /**
+   * Aborts the transfers that can no longer succeed. A frozen peer leaves its connection open, so its transfer would otherwise hold a slot
+   * and the group's sink until `stallMs` has passed, while a quorum may be waiting for them.
+   */
+  abortObsolete(): void {
+    for (const { request, stream } of this.#running) {
+      const reason = request.obsoleteReason?.()
+      if (reason !== undefined) stream.abort(abandoned(reason))
     }
   }
 
@@ -230,8 +245,21 @@ export class TransferManager {
       install: (commit, position) => request.install(commit, position),
       onChunk
     })
-    const position = await receiver.run()
+    await this.#supersede(request.header)
+    const position = await receiver.run().finally(() => this.#largeIn.delete(request))
     return { ok: true, position, chunks: receiver.chunks, bytes: receiver.bytes }
+  }
+
+  /**
+   * Ends the group's earlier incoming transfers, and waits until they have released their resources. A leader sends one state at a time,
+   * so it has given up on them, or has been deposed, even if this node has not noticed yet.
+   */
+  async #supersede({ group, to, term }: TransferHeader): Promise<void> {
+    const isEarlier = (other: TransferHeader) =>
+      other.group === group && other.to === to && other.term <= term
+    const earlier = [...this.#running].filter(({ request }) => isEarlier(request.header))
+    for (const { stream } of earlier) stream.abort(abandoned('a newer transfer has replaced it'))
+    await Promise.allSettled(earlier.map(({ done }) => done))
   }
 
   #accept(request: ReceiveRequest, position: GroupPosition, manifest: Buffer): Promise<StateSink> {
@@ -243,9 +271,13 @@ export class TransferManager {
   }
 
   /** Runs a transfer on the stream, and always ends or aborts the stream afterwards. */
-  async #run(stream: PeerStream, task: (frames: FrameStream) => Promise<Completed>): Promise<Completed> {
+  async #run(
+    request: TransferRequest,
+    stream: PeerStream,
+    task: (frames: FrameStream) => Promise<Completed>
+  ): Promise<Completed> {
     const done = task(new FrameStream(stream, this.options.clock, this.#limits.stallMs))
-    const running = { stream, done }
+    const running = { request, stream, done }
     this.#running.add(running)
     try {
       const result = await done
@@ -285,6 +317,10 @@ const BUSY = 'groups at most at a time, or is being stopped'
 /** Returns whether a transfer failed because either node was at its limit. Matches on text, because a peer sends no error code. */
 export function isBusyFailure({ message }: { readonly message: string }): boolean {
   return message.endsWith(BUSY)
+}
+
+function abandoned(reason: string): TransferFailure {
+  return new TransferFailure('broken', `The state transfer was abandoned, because ${reason}`)
 }
 
 function busy(what: string, limit: number): TransferFailure {

@@ -24,6 +24,9 @@ export class CheckpointingRecorder extends Recorder {
   /** Number of the first chunk at which a source fails. */
   failsAtChunk = Number.POSITIVE_INFINITY
   onCommit: () => Promise<void> = async () => {}
+  /** Whether sources stop after their first chunk, which leaves the transfer open. */
+  isSourceStuck = false
+  #hasSink = false
   /** Replaces `onCommit` if the logs could not be compared. */
   prove: () => Promise<void> = async () => {}
   #isInstalling = false
@@ -34,6 +37,8 @@ export class CheckpointingRecorder extends Recorder {
       return this.#source(this.checkpoint!)
     },
     openSink: async options => {
+      if (this.#hasSink) throw new Error('a state is already being received')
+      this.#hasSink = true
       if (options?.needsProof) this.onCommit = this.prove
       return this.#sink()
     }
@@ -71,6 +76,7 @@ export class CheckpointingRecorder extends Recorder {
       async *chunks() {
         for (let at = 0, chunk = 0; at < state.length; at += CHUNK_ENTRIES, chunk++) {
           if (chunk >= recorder.failsAtChunk) throw new Error('the source broke')
+          if (chunk > 0 && recorder.isSourceStuck) await new Promise(() => {})
           yield Buffer.from(JSON.stringify(state.slice(at, at + CHUNK_ENTRIES)))
         }
       },
@@ -93,11 +99,13 @@ export class CheckpointingRecorder extends Recorder {
         await this.onCommit()
         this.#isInstalling = false
         this.installs++
+        this.#hasSink = false
         this.applied.splice(0, this.applied.length, ...received)
         this.checkpoint = { position, state: [...received] }
       },
       abort: async () => {
         this.aborts++
+        this.#hasSink = false
       }
     }
   }

@@ -42,22 +42,21 @@ class Nodes {
     source: SmallSource,
     sink: SmallSink,
     {
+      group = HEADER.group,
       accept,
       install,
       ...options
     }: StreamPairOptions & {
+      group?: number
       accept?: () => Promise<SmallSink>
       install?: (commit: () => Promise<void>) => Promise<void>
     } = {}
   ): Attempt {
     const pair = new StreamPair(options)
-    const sent = this.sender.send({
-      header: HEADER,
-      source,
-      open: () => pair.a
-    })
+    const header = { ...HEADER, group }
+    const sent = this.sender.send({ header, source, open: () => pair.a })
     const received = this.receiver.receive({
-      header: HEADER,
+      header,
       stream: pair.b,
       accept: accept ?? (async () => sink),
       install: install ?? (commit => commit())
@@ -249,7 +248,7 @@ t.test('at most two states are sent, and one received, concurrently', async t =>
   const nodes = new Nodes()
   const wait = () => new Promise<SmallSink>(() => {})
   const first = nodes.attempt(new SmallSource(3), new SmallSink(), { accept: wait })
-  const second = nodes.attempt(new SmallSource(3), new SmallSink())
+  const second = nodes.attempt(new SmallSource(3), new SmallSink(), { group: 10 })
   t.match(await second.received, { ok: false, reason: 'busy' }, 'one state is already being received')
   t.match(await second.sent, { ok: false, reason: 'refused', message: /at most at a time/ })
   const silent = () => new StreamPair()
@@ -279,7 +278,7 @@ t.test('the log index of a state that is being sent is pinned', async t => {
 
 t.test("the rate limit applies to all of a node's streams combined", async t => {
   const nodes = new Nodes({ bytesPerSecondMax: 1000, stallMs: 1e9, installMs: 1e9, inMax: 2 })
-  const attempts = [1, 2].map(() => nodes.attempt(new SmallSource(20, 100), new SmallSink()))
+  const attempts = [1, 2].map(group => nodes.attempt(new SmallSource(20, 100), new SmallSink(), { group }))
   const sentAfter: number[] = []
   for (let second = 0; second < 5; second++) {
     for (let i = 0; i < 50; i++) await nextTick()

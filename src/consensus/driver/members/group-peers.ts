@@ -98,6 +98,13 @@ export class GroupPeers {
     return progress?.recentActive === true || this.#hasRecentReport(id)
   }
 
+  /** Returns whether the member's node is known to be unreachable: this node has no connection to it, and hears nothing from it. */
+  isUnreachable(id: MemberId): boolean {
+    const { transport, liveness } = this.shared
+    const node = this.nodeOf(id)
+    return node !== undefined && !liveness.isLive(node) && transport?.reaches?.(node) === false
+  }
+
   /** Returns whether the member can take over as leader. A member with a stalled disk cannot, because it could not store its own vote. */
   canTakeOver(id: MemberId): boolean {
     return this.isActive(id) && this.#reports.get(id)?.isDiskStalled !== true

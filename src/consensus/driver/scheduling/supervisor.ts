@@ -31,8 +31,9 @@ export class Supervisor {
 
   tick(nowMs: number): void {
     const { groups } = this
-    const { watchdog, timing } = this.shared
+    const { watchdog, timing, transfers } = this.shared
     this.#tickGroups(nowMs)
+    transfers.abortObsolete()
     if (watchdog.check(nowMs))
       for (const { leadership } of groups.values()) leadership.transferIfQuorumRemains()
     if (nowMs < this.#nextMaintenanceMs) return

@@ -26,12 +26,21 @@ export class SnapshotReceiver {
     const result = await transfers.receive({
       header: this.header,
       stream,
+      obsoleteReason: () => this.#obsoleteReason(),
       isSmall: manifest => this.group.replica.machine.transfer?.isSmall?.(manifest) === true,
       accept: position => this.#accept(position),
       install: (commit, position) => this.#install(commit, position)
     })
     if (result.ok) metrics.snapshotsReceived++
     else metrics.snapshotsFailed++
+  }
+
+  #obsoleteReason(): string | undefined {
+    const { from, term } = this.header
+    const { replica, peers } = this.group
+    if (replica.failure !== undefined) return 'the group has stopped on this node'
+    if (replica.core.raft.term > term) return `its sender's term ${term} has ended`
+    return peers.isUnreachable(from) ? `node ${peers.nodeOf(from)} is unreachable` : undefined
   }
 
   async #accept(position: GroupPosition): Promise<StateSink> {

@@ -1,5 +1,12 @@
 import { reasonOf } from '../../../kernel/index.js'
-import { type Index, isMember, type MemberId, type Message, type SnapshotMeta } from '../../core/index.js'
+import {
+  type Index,
+  isMember,
+  type MemberId,
+  type Message,
+  type SnapshotMeta,
+  type Term
+} from '../../core/index.js'
 import type { GroupPosition, Membership, StateSource } from '../../ports.js'
 import {
   type FailureStreak,
@@ -115,8 +122,10 @@ export class SnapshotSender {
     const header: TransferHeader = { group: replica.group, from, to: peer, term }
     const { source, isSmall } = offer
     const onChunk = (bytes: number) => this.#sending.set(peer, this.#sending.get(peer)! + bytes)
+    const obsoleteReason = () => this.#obsoleteReason(peer, term)
+    const open = (bytes: Buffer) => transport.openStream(node, bytes)
     void transfers
-      .send({ header, source, isSmall, onChunk, open: bytes => transport.openStream(node, bytes) })
+      .send({ header, source, isSmall, onChunk, obsoleteReason, open })
       .then(result => this.#sent(peer, result, transfers.slots(isSmall)))
   }
 
@@ -131,11 +140,11 @@ export class SnapshotSender {
     this.shared.log.dropPrefix(this.replica.group, { index, term })
   }
 
-  /** Releases the offered states that the core has not sent in time. */
+  /** Releases the offered states that the core has not sent in time, or will not send. */
   expireOffers(nowMs: number): void {
     if (this.#failures.size > 0 && !this.replica.isLeader) this.#failures.clear()
     for (const [peer, { source, isSmall, untilMs }] of this.#offers) {
-      if (nowMs < untilMs) continue
+      if (nowMs < untilMs && this.#obsoleteReason(peer, this.replica.core.raft.term) === undefined) continue
       this.#offers.delete(peer)
       source.release()
       this.shared.transfers.slots(isSmall).release()
@@ -144,6 +153,16 @@ export class SnapshotSender {
 
   stop(): void {
     this.expireOffers(Number.POSITIVE_INFINITY)
+  }
+
+  /** Returns why there is no point in sending a state to the peer on behalf of the leader of `term`, or undefined if there is. */
+  #obsoleteReason(peer: MemberId, term: Term): string | undefined {
+    const { replica, peers } = this
+    const { raft } = replica.core
+    if (replica.failure !== undefined) return 'the group has stopped on this node'
+    if (!replica.isLeader || raft.term !== term) return 'this node is no longer the leader'
+    if (!raft.tracker.progress.has(peer)) return 'the receiver has been removed from the group'
+    return peers.isUnreachable(peer) ? `node ${peers.nodeOf(peer)} is unreachable` : undefined
   }
 
   async #open(peer: MemberId): Promise<void> {

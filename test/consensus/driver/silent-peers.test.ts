@@ -1,0 +1,95 @@
+import t, { type Test } from 'tap'
+import { encodeTransferHeader } from '../../../src/consensus/transfer/transfer-header.js'
+import { CheckpointingRecorder } from './checkpointing-recorder.js'
+import { streamPair } from './memory-network.js'
+import { type ClusterOptions, GROUP, TestCluster, type TestNode } from './test-cluster.js'
+
+/** Far below the timeout of a stalled transfer, but enough for an election and a retry. */
+const SOON_MS = 6000
+
+const recorderOf = (node: TestNode, group = GROUP) => node.machines.get(group) as CheckpointingRecorder
+
+/** Starts a cluster in which a leads group 1, b leads any other, and c needs a state transfer in each of them once the network heals. */
+async function startWithGap(t: Test, options: ClusterOptions = {}): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ machine: () => new CheckpointingRecorder(), ...options })
+  t.teardown(() => cluster.close())
+  const { a, b, c } = cluster
+  for (const group of a.consensus.groups().slice(1)) b.consensus.campaign(group)
+  await cluster.advance(400)
+  cluster.network.isolate('c')
+  for (const group of a.consensus.groups()) {
+    for (let i = 0; i < 30; i++) await cluster.propose(group === GROUP ? a : b, `entry ${i}`, group)
+    await cluster.advance(400)
+    for (const node of [a, b, c]) recorderOf(node, group).connect(node.consensus, group)
+    for (const node of [a, b]) recorderOf(node, group).takeCheckpoint!()
+  }
+  return cluster
+}
+
+/** Heals the network, and waits until a's transfer to c has started and stalled. */
+async function stallTransfer(cluster: TestCluster): Promise<void> {
+  recorderOf(cluster.a).isSourceStuck = true
+  cluster.network.heal()
+  await cluster.until(() => cluster.c.consensus.transfers.stats.receivedChunks > 0)
+}
+
+t.test('a leader that freezes during a transfer does not block that of its successor', async t => {
+  const cluster = await startWithGap(t)
+  await stallTransfer(cluster)
+  cluster.freeze(cluster.a)
+  // The transport still reports a connection, so only the new term can release the transfer.
+  cluster.network.filter = (from, to) => from !== 'a' && to !== 'a'
+  await cluster.until(() => recorderOf(cluster.c).installs === 1, SOON_MS)
+  t.equal(await cluster.propose(cluster.b, 'next'), 'result of next')
+})
+
+t.test('an unreachable sender gives up its slot to the transfer of another group', async t => {
+  const cluster = await startWithGap(t, { groups: 2 })
+  cluster.network.streamFilter = from => from === 'a'
+  await stallTransfer(cluster)
+  cluster.network.streamFilter = () => true
+  // Without its messages, the first group elects no other leader, so its term stays the same.
+  cluster.network.filter = (_from, _to, { group }) => group !== GROUP
+  cluster.freeze(cluster.a)
+  cluster.network.isolate('a')
+  await cluster.until(() => recorderOf(cluster.c, GROUP + 1).installs === 1, SOON_MS)
+  t.equal(recorderOf(cluster.c).aborts, 1)
+})
+
+t.test("a leader's new attempt replaces one whose end the receiver has not noticed", async t => {
+  const cluster = await startWithGap(t)
+  const { a, c, network } = cluster
+  const [near, far] = streamPair()
+  const header = { group: GROUP, from: 1, to: 3, term: a.status.term }
+  const source = await recorderOf(a).transfer.openSource()
+  // Another node's manager plays the attempt that the leader has forgotten.
+  const ghost = (await cluster.addBareNode('ghost')).consensus.transfers
+  recorderOf(a).isSourceStuck = true
+  const forgotten = ghost.send({ header, source, open: () => near })
+  network.receiver('c').streamOpened('a', encodeTransferHeader(header), far)
+  await cluster.settle()
+  t.equal(c.consensus.transfers.stats.receivedChunks, 1)
+  recorderOf(a).isSourceStuck = false
+  network.heal()
+  await cluster.until(() => recorderOf(c).installs === 1, SOON_MS)
+  t.match(await forgotten, { ok: false, message: /a newer transfer has replaced it/ })
+})
+
+t.test('a leader releases the state that it sends to an unreachable member', async t => {
+  const cluster = await startWithGap(t)
+  await stallTransfer(cluster)
+  cluster.freeze(cluster.c)
+  cluster.network.isolate('c')
+  await cluster.until(() => recorderOf(cluster.a).openSources === 0, SOON_MS)
+  t.match(cluster.a.status.peers.at(-1)!.transferFailures, { message: /node c is unreachable/ })
+})
+
+t.test('a deposed leader releases the state that it sends', async t => {
+  const cluster = await startWithGap(t)
+  await stallTransfer(cluster)
+  cluster.freeze(cluster.c)
+  cluster.network.filter = (from, to) => from !== 'c' && to !== 'c'
+  await cluster.a.consensus.transferLeadership(GROUP, 'b')
+  await cluster.until(() => recorderOf(cluster.a).openSources === 0, SOON_MS)
+  t.equal(cluster.a.consensus.transfers.stats.sending, 0)
+})
