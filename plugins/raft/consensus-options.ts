@@ -16,6 +16,7 @@ export function consensusSettings(
     limits: {
       queueBytesMax: settings.number('myelin.journal.queue-bytes-max'),
       batchBytesMax: settings.number('myelin.journal.batch-bytes-max'),
+      catchUpBytesMax: settings.number('myelin.raft.catch-up-bytes-max'),
       cacheBytesMax: logCacheBytesMax(settings.number('myelin.admission.memory-max'))
     },
     minActiveBackups: settings.number(`${PREFIX}.min-active-backups`),

@@ -78,6 +78,8 @@ export interface LogStorage {
   term(group: number, index: number): number | undefined
   firstIndex(group: number): number
   lastIndex(group: number): number
+  /** Returns the group's share of `LogStorageStats.liveBytes`. */
+  liveBytes(group: number): number
   hardState(group: number): HardState | undefined
   /** Discards the entries up to and including the checkpoint. Files without live records are recycled. */
   dropPrefix(group: number, checkpoint: LogCheckpoint): void

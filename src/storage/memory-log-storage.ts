@@ -117,6 +117,10 @@ export class MemoryLogStorage implements LogStorage {
     return this.#groups.get(group)?.lastIndex ?? 0
   }
 
+  liveBytes(group: number): number {
+    return this.#groups.get(group)?.bytes ?? 0
+  }
+
   hardState(group: number): HardState | undefined {
     return this.#groups.get(group)?.hardState
   }

@@ -218,7 +218,12 @@ export class Consensus {
     const target = this.#groups.get(group)
     if (target === undefined)
       this.options.log.dropPrefix(group, { index: position.index, term: position.term })
-    else target.snapshots.checkpointed(position)
+    else target.checkpointed(position)
+  }
+
+  /** Compacts the log of every group up to its last checkpoint, even if a member that lags then needs a state transfer. */
+  releaseLog(): void {
+    for (const { compaction } of this.#groups.values()) compaction.release()
   }
 
   /** See `LogStorage.beginErasure`. */

@@ -22,6 +22,8 @@ export interface Limits {
   readonly loadsMax: number
   /** Maximum size of the cached entries across all groups. Entries are never evicted before they are stored and applied. */
   readonly cacheBytesMax: number
+  /** Maximum size of a log that is kept beyond a checkpoint, so that a member can catch up from it. May be 0. */
+  readonly catchUpBytesMax: number
   /** Maximum number of queued peer messages per group. Further messages are dropped, and Raft resends them. */
   readonly inboxMessagesMax: number
   /** Maximum number of messages that a group handles before yielding to the next group. */
@@ -43,6 +45,7 @@ export const LIMITS_DEFAULTS: Limits = {
   loadBytesMax: 1024 * 1024,
   loadsMax: 4,
   cacheBytesMax: 256 * 1024 * 1024,
+  catchUpBytesMax: defaultNumber('myelin.raft.catch-up-bytes-max'),
   inboxMessagesMax: 4096,
   sliceMessagesMax: 64,
   sliceMs: 2,
@@ -110,7 +113,7 @@ export function resolveSettings(options: ConsensusOptions) {
 function resolveLimits({ limits = {} }: ConsensusOptions): Limits {
   const all = { ...LIMITS_DEFAULTS, ...limits }
   for (const [name, value] of Object.entries(all)) {
-    if (!(value > 0)) throw new Error(`${name} must be greater than 0`)
+    if (!(value > 0) && name !== 'catchUpBytesMax') throw new Error(`${name} must be greater than 0`)
   }
   return all
 }

@@ -53,6 +53,8 @@ export function createSharedResources(options: ConsensusOptions) {
     liveness: new NodeLiveness(2 * settings.ticks.heartbeatTicks),
     /** The total size of the pending proposals. */
     budget: { bytes: 0 },
+    /** The total size of the logs that are kept for members to catch up (`LogCompaction`). */
+    catchUp: { bytes: 0 },
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
     transfers: new TransferManager({ clock, log: logger, limits: options.transfer ?? {} }),

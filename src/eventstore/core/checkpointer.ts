@@ -177,14 +177,10 @@ export class Checkpointer {
     }
   }
 
-  /** Writes a checkpoint and lets the log discard as much as possible. This includes the entries that idle groups retain for catch-up. */
+  /** Writes a checkpoint and lets the log discard as much as possible. This includes the entries that groups keep for members to catch up. */
   async releaseLog(): Promise<void> {
     await this.run()
-    await this.runExclusive(() => {
-      for (const [group, { position }] of this.#groups)
-        if (position.index > 0 && position.index === this.options.sequencer.applied(group).index)
-          this.options.sequencer.checkpointed(group, position)
-    })
+    this.options.sequencer.releaseLog?.()
   }
 
   /** Runs `task` while no checkpoint is being written, so that the contents of the store match `newest`. */

@@ -38,6 +38,8 @@ export interface Sequencer {
   remove(group: number): void
   /** Reports that a checkpoint is durable, so the entries up to `position` are no longer needed. */
   checkpointed(group: number, position: GroupPosition): void
+  /** Discards the checkpointed entries that the log has kept for members that lag. */
+  releaseLog?(): void
   /** See `LogStorage.beginErasure`. */
   beginErasure?(group?: number): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition

@@ -134,6 +134,10 @@ export class Journal implements LogStorage {
     return this.#groups.get(group)?.lastIndex ?? 0
   }
 
+  liveBytes(group: number): number {
+    return this.#groups.get(group)?.entryBytes ?? 0
+  }
+
   hardState(group: number): HardState | undefined {
     return this.#groups.get(group)?.hardState
   }

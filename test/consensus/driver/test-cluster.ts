@@ -260,7 +260,9 @@ export class TestCluster {
         removed: group => node.events.push(`removed from ${group}`),
         failed: (_group, error) => node.events.push(`failed: ${error.message}`)
       },
-      ...this.options.options
+      ...this.options.options,
+      // Most tests that take a checkpoint do so to force a state transfer.
+      limits: { catchUpBytesMax: 0, ...this.options.options?.limits }
     })
   }
 }

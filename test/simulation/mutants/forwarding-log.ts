@@ -48,6 +48,10 @@ export class ForwardingLog implements LogStorage {
     return this.inner.lastIndex(group)
   }
 
+  liveBytes(group: number): number {
+    return this.inner.liveBytes(group)
+  }
+
   hardState(group: number): HardState | undefined {
     return this.inner.hardState(group)
   }

@@ -41,6 +41,7 @@ export class LogDevice {
       term: (group, index) => durable.term(group, index),
       firstIndex: group => durable.firstIndex(group),
       lastIndex: group => durable.lastIndex(group),
+      liveBytes: group => durable.liveBytes(group),
       hardState: group => durable.hardState(group),
       dropPrefix: (group, checkpoint) => durable.dropPrefix(group, checkpoint),
       removeGroup: group => durable.removeGroup(group),

@@ -152,6 +152,10 @@ class ShadowedLog implements LogStorage {
     return this.options.inner.lastIndex(group)
   }
 
+  liveBytes(group: number): number {
+    return this.options.inner.liveBytes(group)
+  }
+
   hardState(group: number): HardState | undefined {
     return this.options.inner.hardState(group)
   }

@@ -21,6 +21,7 @@ import { Leadership } from '../leadership/leadership.js'
 import { PreferredLeader } from '../leadership/preferred-leader.js'
 import { Succession } from '../leadership/succession.js'
 import type { InitialState } from '../lifecycle/initial-state.js'
+import { LogCompaction } from '../log/log-compaction.js'
 import type { LogWriterClient } from '../log/log-writer.js'
 import { CommitGate } from '../members/commit-gate.js'
 import { DiskIdentities } from '../members/disk-identities.js'
@@ -59,6 +60,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
   readonly gate: CommitGate
   readonly disks: DiskIdentities
   readonly snapshots: SnapshotSender
+  readonly compaction: LogCompaction
   readonly quiescence: Quiescence
   readonly notices: Notices
   readonly forkGuard: ForkGuard
@@ -107,6 +109,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     this.disks = new DiskIdentities(replica, peers, shared)
     this.disks.appended(initialState.confEntries)
     this.snapshots = new SnapshotSender(initialState.position, replica, peers, shared)
+    this.compaction = new LogCompaction(replica, peers, () => this.snapshots.pinnedIndex, shared)
     this.quiescence = new Quiescence(replica, peers, shared)
     this.#sender = new RaftSender(
       replica,
@@ -115,6 +118,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
       this.quiescence,
       this.disks,
       this.snapshots,
+      this.compaction,
       shared
     )
     this.notices = new Notices(replica, peers, this.disks, this.#sender)
@@ -247,6 +251,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     if (report !== undefined) peers.noteReport(message.from, report, hasQuiesceFlag(message))
     replica.core.step(message)
     quiescence.observe(message)
+    this.compaction.observe(message)
   }
 
   // 2. Send and persist
@@ -426,6 +431,12 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     replica.changed()
   }
 
+  /** Compacts the log up to a checkpoint that has become durable. */
+  checkpointed(position: GroupPosition): void {
+    this.snapshots.checkpointed(position)
+    this.compaction.checkpointed(position)
+  }
+
   // Changes of the leader, and installed states
 
   #roleChanged({ leader, role }: SoftState): void {
@@ -438,6 +449,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     if (leader === this.#leader) return
     this.#leader = leader
     preferredLeader.leaderChanged()
+    this.compaction.leaderChanged()
     metrics.leaderChanges++
     const name = peers.leaderNode
     if (role === Role.leader) logger.debug({ group: id, term }, 'became leader')
@@ -487,6 +499,7 @@ export class Group implements StepTask, LogWriterClient, ApplyTarget {
     this.#responses = []
     this.applier.stop()
     this.snapshots.stop()
+    this.compaction.release()
     this.#deferredBatches = []
     this.#onWritten?.()
     this.shared.writer.forget(this)

@@ -11,6 +11,7 @@ export function runMaintenance(group: Group, nowMs: number, shared: SharedResour
   gate.relaxForPendingChange(nowMs)
   notices.repeatMembers(nowMs)
   snapshots.expireOffers(nowMs)
+  group.compaction.advance()
   replica.history.compact(Math.min(replica.core.raft.log.firstIndex - 1, replica.applied.index))
   replica.view.dropCompacted()
   notices.sendStateDigest(nowMs)

@@ -30,6 +30,7 @@ import { createTableUpdate, decodeMemberTable } from '../members/membership.js'
  * | report         | heartbeatResponse                     | index: applied; context: feature version; hint: 1 if stalled    |
  * | led groups     | heartbeatResponse                     | commit: 1 + the groups that the sender's node leads             |
  * | backup reach   | heartbeatResponse                     | voteCommit: 1 + 2 × backups, + 1 if unanswered; 0: none         |
+ * | catch-up index | heartbeat                             | index: how far it is below commit                               |
  * | quiesce flag   | heartbeat, heartbeatResponse          | logTerm: 1 if the group should quiesce                          |
  * | removal notice | preVoteResponse with reject and force | hint: 0; index: an entry at which the receiver is removed       |
  * | disk mismatch  | preVoteResponse with reject and force | hint: the rejected identity, never 0                            |
@@ -207,6 +208,15 @@ export function readHeartbeatReport(message: Message): HeartbeatReport | undefin
     ...report,
     reach: { backups: Math.floor((voteCommit - 1) / 2), wasUnanswered: voteCommit % 2 === 0 }
   }
+}
+
+/** Tells a follower after which index it should keep its log. The value is relative, so that it takes no space while no member lags. */
+export function attachCatchUpIndex(heartbeat: Message, index: Index): void {
+  heartbeat.index = Math.max(0, heartbeat.commit - index)
+}
+
+export function readCatchUpIndex({ type, commit, index }: Message): Index | undefined {
+  return type === MessageType.heartbeat ? commit - index : undefined
 }
 
 export function setQuiesceFlag(message: Message): void {

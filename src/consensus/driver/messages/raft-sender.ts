@@ -1,5 +1,6 @@
 import { type Message, MessageType } from '../../core/index.js'
 import type { Replica } from '../group/replica.js'
+import type { LogCompaction } from '../log/log-compaction.js'
 import type { CommitGate } from '../members/commit-gate.js'
 import type { DiskIdentities } from '../members/disk-identities.js'
 import type { GroupPeers } from '../members/group-peers.js'
@@ -7,6 +8,7 @@ import type { Quiescence } from '../scheduling/quiescence.js'
 import type { SharedResources } from '../shared.js'
 import type { SnapshotSender } from '../snapshots/snapshot-sender.js'
 import {
+  attachCatchUpIndex,
   attachDiskIdentity,
   attachHeartbeatReport,
   attachLogDigest,
@@ -23,6 +25,7 @@ export class RaftSender {
     private readonly quiescence: Quiescence,
     private readonly disks: DiskIdentities,
     private readonly snapshots: SnapshotSender,
+    private readonly compaction: LogCompaction,
     private readonly shared: SharedResources
   ) {}
 
@@ -33,6 +36,7 @@ export class RaftSender {
       return
     }
     attachLogDigest(message, replica)
+    if (message.type === MessageType.heartbeat) attachCatchUpIndex(message, this.compaction.catchUpIndex)
     if (message.type === MessageType.heartbeatResponse) attachHeartbeatReport(message, this.#report())
     if (quiescence.shouldSetFlag) setQuiesceFlag(message)
     // A message forwarded on behalf of another member must not carry this node's disk identity.

@@ -33,7 +33,7 @@ interface Offer {
   readonly untilMs: number
 }
 
-/** Sends a group's state to peers that cannot catch up from the log, and retains the entries that they will need afterwards. */
+/** Sends a group's state to peers that cannot catch up from the log. */
 export class SnapshotSender {
   #newest: GroupPosition
   readonly #opening = new Set<MemberId>()
@@ -66,18 +66,14 @@ export class SnapshotSender {
       : streak
   }
 
-  /** Compacts the log up to a durable checkpoint. If a transfer is in progress, keeps the entries that its receiver will need next. */
   checkpointed(position: GroupPosition): void {
-    const { replica } = this
-    const { log, transfers } = this.shared
     if (position.index > this.#newest.index) this.#newest = position
-    const pinned = Math.min(
-      transfers.pinnedIndex(replica.group) ?? position.index,
-      ...[...this.#offers.values()].map(({ source }) => source.position.index)
-    )
-    const index = Math.min(position.index, pinned)
-    const term = index === position.index ? position.term : log.term(replica.group, index)
-    if (term !== undefined) log.dropPrefix(replica.group, { index, term })
+  }
+
+  /** The lowest index of the states that are offered or being sent, or Infinity. Their receivers will need the entries after it. */
+  get pinnedIndex(): Index {
+    const offered = [...this.#offers.values()].map(({ source }) => source.position.index)
+    return Math.min(this.shared.transfers.pinnedIndex(this.replica.group) ?? Infinity, ...offered)
   }
 
   /** Makes newly added members receive a state transfer first, even if the log has all entries (`force-snapshot-on-join`). */

@@ -120,6 +120,12 @@ export const MYELIN_PROPERTIES = [
       { min: 0 }
     ),
     dataSize(
+      '.raft.catch-up-bytes-max',
+      '16MB',
+      'How far a member can fall behind in a context, during a pause or a restart of up to a minute, and still catch up without a state transfer. The journal keeps that much for each context, and eight times as much in total.',
+      { min: 0 }
+    ),
+    dataSize(
       '.raft.peer-queue-bytes-max',
       '8MB',
       'Maximum size of the Raft messages queued for one peer. Further messages are dropped and retransmitted later.',
