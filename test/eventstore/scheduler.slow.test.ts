@@ -56,6 +56,21 @@ t.test(
   }
 )
 
+t.test('an overdue event is published within five seconds after a long outage has ended', async t => {
+  const node = await StoreFixture.open(disk(new GroupHistory()))
+  const schedules = node.store.feature(scheduleFeature)
+  await schedules.schedule(node.clock.now() + 1000, event('a', 0))
+  const outage = t.capture(schedules, 'fire', () => Promise.reject(new Error('the active backup is down')))
+  for (let attempts = 0; attempts < 12; attempts++) {
+    node.clock.advance(5000)
+    await eventually(() => outage.calls.length > attempts, 'the publication is attempted again')
+  }
+  outage.restore()
+  node.clock.advance(5000)
+  await eventually(() => node.store.lastToken() === 0, 'the event is published')
+  await node.eventStore.close()
+})
+
 t.test('an overdue event is published within ten seconds after a slow clock is corrected', async t => {
   const node = await StoreFixture.open(disk(new GroupHistory()))
   const { clock, store } = node

@@ -2,7 +2,7 @@ import t, { type Test } from 'tap'
 import { encodeTransferHeader } from '../../../src/consensus/transfer/transfer-header.js'
 import { CheckpointingRecorder } from './checkpointing-recorder.js'
 import { streamPair } from './memory-network.js'
-import { type ClusterOptions, GROUP, TestCluster, type TestNode } from './test-cluster.js'
+import { type ClusterOptions, GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
 /** Far below the timeout of a stalled transfer, but enough for an election and a retry. */
 const SOON_MS = 6000
@@ -92,4 +92,32 @@ t.test('a deposed leader releases the state that it sends', async t => {
   await cluster.a.consensus.transferLeadership(GROUP, 'b')
   await cluster.until(() => recorderOf(cluster.a).openSources === 0, SOON_MS)
   t.equal(cluster.a.consensus.transfers.stats.sending, 0)
+})
+
+t.test('an unreachable newcomer does not hold up the next membership change', async t => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.close())
+  const { consensus } = cluster.a
+  let failure: unknown
+  consensus
+    .proposeMembership(GROUP, [{ kind: 'add', member: { id: 4, node: 'd', role: 'PRIMARY', priority: 0 } }])
+    .catch((error: unknown) => (failure = error))
+  await cluster.until(() => failure !== undefined, SOON_MS)
+  t.match(failure, { message: /d is making no progress/ })
+  t.match(await consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 4 }]), { removed: [4] })
+})
+
+t.test('a process that was frozen during a write does not blame its disk', async t => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.close())
+  const { a } = cluster
+  a.log.hold()
+  void outcome(cluster.propose(a, 'in flight'))
+  await cluster.until(() => a.log.held > 0)
+  const { thaw } = cluster.freeze(a)
+  await cluster.advance(30_000)
+  thaw()
+  a.log.release()
+  await cluster.advance(400)
+  t.same(a.events, [])
 })

@@ -4,6 +4,8 @@ import type { LogWriter } from './log-writer.js'
 
 /** Interval for retrying leadership transfers while the disk is stalled. */
 const RETRY_MS = 1000
+/** A longer gap between two checks means that the process was frozen, so the rest of the gap is not held against the disk. */
+const GAP_MS_MAX = 1000
 
 export interface DiskWatchdogDeps {
   readonly writer: Pick<LogWriter, 'writingMs' | 'refusal'>
@@ -18,6 +20,9 @@ export interface DiskWatchdogDeps {
  */
 export class DiskWatchdog {
   #nextMs = 0
+  #checkedMs = 0
+  /** How long the current write has been pending while the process was running. */
+  #waitedMs = 0
   #isSlow = false
   #hasEnded = false
 
@@ -33,7 +38,9 @@ export class DiskWatchdog {
   check(nowMs: number): boolean {
     const { writer, timing, logger, onFatal } = this.deps
     const { writingMs } = writer
-    if (writingMs > timing.diskTimeoutMs && !this.#hasEnded) {
+    this.#waitedMs = Math.min(writingMs, this.#waitedMs + Math.min(nowMs - this.#checkedMs, GAP_MS_MAX))
+    this.#checkedMs = nowMs
+    if (this.#waitedMs > timing.diskTimeoutMs && !this.#hasEnded) {
       this.#hasEnded = true
       onFatal(new Error(`a log write has been pending for ${Math.round(writingMs)} ms`))
     }

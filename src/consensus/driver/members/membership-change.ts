@@ -177,14 +177,19 @@ export class MembershipChange {
   async #reach(id: MemberId, index: number): Promise<void> {
     const { replica, peers, snapshots } = this
     const matchOf = () => replica.core.raft.tracker.progress.get(id)?.match ?? 0
+    const { timing, now } = this.shared
+    let movedMs = now()
     while (matchOf() < index) {
       const last = matchOf()
       const isMoving = await replica.waitUntil(
-        this.shared.timing.catchUpTimeoutMs,
+        timing.maxElectionMs,
         () => !replica.isLeader || matchOf() > last
       )
+      if (replica.failure !== undefined) throw replica.failure
       if (!replica.isLeader) throw peers.notLeader()
-      if (isMoving || snapshots.isSendingTo(id)) continue
+      if (isMoving || snapshots.isSendingTo(id)) movedMs = now()
+      // Do not wait for an unreachable member. The next change may be the one that lets the group commit again.
+      if (now() - movedMs < timing.catchUpTimeoutMs && (isMoving || !peers.isUnreachable(id))) continue
       throw new MembershipError(
         'AXONIQ-10003',
         `${memberName(replica.membership, id)} is making no progress catching up with replication group ${replica.group}; it remains a passive backup`

@@ -10,7 +10,8 @@ export const ScheduleClock = token<ScheduleClock>('eventstore/ScheduleClock@1')
 
 /** Maximum timer delay. Timers ignore jumps of the wall clock, so a forward jump can make an event late by up to this amount. */
 const SLEEP_MS_MAX = 10_000
-const RETRY_MS_MAX = 60_000
+/** Nothing reports that an outage of the context has ended, so this is how much longer its overdue events can take. */
+const RETRY_MS_MAX = 5000
 const RETRY_MS_MIN = 100
 const BATCH = 256
 /** In a context with interceptors, the events of a batch are in memory at once. */
