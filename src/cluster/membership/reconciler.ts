@@ -2,6 +2,7 @@ import type { GroupStatus, Member, MemberChange } from '../../consensus/index.js
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
+import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord } from '../metadata/records.js'
 import type { ContextFailure } from '../rpc/protocol.js'
 import { hasCaughtUp, type LeaderView, type MembershipStep, nextStepKeepingMembers } from './next-step.js'
@@ -22,6 +23,8 @@ interface PendingChange {
   readonly term: number
   /** Monotonic time at which this leader first observed the revision. */
   readonly sinceMs: number
+  /** For a revision that has been recorded as settled: whether a read barrier has shown that it is the latest. */
+  barrier?: 'pending' | 'passed' | undefined
   waitsFor?: string | undefined
   proposalFailure?: string | undefined
   progress?: ChangeProgress | undefined
@@ -106,22 +109,48 @@ export class MembershipReconciler {
     this.#timer.cancel()
   }
 
-  /** Takes one step in every group that this node leads and that has a pending change. */
+  /** Takes one step in every group that this node leads and whose members are not the desired ones. */
   poll(): void {
     const metadata = this.options.metadata()
     const settled: [number, number][] = []
     const pending = new Map<number, PendingChange>()
     for (const context of [metadata.admin, ...metadata.contexts]) {
       const { revision } = metadata.groupOf(context)
-      if (context.settled >= revision) continue
+      const isSettled = context.settled >= revision
+      if (isSettled && !this.#hasDrifted(context)) continue
       const status = this.options.consensus.status(context.group)
       if (status?.role !== 'leader') continue
       const change = this.#changeOf(context, revision, status.term)
       pending.set(context.contextId, change)
-      if (this.#advance(context, status, change)) settled.push([context.contextId, revision])
+      if (isSettled && !this.#isLatest(change)) continue
+      if (this.#advance(context, status, change) && !isSettled) settled.push([context.contextId, revision])
     }
     this.#pending = pending
     if (settled.length > 0) void this.#report(settled)
+  }
+
+  /**
+   * Returns whether this node leads a group that has a member or a role that is not desired. A leader with stale metadata can cause that
+   * even after the latest revision has settled, by carrying out an earlier one.
+   */
+  #hasDrifted(context: ContextRecord): boolean {
+    const { consensus, metadata, node } = this.options
+    if (consensus.leaderOf(context.group) !== node) return false
+    const desired = metadata().membersOf(context)
+    const { members = [] } = consensus.membershipOf(context.group) ?? {}
+    return members.some(({ id, role }) => !desired.some(member => member.id === id && member.role === role))
+  }
+
+  /** Returns whether the metadata is known to be current. If it were stale, correcting a drift would undo a newer change. */
+  #isLatest(change: PendingChange): boolean {
+    if (change.barrier === undefined) {
+      change.barrier = 'pending'
+      this.options.consensus.readBarrier(ADMIN_GROUP).then(
+        () => (change.barrier = 'passed'),
+        () => (change.barrier = undefined)
+      )
+    }
+    return change.barrier === 'passed'
   }
 
   #changeOf({ contextId, name }: ContextRecord, revision: number, term: number): PendingChange {
@@ -164,8 +193,10 @@ export class MembershipReconciler {
     if (status.membership.members.some(({ id }) => !metadata.hasAssignedId(id)))
       return { step: STALE_METADATA }
     const lastCopyHolders = this.options.lastCopyHolders(context, status.membership.members)
+    const step = nextStepKeepingMembers(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status })
+    // An entry from an earlier revision may still be on its way to changing the members.
     return {
-      step: nextStepKeepingMembers(lastCopyHolders, metadata.membersOf(context), { sinceMs, ...status }),
+      step: step.kind === 'settled' && status.isChangePending ? PREVIOUS_CHANGE : step,
       lastCopyHolders
     }
   }

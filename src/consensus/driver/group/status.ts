@@ -1,7 +1,7 @@
 import { type Index, type MemberId, Role, type Term } from '../../core/index.js'
 import { ProgressState } from '../../core/progress.js'
 import type { Fork, Membership } from '../../ports.js'
-import { memberById } from '../members/membership.js'
+import { isConfChangePending, memberById } from '../members/membership.js'
 import type { Group } from './group.js'
 
 /** The leader's view of another member. */
@@ -40,6 +40,8 @@ export interface GroupStatus {
   readonly pendingReads: number
   readonly gateRequired: number
   readonly membership: Membership
+  /** On the leader, whether its log may hold a change that `membership` does not reflect yet. */
+  readonly isChangePending: boolean
   readonly failure: string | undefined
   readonly fork: Fork | undefined
   /** The log index at which this replica's state was found to differ from the leader's. Always undefined on the leader. */
@@ -80,6 +82,7 @@ export function collectStatus(group: Group): GroupStatus {
     pendingReads: group.reads.count,
     gateRequired: group.gate.required,
     membership: replica.membership,
+    isChangePending: replica.isLeader && isConfChangePending(replica.core),
     failure: replica.failure?.message,
     fork: replica.fork ?? group.forkGuard.blockedElection,
     stateDiffersAt: replica.isLeader ? undefined : replica.stateDigest.differsAt,
