@@ -37,6 +37,8 @@ export class RunSet {
   runs = 0
   /** Number of runs at level `node`. */
   nodeRuns = 0
+  /** Number of runs at level `cluster`. */
+  clusterRuns = 0
   steps = 0
   failed = 0
   readonly totals: CountTotals = {
@@ -50,13 +52,15 @@ export class RunSet {
     appends: 0,
     diskErrors: 0,
     losses: 0,
-    updates: 0
+    updates: 0,
+    watchedContexts: 0
   }
 
   async run(request: SeedRequest): Promise<RunResult> {
     const result = await runSeed(request)
     this.runs++
     if (request.level === 'node') this.nodeRuns++
+    if (request.level === 'cluster') this.clusterRuns++
     this.steps += request.steps
     if (result.failure !== undefined) this.failed++
     for (const name of Object.keys(this.totals) as (keyof RunCounts)[])
@@ -66,7 +70,7 @@ export class RunSet {
 
   /** Describes each kind of event that occurred too rarely. A simulator that produces no elections, for example, is broken. */
   get tooFew(): string[] {
-    const { runs, steps, nodeRuns, totals: had } = this
+    const { runs, steps, nodeRuns, clusterRuns, totals: had } = this
     const least = {
       elections: runs,
       commits: steps / 20,
@@ -76,7 +80,8 @@ export class RunSet {
       reads: runs,
       diskErrors: Math.floor(nodeRuns / 10),
       losses: Math.floor(nodeRuns / 12),
-      updates: Math.floor(nodeRuns / 2)
+      updates: Math.floor(nodeRuns / 2),
+      watchedContexts: Math.floor(clusterRuns / 2)
     }
     return (Object.keys(least) as (keyof typeof least)[])
       .filter(name => had[name] < least[name])

@@ -28,6 +28,9 @@ export interface ClusterConfig {
   readonly usesAutocluster: boolean
   readonly segmentBytes: number
   readonly checkpointIntervalMs: number
+  readonly catchUpBytesMax: number
+  /** Whether elections have their default timeouts. Otherwise they are shorter, so that a run has more of them. */
+  readonly hasDefaultTiming: boolean
 }
 
 /**
@@ -53,6 +56,8 @@ export function drawClusterConfig(request: ClusterRequest): ClusterConfig {
     initialNodes: pick(random, [1, 2, 3, 3, 3, 3, 3, 4]),
     usesAutocluster: random.chance(0.75) || forced.includes('wipeFirst'),
     segmentBytes: pick(random, [1024, 1024, 2048, 4096]),
-    checkpointIntervalMs: pick(random, [500, 2000, 5000])
+    checkpointIntervalMs: pick(random, [500, 2000, 5000]),
+    catchUpBytesMax: pick(random, [0, 0, 2048, 32_768]),
+    hasDefaultTiming: random.chance(0.25)
   }
 }

@@ -1,5 +1,5 @@
 import { ADMIN_CONTEXT } from '../../../src/cluster/index.js'
-import type { Logger, LogMethod } from '../../../src/kernel/index.js'
+import { type Logger, type LogMethod, reasonOf } from '../../../src/kernel/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import { SimulatedNetwork } from '../world/network.js'
 import { between, randomFor } from '../world/randoms.js'
@@ -26,6 +26,12 @@ export type RequestResult<T> =
   | { readonly isOk: true; readonly value: T }
   | { readonly isOk: false; readonly error?: unknown }
 
+/** The two ends of a state transfer. */
+export interface Transfer {
+  readonly from: Machine
+  readonly to: Machine
+}
+
 /** The machines, the network between them, the true time, and the oracles that watch them. */
 export class ClusterWorld {
   readonly clock = new VirtualClock()
@@ -46,18 +52,22 @@ export class ClusterWorld {
     messages: 0,
     reads: 0,
     appends: 0,
-    losses: 0
+    losses: 0,
+    watchedContexts: 0
   }
   /** Whether background faults are currently suspended. */
   isCalm = false
   /** Whether a quorum was rolled back, so that two histories have acknowledged events. Clients and convergence are then not checked. */
   isForked = false
   isOver = false
+  /** During the liveness phase, the only machines that clients can reach. */
+  core: ReadonlySet<Machine> | undefined
   /** The ids of the events in which a bit has flipped on some disk. */
   readonly flipped = new Set<number>()
   failure: unknown
   /** The pending requests, keyed by the function that completes each of them without a response. */
   readonly #requests = new Map<() => void, { server: Server; sinceMs: number }>()
+  readonly #transferListeners = new Set<(transfer?: Transfer) => void>()
   #ids = 0
 
   /** `print` receives the trace of the run, including the logs of the nodes. */
@@ -87,6 +97,10 @@ export class ClusterWorld {
   /** The servers that are accepting requests. */
   get servers(): Server[] {
     return this.machines.flatMap(({ serving }) => serving ?? [])
+  }
+
+  get reachableServers(): Server[] {
+    return this.servers.filter(({ machine }) => this.core?.has(machine) ?? true)
   }
 
   /** The serving node with the newest metadata. */
@@ -132,6 +146,22 @@ export class ClusterWorld {
       if (this.clock.now >= endMs) throw new InvariantViolation('liveness', problem())
   }
 
+  /** Resolves when the next state transfer reaches its receiver, or with undefined after the timeout. */
+  nextTransfer(timeoutMs: number): Promise<Transfer | undefined> {
+    return new Promise(resolve => {
+      const listener = (transfer?: Transfer) => {
+        this.#transferListeners.delete(listener)
+        resolve(transfer)
+      }
+      this.#transferListeners.add(listener)
+      this.clock.after(timeoutMs, listener)
+    })
+  }
+
+  transferStarted(transfer: Transfer): void {
+    for (const listener of this.#transferListeners) listener(transfer)
+  }
+
   /** Sends a request to a server by running `task` in its process. Never rejects. */
   request<T>(server: Server, task: () => Promise<T>): Promise<RequestResult<T>> {
     return new Promise(resolve => {
@@ -145,6 +175,7 @@ export class ClusterWorld {
           respond({ isOk: true, value: await task() })
         } catch (error) {
           if (error instanceof InvariantViolation || BUGS.includes((error as Error).name)) this.fail(error)
+          if (this.core !== undefined) this.note(`${server.name} fails a request: ${reasonOf(error)}`)
           respond({ isOk: false, error })
         }
       })
@@ -204,7 +235,9 @@ export class ClusterWorld {
   #sweep(): void {
     this.clock.after(2 * STEP_MS, () => this.#sweep())
     for (const connection of this.connections) connection.closeIfSilent()
-    for (const [abandon, { server, sinceMs }] of this.#requests) {
+    for (const [abandon, request] of this.#requests) {
+      if (request.server.process.isPaused) request.sinceMs += 2 * STEP_MS
+      const { server, sinceMs } = request
       const isGone = server.process.hasEnded || server.machine.server !== server
       if (isGone) abandon()
       else if (this.clock.now - sinceMs > REQUEST_TIMEOUT_MS)

@@ -22,6 +22,7 @@ const SAMPLE = [
   'unsynced-segments',
   'stale-interceptors',
   'late-automatic-key',
+  'transfer-outlives-its-leader',
   'stopped-group-refuses'
 ]
 const mutants = CLUSTER_MUTANTS.filter(({ name }) => process.env.CI_FULL === '1' || SAMPLE.includes(name))

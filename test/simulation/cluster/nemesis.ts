@@ -1,4 +1,6 @@
 import { ADMIN_CONTEXT } from '../../../src/cluster/index.js'
+import { type RaftCore, Role } from '../../../src/consensus/core/index.js'
+import { isConfChangePending } from '../../../src/consensus/driver/members/membership.js'
 import { StorageIoError } from '../../../src/storage/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import { PARTITIONS } from '../world/network.js'
@@ -24,6 +26,9 @@ const VOLUME_FAULTS = [
   ['write', 'truncate', 'remove', 'rename']
 ]
 const CLOCK_COOLDOWN_MS = 15_000
+/** How long a fault waits for the activity that it is aimed at. */
+const AIM_MS = 5000
+const FREEZE_MS_MAX = 20_000
 /** Probability per step that a stopped node is restarted. */
 const RESTART_CHANCE = 0.12
 
@@ -34,7 +39,10 @@ export class Nemesis {
   readonly #faults: readonly [Trigger, meanIntervalMs: number, strike: (machine: Machine) => unknown][] = [
     ['clog', 8000, machine => this.#clog(machine)],
     ['partition', 15_000, () => this.#partition()],
-    ['pause', 15_000, machine => this.#pause(machine)],
+    ['pause', 15_000, machine => this.#pause(machine, between(this.#random, 50, 4000))],
+    ['frozenTransfer', 10_000, () => this.#freezeTransfer()],
+    ['frozenChange', 10_000, () => this.#freezeChange()],
+    ['lagging', 20_000, machine => this.#cutOff(machine)],
     ['restart', 20_000, machine => machine.shutDown()],
     ['kill', 12_000, machine => this.#soon(machine, () => machine.kill())],
     ['crash', 12_000, machine => this.#soon(machine, () => machine.losePower())],
@@ -133,12 +141,55 @@ export class Nemesis {
     world.network.healCut()
   }
 
-  async #pause({ server, name }: Machine): Promise<void> {
-    const durationMs = between(this.#random, 50, 4000)
+  async #pause({ server, name }: Machine, durationMs: number): Promise<void> {
+    if (server === undefined || this.world.isCalm) return
     this.world.note(`${name} is paused for ${durationMs} ms`)
-    const resume = server!.process.pause()
-    await this.world.sleep(durationMs)
+    const resume = server.process.pause()
+    await this.#sleepUnlessCalm(durationMs)
     resume()
+  }
+
+  async #freezeTransfer(): Promise<void> {
+    const transfer = await this.world.nextTransfer(AIM_MS)
+    if (transfer === undefined) return
+    await this.world.sleep(between(this.#random, 0, 40))
+    await this.#freeze(pick(this.#random, [transfer.from, transfer.to]))
+  }
+
+  /** Waits until a leader has proposed a change of the members, and freezes any node of that group. */
+  async #freezeChange(): Promise<void> {
+    const { world } = this
+    const changing = () =>
+      world.servers.flatMap(({ consensus }) =>
+        consensus
+          .groups()
+          .filter(group => isChangingMembers(consensus.raftOf(group)!))
+          .flatMap(group => consensus.membershipOf(group)!.members)
+      )
+    for (const endMs = world.clock.now + AIM_MS; world.clock.now < endMs; await world.sleep(10)) {
+      const members = changing()
+      if (members.length > 0) return this.#freeze(world.machine(pick(this.#random, members).node))
+    }
+  }
+
+  async #freeze(machine: Machine): Promise<void> {
+    // A frozen process might not finish its shutdown in time.
+    if (machine.serving !== undefined) await this.#pause(machine, between(this.#random, 2000, FREEZE_MS_MAX))
+  }
+
+  async #cutOff({ id, name }: Machine): Promise<void> {
+    this.world.note(`${name} is cut off`)
+    const reconnect = this.world.network.isolate(id)
+    await this.#sleepUnlessCalm(between(this.#random, 2000, 8000))
+    this.world.note(`${name} is connected again`)
+    reconnect()
+  }
+
+  async #sleepUnlessCalm(durationMs: number): Promise<void> {
+    const { world } = this
+    const untilMs = world.clock.now + durationMs
+    while (world.clock.now < untilMs && !world.isCalm)
+      await world.sleep(Math.min(STEP_MS, untilMs - world.clock.now))
   }
 
   /**
@@ -158,7 +209,7 @@ export class Nemesis {
     const endMs = world.clock.now + pick(this.#random, [0, 30_000])
     const isOutvoted = () => (world.mostUpToDate?.metadata.nodes.length ?? 0) >= 3
     const wasOutvoted = isOutvoted()
-    await world.sleep(between(this.#random, 1000, 6000))
+    await this.#sleepUnlessCalm(between(this.#random, 1000, 6000))
     while (wasOutvoted && isOutvoted() && !world.isCalm && world.clock.now < endMs) await world.sleep(STEP_MS)
     machine.clockOffsetMs = 0
     this.#nextClockStepMs = world.clock.now + (isOutvoted() ? 0 : CLOCK_COOLDOWN_MS)
@@ -169,7 +220,7 @@ export class Nemesis {
     const untilMs = world.clock.now + between(this.#random, 500, 6000)
     world.note(`renames fail on ${machine.name} until ${untilMs} ms`)
     machine.disks.events.injectFault((operation, path) =>
-      operation === 'rename' && world.clock.now < untilMs
+      operation === 'rename' && world.clock.now < untilMs && !world.isCalm
         ? new StorageIoError(`${INJECTED_ERROR}, rename ${path}`)
         : undefined
     )
@@ -184,7 +235,10 @@ export class Nemesis {
     const untilMs = world.clock.now + between(this.#random, 500, 8000)
     world.note(`${failing.join(', ')} in ${directory} fail on ${machine.name} until ${untilMs} ms`)
     machine.disks.events.injectFault((operation, path) =>
-      failing.includes(operation) && `${path}/`.startsWith(directory) && world.clock.now < untilMs
+      failing.includes(operation) &&
+      `${path}/`.startsWith(directory) &&
+      world.clock.now < untilMs &&
+      !world.isCalm
         ? new StorageIoError(`${INJECTED_ERROR}, ${operation} ${path}`)
         : undefined
     )
@@ -199,8 +253,7 @@ export class Nemesis {
     world.note(`these disks of ${name} are full: [${full.map(([kind]) => kind)}]`)
     for (const [, volume] of full)
       volume.spaceBytes -= (await volume.freeBytes()) - pick(this.#random, [0, 300, 3000])
-    const untilMs = world.clock.now + between(this.#random, 500, 8000)
-    while (world.clock.now < untilMs && !world.isCalm) await world.sleep(STEP_MS)
+    await this.#sleepUnlessCalm(between(this.#random, 500, 8000))
     world.note(`the disks of ${name} have free space again`)
     for (const [, volume] of full) volume.spaceBytes = Number.MAX_SAFE_INTEGER
   }
@@ -226,4 +279,8 @@ export class Nemesis {
     events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))
     world.counts.losses++
   }
+}
+
+function isChangingMembers(core: RaftCore): boolean {
+  return core.raft.role === Role.leader && core.raft.hasCommittedInTerm && isConfChangePending(core)
 }

@@ -6,6 +6,7 @@ import { rehearseRestore } from './backups/restore-drill.js'
 import { startWorkload } from './clients/workload.js'
 import { type ClusterRequest, drawClusterConfig, STEP_MS } from './cluster-config.js'
 import { ClusterWorld } from './cluster-world.js'
+import { LivenessPhase } from './liveness/liveness-phase.js'
 import { Nemesis } from './nemesis.js'
 import { Operator } from './operator/operator.js'
 import { isAboutQuarantine } from './operator/remedy-follower.js'
@@ -53,6 +54,8 @@ async function play(world: ClusterWorld): Promise<void> {
   await operator.formCluster()
   await operator.work()
   if (world.isForked) return
+  // With that trigger, availability also depends on which nodes can run the plugin.
+  if (!world.has('plugins')) await new LivenessPhase(world).run()
   world.note('the faults stop')
   world.network.heal()
   await operator.restoreHealth()

@@ -28,6 +28,8 @@ export const PARTITIONS: readonly PartitionKind[] = [
 export class SimulatedNetwork {
   readonly #cut = new Set<number>()
   readonly #cloggedUntil = new Map<number, number>()
+  /** The nodes that are cut off, each as often as `isolate` has been called for it. */
+  readonly #isolated: number[] = []
   #isHealed = false
 
   constructor(private readonly options: NetworkOptions) {}
@@ -47,6 +49,7 @@ export class SimulatedNetwork {
   }
 
   isBlocked(from: number, to: number): boolean {
+    if (this.#isolated.includes(from) || this.#isolated.includes(to)) return true
     const pair = from * PAIR + to
     if (this.#cut.size > 0 && this.#cut.has(pair)) return true
     if (this.#cloggedUntil.size === 0) return false
@@ -76,6 +79,12 @@ export class SimulatedNetwork {
           others.slice(Math.max(0, size - 1))
         )
     }
+  }
+
+  /** Cuts a node off from all others, regardless of any partition or healing, until the returned function is called. */
+  isolate(node: number): () => void {
+    this.#isolated.push(node)
+    return () => this.#isolated.splice(this.#isolated.indexOf(node), 1)
   }
 
   healCut(): void {

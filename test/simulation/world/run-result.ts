@@ -13,6 +13,8 @@ export interface RunCounts {
   readonly losses?: number
   /** Number of nodes that restarted with a newer version. */
   readonly updates?: number
+  /** Number of contexts that had to keep working in the liveness phase of level `cluster`. */
+  readonly watchedContexts?: number
 }
 
 export interface RunResult {

@@ -48,6 +48,8 @@ export type Invariant =
   | 'recovery'
   /** Once the faults stop, everything in progress completes within a bounded time. */
   | 'liveness'
+  /** A context keeps working on the nodes that make it available, even if all others stay silent. */
+  | 'quorum liveness'
   /** No group fails on a node whose disk is intact. */
   | 'no failed group'
   /** No member reports a forked history, because no disk is rolled back. */

@@ -27,12 +27,17 @@ export function route(
   context: string,
   target: 'leader' | 'store'
 ): Replica | undefined {
-  const entries = world.servers.filter(
+  const entries = world.reachableServers.filter(
     ({ metadata, router }) =>
       metadata.find(context) !== undefined && router.refusal(context, 'messages') === undefined
   )
-  const node = entries.length === 0 ? undefined : pick(random, entries).router.nodeFor(context, target)
-  const server = node === undefined ? undefined : world.machine(node).serving
+  return entries.length === 0 ? undefined : routeFrom(pick(random, entries), context, target)
+}
+
+/** Returns the replica to which a node would route the call. */
+export function routeFrom(entry: Server, context: string, target: 'leader' | 'store'): Replica | undefined {
+  const node = entry.router.nodeFor(context, target)
+  const server = entry.machine.world.reachableServers.find(({ name }) => name === node)
   if (server === undefined || server.router.refusal(context, 'events') !== undefined) return undefined
   return replicaOn(server, context)
 }

@@ -7,6 +7,8 @@ const SILENCE_MS_MAX = 2000
 /** A TCP connection between two processes: data arrives in order, or the connection breaks. */
 export class Connection {
   isClosed = false
+  /** False for a state transfer, where only the caller sends keep-alive pings and expects responses. */
+  doesCalleeNoticeSilence = true
   /** Whether data was lost, in which case nothing sent after it may arrive. */
   #isStalled = false
   #healthyAtMs: number
@@ -37,24 +39,27 @@ export class Connection {
     this.#closeListeners.push([side, listener])
   }
 
-  close(): void {
+  /** Closes the connection. The process `unaware`, if any, is not told. */
+  close(unaware?: NodeProcess): void {
     if (this.isClosed) return
     this.isClosed = true
     this.caller.world.connections.delete(this)
-    for (const [side, listener] of this.#closeListeners) side.later(1, listener)
+    for (const [side, listener] of this.#closeListeners) if (side !== unaware) side.later(1, listener)
   }
 
   /** Closes the connection if it has been unresponsive for too long. Must be called periodically. */
   closeIfSilent(): void {
     const { caller, callee } = this
     const { network, clock } = caller.world
-    const isSilent =
+    const isBroken =
       this.#isStalled ||
-      [caller, callee].some(side => side.isPaused || side.hasEnded) ||
+      [caller, callee].some(side => side.hasEnded) ||
       network.isBlocked(caller.machine.id, callee.machine.id) ||
       network.isBlocked(callee.machine.id, caller.machine.id)
+    const isSilent = isBroken || callee.isPaused || (caller.isPaused && this.doesCalleeNoticeSilence)
     if (!isSilent) this.#healthyAtMs = clock.now
-    else if (clock.now - this.#healthyAtMs >= SILENCE_MS_MAX) this.close()
+    else if (clock.now - this.#healthyAtMs >= SILENCE_MS_MAX)
+      this.close(isBroken && !this.doesCalleeNoticeSilence ? callee : undefined)
   }
 }
 

@@ -119,7 +119,11 @@ export class PeerEndpoint implements PeerConnectivity, Transport, NodeCalls {
       if (typeof handshake === 'string') return near.abort(new Error(`${node} is unreachable`))
       const { connection, callee } = handshake
       const far = new StreamEnd(callee.process)
-      connection.send(callee.process, () => callee.#receiver?.streamOpened(this.#name, header, far))
+      connection.doesCalleeNoticeSilence = false
+      connection.send(callee.process, () => {
+        this.process.world.transferStarted({ from: this.process.machine, to: callee.process.machine })
+        callee.#receiver?.streamOpened(this.#name, header, far)
+      })
       near.link(connection, far)
       far.link(connection, near)
     })

@@ -2,6 +2,7 @@ import { BackupService } from '../../../../plugins/add-ons/backup/backup-service
 import { startFormation } from '../../../../plugins/cluster/formation.js'
 import { PasswordHasher } from '../../../../src/access/index.js'
 import { ClusterAccess, type FormationStatus, MarkerFiles } from '../../../../src/cluster/index.js'
+import { TIMING_DEFAULTS } from '../../../../src/consensus/driver/timing.js'
 import { createSettings } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
 import type { FileSystem } from '../../../../src/storage/index.js'
@@ -17,6 +18,8 @@ import { slowFileSystem, slowStore } from './slow-disk.js'
 
 const KiB = 1024
 const TIMING = { minElectionMs: 800, maxElectionMs: 1500, heartbeatMs: 300, waitForLeaderMs: 2000 }
+/** Heartbeats are less frequent than by default, because they take most of a run's time. */
+const DEFAULT_TIMING = { ...TIMING_DEFAULTS, heartbeatMs: TIMING.heartbeatMs }
 
 /** A node on a simulated machine, with cluster formation and backups. Its files are tiny, so that they roll over often. */
 export class Server extends VirtualNode {
@@ -68,7 +71,13 @@ export class Server extends VirtualNode {
         fillBytes: 4 * KiB,
         newIdentity: () => 1 + world.random.below(2 ** 32 - 1)
       },
-      consensus: { random: () => world.random.next(), transport: endpoint, timing: TIMING },
+      consensus: {
+        random: () => world.random.next(),
+        transport: endpoint,
+        timing: world.config.hasDefaultTiming ? DEFAULT_TIMING : TIMING,
+        limits: { catchUpBytesMax: world.config.catchUpBytesMax },
+        transfer: world.has('fewSlots') ? { smallOutMax: 2, smallInMax: 0 } : {}
+      },
       events: {
         directory: EVENTS_DIRECTORY,
         segmentBytesMax: machine.segmentBytes,

@@ -3,6 +3,7 @@ import { BACKUP_MUTANTS } from './backups.js'
 import { DELETION_MUTANTS } from './deletion.js'
 import { DELETION_RECORD_MUTANTS } from './deletion-records.js'
 import { INTEGRITY_MUTANTS } from './integrity.js'
+import { LIVENESS_MUTANTS } from './liveness.js'
 import { MASKING_MUTANTS } from './masking.js'
 import { OUTCOME_MUTANTS } from './outcomes.js'
 import { PARKING_MUTANTS } from './parking.js'
@@ -23,6 +24,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...DELETION_MUTANTS,
   ...DELETION_RECORD_MUTANTS,
   ...INTEGRITY_MUTANTS,
+  ...LIVENESS_MUTANTS,
   ...PARKING_MUTANTS,
   ...READ_CACHE_MUTANTS,
   {
