@@ -3,6 +3,7 @@ import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
 import { decodeConfChange } from '../../../../src/consensus/core/index.js'
 import { decodeMemberTable } from '../../../../src/consensus/driver/members/membership.js'
 import type { Member, Membership } from '../../../../src/consensus/index.js'
+import { dcbFeature } from '../../../../src/eventstore/index.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { pick } from '../../world/randoms.js'
 import type { ClusterWorld } from '../cluster-world.js'
@@ -44,8 +45,7 @@ export function isAvailable(servers: readonly Server[], context: ContextRecord):
   return (
     requirements.length > 0 &&
     servers.some(({ router }) => router.refusal(context.name, 'messages') === undefined) &&
-    requirements.every(({ members, count }) => members.filter(isPresent).length >= count) &&
-    haveIntactEvents(servers, context)
+    requirements.every(({ members, count }) => members.filter(isPresent).length >= count)
   )
 }
 
@@ -103,14 +103,21 @@ function proposedMembers({ consensus }: Server, { group }: ContextRecord): (read
     })
 }
 
-/** A member that lags cannot receive the context's state while an event in it is corrupt on every server that is left. */
-function haveIntactEvents(servers: readonly Server[], context: ContextRecord): boolean {
+/**
+ * Returns whether the context may need events that only other machines have. A member that lags cannot receive the state while an event is
+ * corrupt on all servers, and a replica that has not indexed the offloaded events needs a SECONDARY for every search.
+ */
+export function needsEventsFromElsewhere(servers: readonly Server[], context: ContextRecord): boolean {
   const { world } = servers[0]!.machine
-  if (context.name === ADMIN_CONTEXT) return true
-  const flipped = world.ledger.historyOf(context).events.filter(({ id }) => world.flipped.has(id))
-  if (flipped.length === 0) return true
+  if (context.name === ADMIN_CONTEXT) return false
   const intact = servers.map(({ machine }) =>
     world.durability.readableOn(machine.disks.events, `${EVENTS_DIRECTORY}/${context.directory}`)
   )
-  return flipped.every(({ id }) => intact.some(ids => ids.has(id)))
+  const searchesOffloaded = servers.some(
+    ({ eventStore }) => eventStore.find(context)?.state.stateOf(dcbFeature).searchesOffloadedEvents
+  )
+  return world.ledger
+    .historyOf(context)
+    .events.filter(({ id, mustBeReadable }) => world.flipped.has(id) || (searchesOffloaded && mustBeReadable))
+    .some(({ id }) => !intact.some(ids => ids.has(id)))
 }

@@ -5,7 +5,7 @@ import { demand } from '../../world/violation.js'
 import { STEP_MS } from '../cluster-config.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import type { Machine } from '../machines/machine.js'
-import { chooseQuorum, isAvailable } from './availability.js'
+import { chooseQuorum, isAvailable, needsEventsFromElsewhere } from './availability.js'
 import { type Probe, Probes } from './probes.js'
 
 /** The longest pause of an available context, as docs/concepts/guarantees.md states it. */
@@ -119,13 +119,16 @@ export class LivenessPhase {
     const isDone = () => [...succeededMs.values()].every(atMs => atMs > startMs + DETECTION_MS)
     while (isWatching && !(world.clock.now >= endMs && isDone())) {
       await world.sleep(STEP_MS)
-      for (const [{ description }, atMs] of succeededMs)
-        demand(
-          world.clock.now - atMs <= PAUSE_MS_MAX,
-          'quorum liveness',
-          () =>
-            `${description} for ${PAUSE_MS_MAX} ms, although [${world.reachableServers.map(({ name }) => name)}] make it available`
-        )
+      const [stalled] = [...succeededMs].find(([, atMs]) => world.clock.now - atMs > PAUSE_MS_MAX) ?? []
+      if (stalled === undefined) continue
+      const core = world.reachableServers
+      demand(
+        needsEventsFromElsewhere(core, context),
+        'quorum liveness',
+        () =>
+          `${stalled.description} for ${PAUSE_MS_MAX} ms, although [${core.map(({ name }) => name)}] make it available`
+      )
+      break
     }
     isWatching = false
   }

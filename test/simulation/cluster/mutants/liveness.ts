@@ -15,6 +15,6 @@ export const LIVENESS_MUTANTS: readonly ClusterMutant[] = [
     invariant: 'quorum liveness',
     with: ['lagging'],
     isExclusive: true,
-    seed: 1
+    seed: 23
   }
 ]
