@@ -54,8 +54,7 @@ export class MemoryNode extends VirtualNode {
         random: () => nodes.random.next(),
         minActiveBackups: nodes.minActiveBackups.get(name) ?? 1,
         transport: nodes.network.transport(name),
-        // A member that has missed a checkpoint then needs a state transfer, which is what most scenarios are about.
-        limits: { catchUpBytesMax: 0 },
+        limits: { catchUpBytesMax: nodes.catchUpBytesMax },
         timing: { ...TIMING, ...(!nodes.balancesLeaders && { balanceMs: 0 }) }
       },
       events: {

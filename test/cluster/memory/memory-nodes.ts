@@ -40,6 +40,8 @@ export class MemoryNodes {
   extentBytes: number | undefined
   /** Turn it off if a test does not retry, because balancing may move a leader in the middle of a request. */
   balancesLeaders = true
+  /** With 0, a member that has missed a checkpoint needs a state transfer, which is what most scenarios are about. */
+  catchUpBytesMax = 0
   #ids = 0
 
   constructor(private readonly log?: Logger) {
