@@ -142,7 +142,8 @@ export class Nemesis {
   }
 
   async #pause({ server, name }: Machine, durationMs: number): Promise<void> {
-    if (server === undefined || this.world.isCalm) return
+    // Overlapping pauses could keep a process frozen for ever.
+    if (server === undefined || server.process.isPaused || this.world.isCalm) return
     this.world.note(`${name} is paused for ${durationMs} ms`)
     const resume = server.process.pause()
     await this.#sleepUnlessCalm(durationMs)
@@ -172,9 +173,8 @@ export class Nemesis {
     }
   }
 
-  async #freeze(machine: Machine): Promise<void> {
-    // A frozen process might not finish its shutdown in time.
-    if (machine.serving !== undefined) await this.#pause(machine, between(this.#random, 2000, FREEZE_MS_MAX))
+  #freeze(machine: Machine): Promise<void> {
+    return this.#pause(machine, between(this.#random, 2000, FREEZE_MS_MAX))
   }
 
   async #cutOff({ id, name }: Machine): Promise<void> {

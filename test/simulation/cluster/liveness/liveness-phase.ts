@@ -88,8 +88,7 @@ export class LivenessPhase {
         machine.isHeldDown = isHeldDown
       }
     }
-    // A frozen process would not finish its shutdown in time.
-    const isFrozen = server.isServing && this.#random.chance(0.5)
+    const isFrozen = this.#random.chance(0.5)
     world.note(`${name} is ${isFrozen ? 'frozen' : 'cut off'}`)
     return isFrozen ? server.process.pause() : world.network.isolate(id)
   }

@@ -1,14 +1,16 @@
 import assert from 'node:assert'
 import { type Logger, reasonOf } from '../../../../src/kernel/index.js'
 import { between, pick } from '../../world/randoms.js'
-import { InvariantViolation } from '../../world/violation.js'
+import { demand, InvariantViolation } from '../../world/violation.js'
 import { BackupVolume } from '../backups/backup-volume.js'
+import { STEP_MS } from '../cluster-config.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { Disks } from './disks.js'
 import { Server } from './server.js'
 
 /** The message prefix of every injected disk error. No server may exit because of such an error. */
 export const INJECTED_ERROR = 'EIO: injected i/o error'
+const SHUTDOWN_MS_MAX = 30_000
 
 /** A host with its disks, its configuration, and at most one server process. */
 export class Machine {
@@ -90,11 +92,10 @@ export class Machine {
           (error: unknown) => this.exit(server, error)
         )
       )
-      await world.until(
-        () => this.server !== server,
-        30_000,
-        () => `${this.name} did not shut down in time`
-      )
+      for (let runningMs = 0; this.server === server; await world.sleep(STEP_MS)) {
+        if (!server.process.isPaused) runningMs += STEP_MS
+        demand(runningMs <= SHUTDOWN_MS_MAX, 'liveness', () => `${this.name} did not shut down in time`)
+      }
     } else this.kill()
   }
 
