@@ -10,18 +10,22 @@ export function peersHealth(network: PeerNetwork): HealthCheck {
       const details: Record<string, unknown> = {}
       for (const { node, isConnected } of peers)
         details[`node.${node}`] = isConnected ? 'connected' : 'not connected'
-      return healthOf(peers.filter(({ isConnected }) => !isConnected).map(disconnected), details)
+      const missing = peers.filter(({ isConnected }) => !isConnected)
+      return healthOf(
+        missing.map(({ node }) => disconnected(node, network.whyUnreachable(node))),
+        details
+      )
     }
   }
 }
 
-function disconnected({ node }: { readonly node: string }): Problem {
+function disconnected(node: string, why: string | undefined): Problem {
   return {
     kind: 'nodeCutOff',
     severity: 'degraded',
     symptomOf: { node },
     title: `The connection to ${node} is down`,
-    meaning: 'Commands and queries cannot be routed between the clients of these two nodes',
+    meaning: `Commands and queries cannot be routed between the clients of these two nodes${why === undefined ? '' : `. ${why}`}`,
     remedy: 'Check the network, the firewall and the TLS settings of the internal port on both nodes'
   }
 }

@@ -23,6 +23,7 @@ import { PeerListener } from './inbound/peer-listener.js'
 import { PeerTransport } from './raft/peer-transport.js'
 import type { LocalIdentity } from './sockets/handshake.js'
 import type { ConnectionOptions, TargetAddress } from './sockets/peer-connection.js'
+import { PeerLocator } from './sockets/peer-locator.js'
 
 export interface PeerNetworkOptions {
   readonly node: string
@@ -85,6 +86,7 @@ export class PeerNetwork implements PeerConnectivity {
   /** The addresses in the cluster metadata. They take precedence over those that were advertised in handshakes. */
   #members: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #learned = lruCache<string, PeerAddress>(LEARNED_MAX)
+  readonly #locator: PeerLocator
   readonly #identity: LocalIdentity
   #lastFromMember: PeerHandshake | undefined
   readonly #handshakeListeners: ((handshake: PeerHandshake) => void)[] = []
@@ -99,15 +101,27 @@ export class PeerNetwork implements PeerConnectivity {
     this.#options = { ...DEFAULTS, ...options }
     this.#identity = this.#identify()
     this.methods = new ServedMethods(options.node)
-    const addressOf =
-      options.addressOf ?? ((node: string) => this.#members.get(node) ?? this.#learned.peek(node))
+    this.#locator = new PeerLocator(node => this.isMember(node), options.log)
+    const addressOf = options.addressOf ?? ((node: string) => this.#addressOf(node))
     const onChange = (node: string) => this.#update(node)
-    const shared = { ...this.#options, identity: this.#identity, addressOf, onChange }
+    const shared = {
+      ...this.#options,
+      identity: this.#identity,
+      addressOf,
+      onChange,
+      observer: this.#locator
+    }
     this.transport = new PeerTransport({ ...shared, reaches: node => this.#connected.has(node) })
     this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts() })
     const receiver = () => this.transport.receiver
     const onRaftLaneClosed = (node: string) => this.transport.inboundClosed(node)
-    this.lanes = new InboundLanes({ ...shared, methods: this.methods, receiver, onRaftLaneClosed })
+    this.lanes = new InboundLanes({
+      ...shared,
+      methods: this.methods,
+      receiver,
+      onRaftLaneClosed,
+      onSighted: (hello, ip) => this.#locator.sighted(hello, ip)
+    })
     this.listener = new PeerListener({
       ...this.#options,
       identity: this.#identity,
@@ -165,6 +179,10 @@ export class PeerNetwork implements PeerConnectivity {
     return this.#members.has(node)
   }
 
+  whyUnreachable(node: string): string | undefined {
+    return this.#locator.whyUnreachable(node)
+  }
+
   onHandshake(listener: (handshake: PeerHandshake) => void): void {
     this.#handshakeListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
@@ -189,6 +207,7 @@ export class PeerNetwork implements PeerConnectivity {
       node,
       incarnation,
       tokens,
+      listensAt: ip => this.listener.listensAt(ip),
       get address() {
         return { host: advertisedHost, port: portOf() }
       },
@@ -196,6 +215,11 @@ export class PeerNetwork implements PeerConnectivity {
         return clusterOf()
       }
     }
+  }
+
+  #addressOf(node: string): TargetAddress | undefined {
+    const member = this.#members.get(node)
+    return member === undefined ? this.#learned.peek(node) : this.#locator.locate(node, member)
   }
 
   /** Returns the timeouts for call connections. They are shorter than the Raft timeouts, because callers are waiting for responses. */
@@ -236,6 +260,7 @@ export class PeerNetwork implements PeerConnectivity {
   #forget(node: string): void {
     this.transport.forget(node)
     this.calls.forget(node)
+    this.#locator.forget(node)
     this.#update(node)
   }
 

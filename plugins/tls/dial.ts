@@ -6,15 +6,21 @@ import type { TlsPortConfig } from './port-config.js'
 interface Target {
   readonly host: string
   readonly port: number
+  /** The IP address to dial instead of resolving `host`. */
+  readonly ip?: string
 }
 
 /**
  * Opens a TLS connection to a peer. The peer's certificate must be valid for `host` and signed by a trusted CA. This node presents its own
  * certificate if the peer requests it.
  */
-export function dialTls({ host, port }: Target, config: TlsPortConfig, secureContext: SecureContext): Socket {
+export function dialTls(
+  { host, port, ip }: Target,
+  config: TlsPortConfig,
+  secureContext: SecureContext
+): Socket {
   const socket = connect({
-    host,
+    host: ip ?? host,
     port,
     lookup: lookupHost,
     secureContext,

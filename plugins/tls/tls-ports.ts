@@ -65,7 +65,7 @@ export class TlsPorts implements Tls {
     for (const port of this.ports) port.renewalListeners.push(listener)
   }
 
-  connect(to: { readonly host: string; readonly port: number }): Socket {
+  connect(to: Parameters<Tls['connect']>[0]): Socket {
     const internal = this.#ports.get('internal')
     if (internal === undefined) throw new Error('TLS is not configured for connections between nodes')
     return dialTls(to, internal.config, internal.material.secure)

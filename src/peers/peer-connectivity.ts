@@ -27,6 +27,8 @@ export interface PeerConnectivity {
   setCluster(cluster: string | undefined): void
   /** Returns every cluster member, and every other node that this node has sent something to. */
   peers(): readonly PeerInfo[]
+  /** Says what happened when a member was last dialled in vain, such as "n2:8224 (10.0.0.7) refused the connection". */
+  whyUnreachable?(node: string): string | undefined
   /**
    * Registers a listener for all inbound handshakes, even those that are rejected because the caller belongs to another cluster. The port
    * opens before most listeners register, so one earlier handshake is replayed to each new listener. It is the latest one from a peer that

@@ -57,6 +57,12 @@ export class TcpListener {
     return address !== null && typeof address === 'object' ? address.port : 0
   }
 
+  /** The IP address that the port is bound to, or undefined while it is closed. */
+  get boundIp(): string | undefined {
+    const address = this.#server.address()
+    return address !== null && typeof address === 'object' ? address.address : undefined
+  }
+
   get open(): number {
     return this.#sockets.size
   }

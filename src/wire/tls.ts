@@ -23,8 +23,11 @@ export interface PortTls {
 export interface Tls {
   /** Returns the TLS configuration of a port, or undefined if the port does not use TLS. */
   port(name: TlsPort): PortTls | undefined
-  /** Connects to a peer, which must present a certificate for `host`. Socket errors carry a hint for the operator in `reason`. */
-  connect(to: { readonly host: string; readonly port: number }): Socket
+  /**
+   * Connects to a peer, which must present a certificate for `host`. If `ip` is set, it is dialled instead of resolving `host`. Socket errors
+   * carry a hint for the operator in `reason`.
+   */
+  connect(to: { readonly host: string; readonly port: number; readonly ip?: string }): Socket
   /** Describes a port to the commands on this machine, or returns undefined if the port does not use TLS. */
   describeLocally?(name: TlsPort): LocalTls | undefined
   /** Calls the listener whenever a port has switched to a new certificate. */

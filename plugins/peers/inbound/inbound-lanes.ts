@@ -23,6 +23,8 @@ export interface InboundLanesOptions {
   readonly receiver: () => TransportReceiver | undefined
   /** Called after the last message of a connection from `node`. */
   readonly onRaftLaneClosed: (node: string) => void
+  /** See `PeerLocator.sighted`. */
+  readonly onSighted: (hello: Hello, ip: string | undefined) => () => void
   /** Maximum size of a message that arrives in chunks. */
   readonly messageBytesMax: number
   readonly identity: LocalIdentity
@@ -47,16 +49,27 @@ export class InboundLanes {
   serve(hello: Hello, frames: FrameSocket, stats: InboundStats): LaneHandler {
     const { lane } = hello
     if (lane === Lane.snapshot) return serveTransfer(frames, hello, this.options.receiver())
-    if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello.node, frames)
+    if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello, frames)
     return new InboundRaftLane(hello.node, frames, stats, this.options)
   }
 
-  #serveCalls(node: string, frames: FrameSocket): LaneHandler {
-    const options = { ...this.options, node, counters: this.#counters }
-    const lane = new InboundCallLane(frames, options, closed => this.#calls.delete(closed))
+  #serveCalls(hello: Hello, frames: FrameSocket): LaneHandler {
+    const options = { ...this.options, node: hello.node, counters: this.#counters }
+    // A member has one such connection, which is closed as soon as it goes silent. So it shows where the member is now.
+    const isSighting = hello.lane === Lane.messages && hello.target !== ''
+    const onGone = isSighting ? this.options.onSighted(hello, ownIpOf(hello, frames)) : undefined
+    const lane = new InboundCallLane(frames, options, closed => {
+      this.#calls.delete(closed)
+      onGone?.()
+    })
     this.#calls.add(lane)
     return lane
   }
+}
+
+/** Returns the caller's IP address, or undefined if the connection may come from a proxy or a NAT gateway, which must never be dialled. */
+function ownIpOf({ source }: Hello, { remote }: FrameSocket): string | undefined {
+  return source === remote?.text ? remote?.ip : undefined
 }
 
 /** Serves a state transfer that a peer has initiated. */

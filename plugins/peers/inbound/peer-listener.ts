@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import { isIPv4, type Socket } from 'node:net'
 import { groupBy, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
   encodeMemberNotFound,
@@ -72,6 +72,12 @@ export class PeerListener implements ConnectionOwner {
   /** The bound port, or 0 until listening. */
   get port(): number {
     return this.#connections.port
+  }
+
+  /** Returns whether the port accepts connections at one of this machine's IP addresses. */
+  listensAt(ip: string): boolean {
+    const { boundIp } = this.#connections
+    return boundIp === '::' || boundIp === ip || (boundIp === '0.0.0.0' && isIPv4(ip))
   }
 
   get openConnections(): number {

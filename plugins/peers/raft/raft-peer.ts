@@ -91,14 +91,15 @@ export class RaftPeer {
   }
 
   #lane(options: RaftLaneOptions): RaftLane {
-    return new RaftLane(options, {
+    const lane: RaftLane = new RaftLane(options, {
       onOpen: welcome => this.#onOpen(welcome),
-      onLost: (kind, reason) => this.#onLost(kind, reason),
+      onLost: (kind, reason) => this.#onLost(kind, reason, lane.connection.dialled),
       onDrained: () => {
         if (this.#reported.size > 0 && this.control.isIdle && this.bulk.isIdle) this.#reported.clear()
       },
       onGone: gone => this.#onGone(gone)
     })
+    return lane
   }
 
   #laneOf({ message: { type } }: GroupMessage): RaftLane {
@@ -127,12 +128,12 @@ export class RaftPeer {
     this.#isEndReported = false
   }
 
-  #onLost(kind: DisconnectKind, reason: string | undefined): void {
+  #onLost(kind: DisconnectKind, reason: string | undefined, address: string | undefined): void {
     const { target, log, onChange } = this.options
     onChange()
     if (!this.#isDown) {
       this.#isDown = true
-      log.warn({ node: target, kind, reason }, 'no connection to peer')
+      log.warn({ node: target, address, kind, reason }, 'no connection to peer')
       this.#notify(receiver => receiver.unreachable(target, undefined))
     }
     // While the control connection is open, the peer may be running and merely not accept new connections.

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { reasonOf } from '../../../src/kernel/index.js'
+import { formatAddress, reasonOf } from '../../../src/kernel/index.js'
 import {
   encodePong,
   encodeRefusal,
@@ -14,6 +14,13 @@ import {
 
 /** A socket error. For TLS errors, `reason` tells the operator what to do. */
 export type SocketError = NodeJS.ErrnoException & { readonly reason?: string }
+
+/** One end of a TCP connection. */
+interface Endpoint {
+  readonly ip: string
+  /** `ip:port`, in a form that is the same on both machines. */
+  readonly text: string
+}
 
 export interface FrameSocketEvents {
   onFrame(frame: ParsedFrame): void
@@ -60,6 +67,16 @@ export class FrameSocket {
 
   get peer(): string {
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
+  }
+
+  /** This end of the connection, once it is established. */
+  get local(): Endpoint | undefined {
+    return endpointOf(this.socket.localAddress, this.socket.localPort)
+  }
+
+  /** The other end of the connection, once it is established. */
+  get remote(): Endpoint | undefined {
+    return endpointOf(this.socket.remoteAddress, this.socket.remotePort)
   }
 
   /** The TLS channel binding (RFC 9266), a value known only to the two ends of the connection. Empty without TLS. */
@@ -196,4 +213,12 @@ export class FrameSocket {
     clearInterval(this.#pongTimer)
     this.#pongTimer = undefined
   }
+}
+
+function endpointOf(address: string | undefined, port: number | undefined): Endpoint | undefined {
+  if (address === undefined || port === undefined) return undefined
+  // A socket that serves both families shows IPv4 addresses in IPv6 form (RFC 4291 §2.5.5.2).
+  const ip = address.replace(/^::ffff:(?=\d+\.)/i, '')
+  // The zone of a link-local address names an interface of this machine.
+  return { ip, text: formatAddress(ip.replace(/%.*/, ''), port) }
 }

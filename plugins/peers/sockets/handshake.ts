@@ -23,6 +23,8 @@ export interface LocalIdentity {
   readonly address: PeerAddress
   /** This node's cluster, or undefined if it has not joined one yet. */
   readonly cluster: string | undefined
+  /** Returns whether this node accepts peer connections at one of its own IP addresses. */
+  readonly listensAt?: (ip: string) => boolean
 }
 
 export interface HelloTarget {

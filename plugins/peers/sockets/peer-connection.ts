@@ -1,7 +1,9 @@
-import { connect, type Socket } from 'node:net'
-import { type Clock, lookupHost, reasonOf, type Timer } from '../../../src/kernel/index.js'
+import { connect, isIP, type Socket } from 'node:net'
+import { type Clock, formatAddress, lookupHost, reasonOf, type Timer } from '../../../src/kernel/index.js'
 import {
+  decodeMemberNotFound,
   decodeRefusal,
+  decodeWelcome,
   encodeHello,
   encodePing,
   FrameKind,
@@ -15,6 +17,8 @@ import { type HelloTarget, type LocalIdentity, OutboundHandshake } from './hands
 export interface TargetAddress extends PeerAddress {
   /** If set, only this incarnation of the node is accepted. */
   readonly incarnation?: number
+  /** The IP address to dial instead of resolving `host`. The certificate must still be valid for `host`. */
+  readonly ip?: string
 }
 
 /**
@@ -34,6 +38,14 @@ export interface ConnectionOptions {
   readonly keepAliveTimeoutMs: number
   /** Opens a TLS socket. Defaults to plaintext TCP. */
   readonly openSocket?: ((address: TargetAddress) => Socket) | undefined
+  readonly observer?: ConnectionObserver
+}
+
+/** Follows all outbound connections, whatever their lane. It is called before the connection's own `ConnectionEvents`. */
+export interface ConnectionObserver {
+  dialling(connection: PeerConnection): void
+  opened(connection: PeerConnection): void
+  closed(connection: PeerConnection, kind: DisconnectKind): void
 }
 
 export interface ConnectionEvents {
@@ -46,24 +58,40 @@ export interface ConnectionEvents {
 
 /** An outbound connection to a peer. It performs the handshake, sends keepalive pings, and classifies failures. */
 export class PeerConnection {
-  /** Frames may be written while the socket is still connecting. */
   readonly frames: FrameSocket
+  /** Name of the node being called, or empty for whichever node listens at the address. */
+  target = ''
+  /** The incarnation of the peer, once it has completed the handshake. */
+  incarnation: number | undefined
+  /** The node that responded, if it is not the one that was called. */
+  foundInstead: string | undefined
+  /** The IP address at which the connection was accepted. */
+  remoteIp: string | undefined
   readonly #connectTimer: Timer
   readonly #pingTimer: Timer | undefined
   #pongTimer: Timer | undefined
+  #doubtTimer: Timer | undefined
+  readonly #resolvedIps: string[] = []
+  #identity: LocalIdentity | undefined
   #loss: DisconnectKind | undefined
   #reason: string | undefined
   #isConnected = false
   #handshake: OutboundHandshake | undefined
 
   constructor(
-    address: TargetAddress,
+    readonly address: TargetAddress,
     private readonly options: ConnectionOptions,
     private readonly events: ConnectionEvents
   ) {
     const { clock, connectTimeoutMs, keepAliveMs, openSocket = plainSocket } = options
     const socket = openSocket(address)
     socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#onConnect())
+    socket.once('connect', () => {
+      this.remoteIp = this.frames.remote?.ip
+    })
+    socket.on('lookup', (error, ip) => {
+      if (!error) this.#resolvedIps.push(ip)
+    })
     this.frames = new FrameSocket(socket, {
       onFrame: frame => this.#onFrame(frame),
       onDrain: () => events.onDrain(),
@@ -74,10 +102,39 @@ export class PeerConnection {
     this.#pingTimer = keepAliveMs > 0 ? clock.every(keepAliveMs, () => this.#ping()) : undefined
   }
 
-  /** Starts the handshake. Must be called before any other frame is written. */
+  /** The address that was dialled, followed by the IP addresses that its host name stood for. */
+  get dialled(): string {
+    const { host, port, ip } = this.address
+    const address = formatAddress(ip ?? host, port)
+    if (isIP(ip ?? host) !== 0) return address
+    return `${address} (${this.remoteIp ?? (this.#resolvedIps.toSorted().join(', ') || 'name not resolved')})`
+  }
+
+  /** Starts the handshake as soon as the socket is connected. No other frame may be written until the peer's welcome has arrived. */
   startHandshake(identity: LocalIdentity, destination: HelloTarget): void {
     this.#handshake = new OutboundHandshake(identity, destination)
-    this.frames.write(encodeHello(this.#handshake.hello))
+    this.#identity = identity
+    this.target = destination.target
+    this.options.observer?.dialling(this)
+  }
+
+  /**
+   * If `isSuspect` holds, gives up after `timeoutMs`, unless it has ceased to hold or the peer has responded: to a ping if the connection is
+   * open, and otherwise by completing the handshake.
+   */
+  doubt(timeoutMs: number, isSuspect: () => boolean): void {
+    this.#doubtTimer?.cancel()
+    if (!isSuspect()) return
+    const isOpen = this.incarnation !== undefined
+    const before = this.frames.bytesRead
+    if (isOpen) this.frames.write(encodePing())
+    this.#doubtTimer = this.options.clock.after(timeoutMs, () => {
+      // This process may have been paused. Data that arrived in the meantime is read before `setImmediate` runs.
+      setImmediate(() => {
+        const hasResponded = isOpen ? this.frames.bytesRead > before : this.incarnation !== undefined
+        if (!hasResponded && isSuspect()) this.#giveUp(this.#isConnected ? 'silent' : 'unreachable')
+      })
+    })
   }
 
   /** Closes the connection after all written data has been sent, or after `graceMs` at the latest. */
@@ -89,6 +146,10 @@ export class PeerConnection {
   #onConnect(): void {
     this.#isConnected = true
     this.#connectTimer.cancel()
+    if (this.#handshake === undefined) return
+    const { local } = this.frames
+    const source = local !== undefined && this.#identity?.listensAt?.(local.ip) ? local.text : undefined
+    this.frames.write(encodeHello({ ...this.#handshake.hello, source }))
   }
 
   #onFrame(frame: ParsedFrame): void {
@@ -110,8 +171,11 @@ export class PeerConnection {
       if (frame.kind === FrameKind.welcome) {
         this.#handshake.check(frame.body.clone())
         this.#handshake = undefined
-      } else if (frame.kind !== FrameKind.gone)
-        frame.body.fail('the peer sent a frame before completing the handshake')
+        this.incarnation = decodeWelcome(frame.body.clone()).incarnation
+        this.options.observer?.opened(this)
+      } else if (frame.kind === FrameKind.gone)
+        this.foundInstead = decodeMemberNotFound(frame.body.clone()).node
+      else frame.body.fail('the peer sent a frame before completing the handshake')
       return true
     } catch (error) {
       if (error instanceof MalformedFrameError) throw error
@@ -152,9 +216,11 @@ export class PeerConnection {
   #onEnd(error: SocketError | undefined): void {
     this.#connectTimer.cancel()
     this.#pingTimer?.cancel()
+    this.#doubtTimer?.cancel()
     this.#pongTimer?.cancel()
     this.#pongTimer = undefined
     const kind = this.#loss ?? classifyLoss(error)
+    this.options.observer?.closed(this, kind)
     this.events.onLost(kind, this.#reason ?? error?.reason ?? this.#tlsHint(kind))
   }
 
@@ -166,8 +232,8 @@ export class PeerConnection {
   }
 }
 
-function plainSocket({ host, port }: TargetAddress): Socket {
-  return connect({ host, port, lookup: lookupHost, noDelay: true })
+function plainSocket({ host, port, ip }: TargetAddress): Socket {
+  return connect({ host: ip ?? host, port, lookup: lookupHost, noDelay: true })
 }
 
 function classifyLoss(error: NodeJS.ErrnoException | undefined): DisconnectKind {

@@ -59,6 +59,7 @@ export class ReconnectingConnection {
   readonly stats = { connects: 0, losses: 0 }
   #state: ConnectionState = 'idle'
   #connection: PeerConnection | undefined
+  #dialled: string | undefined
   #retry: Timer | undefined
   #failures = 0
   #openedMs = 0
@@ -72,6 +73,11 @@ export class ReconnectingConnection {
 
   get state(): ConnectionState {
     return this.#state
+  }
+
+  /** The address of the connection that was lost last. See `PeerConnection.dialled`. */
+  get dialled(): string | undefined {
+    return this.#dialled
   }
 
   /** Bytes written but not yet accepted by the operating system. */
@@ -96,9 +102,10 @@ export class ReconnectingConnection {
 
   /** Retries immediately because the peer is known to be alive, unless the connection is flapping. */
   wake(): void {
+    // An attempt that is under way may still fail, and must not be followed by a long pause.
+    this.#failures = 0
     if (this.#state !== 'waiting' || this.#flaps > 1) return
     this.#retry?.cancel()
-    this.#failures = 0
     this.#attempt()
   }
 
@@ -142,6 +149,7 @@ export class ReconnectingConnection {
   }
 
   #onLost(kind: DisconnectKind, reason: string | undefined): void {
+    this.#dialled = this.#connection?.dialled
     this.#connection = undefined
     if (this.#state === 'closed') return
     const wasOpen = this.#state === 'open'

@@ -24,6 +24,11 @@ export interface Hello {
   readonly header: Buffer
   /** The caller's nonce, present if it has an internal token. See `HandshakeTranscript`. */
   readonly nonce?: string | undefined
+  /**
+   * The caller's end of this connection as `ip:port`, if it also accepts connections at that IP address. The listener sees the same unless
+   * a proxy or NAT is in between. Release 0.5 neither sends nor reads it.
+   */
+  readonly source?: string | undefined
 }
 
 /** The listener's reply when it accepts a `Hello`. */
@@ -74,6 +79,7 @@ export function encodeHello(hello: Hello): Buffer {
   writer.text(hello.address.host)
   writer.varint(hello.address.port)
   writer.text(hello.cluster ?? '')
+  if (hello.source !== undefined) writer.text(hello.source)
   return writer.finish()
 }
 
@@ -88,6 +94,7 @@ export function decodeHello(body: ByteReader): Hello {
   const host = body.text(NAME_BYTES_MAX, 'a host')
   const port = body.integer(0, PORT_MAX, 'port')
   const cluster = body.text(NAME_BYTES_MAX, 'a cluster') || undefined
+  const source = body.remaining > 0 ? body.text(NAME_BYTES_MAX, 'a source address') : undefined
   if (node === '') body.fail('the node name is empty')
   return {
     lane,
@@ -98,7 +105,8 @@ export function decodeHello(body: ByteReader): Hello {
     header,
     nonce,
     address: { host, port },
-    cluster
+    cluster,
+    ...(source !== undefined && { source })
   }
 }
 
