@@ -13,6 +13,7 @@ import {
   RejectedCall
 } from '../../../src/peers/index.js'
 import { ServerError } from '../../../src/wire/index.js'
+import type { DisconnectKind } from '../sockets/peer-connection.js'
 import {
   type OutboundOptions,
   ReconnectingConnection,
@@ -206,7 +207,7 @@ class CallLane {
         else this.#calls?.onFrame(frame)
       },
       onDrain: () => this.#calls?.onDrain(),
-      onLost: (kind, reason) => this.#onLost(reason ?? this.#failure ?? `connection failure (${kind})`)
+      onLost: (kind, reason) => this.#onLost(kind, reason ?? this.#failure ?? `connection failure (${kind})`)
     })
   }
 
@@ -251,11 +252,12 @@ class CallLane {
     this.#calls = new OutboundCalls(link, this.options.calls, false)
   }
 
-  #onLost(reason: string): void {
+  #onLost(kind: DisconnectKind, reason: string): void {
     const calls = this.#calls
     this.#calls = undefined
-    // The first reconnection attempt is immediate, so calls are queued for it instead of failing.
-    this.#failure = this.#isOpen ? undefined : reason
+    // The first reconnection attempt is immediate, so calls are queued for it instead of failing. That is futile if the peer has gone silent,
+    // and they would wait for a second timeout.
+    this.#failure = this.#isOpen && kind !== 'silent' ? undefined : reason
     this.#isOpen = false
     calls?.onBroken(reason)
     this.options.onChange()

@@ -1,7 +1,9 @@
+import type { Timer } from '../../kernel/index.js'
 import {
   CallDecorator,
   type CallRoute,
   type IdempotentRetry,
+  isWrite,
   type ServerCall,
   type StreamCall,
   type StreamListener,
@@ -27,6 +29,8 @@ import { type ForwardingState, TargetResolver } from './target-resolver.js'
 const SMALL_BYTES = 64 * 1024
 /** Charged for each retained message, so that the number of empty messages is bounded too. */
 const MESSAGE_OVERHEAD_BYTES = 128
+/** How long a replaced leader has to respond. After an orderly handover it does, which saves executing the call twice. */
+const FORMER_LEADER_MS = 500
 
 /**
  * A call with a single response. Its request messages are retained until the response arrives. If it is certain that the leader did not
@@ -34,6 +38,8 @@ const MESSAGE_OVERHEAD_BYTES = 128
  */
 abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
   #remote: OutgoingCall | undefined
+  /** Stops watching for a successor of the leader to which `#remote` leads. */
+  #stopWatching: (() => void) | undefined
   #retainedBytes = 0
   #isEnded = false
 
@@ -49,6 +55,10 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
   }
 
   protected abstract readonly messages: readonly Buffer[]
+  /** Whether the call changes nothing. */
+  protected abstract readonly isReadOnly: boolean
+  /** Whether `prepareRetry` returns true. */
+  protected abstract readonly isRepeatable: boolean
   /** Passes the complete call to the local service. */
   protected abstract serve(): void
   protected abstract respond(message: Buffer): void
@@ -95,7 +105,7 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
   protected release(): void {
     this.#isEnded = true
     this.#remote?.cancel()
-    this.#remote = undefined
+    this.#detach()
     this.memory.release(this.#retainedBytes)
     this.#retainedBytes = 0
   }
@@ -131,11 +141,37 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
       onDrain: write
     })
     this.#remote = remote
+    if (this.search.route === 'leader' && (this.isReadOnly || this.isRepeatable)) this.#watchLeader(node)
     write()
   }
 
-  #onResponse(response: Buffer | undefined): void {
+  /**
+   * Sends the call to the next leader if `node` is replaced and does not respond, because it may be frozen or cut off from the others. Calls
+   * that cannot be repeated keep waiting, because only `node` can tell their outcome.
+   */
+  #watchLeader(node: string): void {
+    const { watcher, clock } = this.search.forwarding
+    let timer: Timer | undefined
+    const stop = watcher.watchLeader(this.context, node, () => {
+      timer = clock.after(FORMER_LEADER_MS, () => {
+        this.#remote?.cancel()
+        this.#failed(node, new ServerError('AXONIQ-1500', `Node ${node} is no longer the leader`), false)
+      })
+    })
+    this.#stopWatching = () => {
+      stop()
+      timer?.cancel()
+    }
+  }
+
+  #detach(): void {
     this.#remote = undefined
+    this.#stopWatching?.()
+    this.#stopWatching = undefined
+  }
+
+  #onResponse(response: Buffer | undefined): void {
+    this.#detach()
     if (response === undefined) {
       this.finish(
         new ServerError(
@@ -150,10 +186,10 @@ abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call
   }
 
   #failed(node: string, error: ServerError, isUnprocessed: boolean): void {
-    this.#remote = undefined
+    this.#detach()
     // Calls that any replica can serve are read-only, so they are safe to retry.
-    const isReadOnly = isConnectionFailure(error) && this.search.route === 'store'
-    if (isReadOnly || isSafeToRetry(error, isUnprocessed)) this.#onRejected(node, error)
+    const isLostRead = isConnectionFailure(error) && (this.search.route === 'store' || this.isReadOnly)
+    if (isLostRead || isSafeToRetry(error, isUnprocessed)) this.#onRejected(node, error)
     else this.#retryOrFinish(node, toWriteError(`node ${node}`, error, isUnprocessed))
   }
 
@@ -202,6 +238,7 @@ export function retryableClientStream(
  */
 class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, StreamListener {
   protected readonly messages: Buffer[] = []
+  protected readonly isReadOnly = false
   #bytes = 0
   #isComplete = false
   #service: StreamListener | undefined
@@ -217,6 +254,10 @@ class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, S
     super(call, search)
     this.#repeatable = method.repeatable?.(call)
     if (this.search.isLocal) this.#service = method.open(this)
+  }
+
+  protected get isRepeatable(): boolean {
+    return this.#repeatable !== undefined
   }
 
   onMessage(message: Buffer): void {
@@ -324,6 +365,7 @@ export function retryableUnary(
 class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
   declare readonly path: string
   protected readonly messages: readonly Buffer[]
+  protected readonly isRepeatable = false
 
   constructor(
     private readonly method: UnaryMethod,
@@ -334,6 +376,10 @@ class RetryableUnary extends RetryableCall<UnaryCall> implements UnaryCall {
     super(call, search)
     this.messages = [request]
     if (method.extension?.matches(request)) this.path = method.extension.path
+  }
+
+  protected get isReadOnly(): boolean {
+    return this.method.operation !== undefined && !isWrite(this.method)
   }
 
   start(): void {

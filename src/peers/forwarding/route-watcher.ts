@@ -7,6 +7,8 @@ interface WatchedRoute {
   readonly route: CallRoute
   readonly node: string
   readonly onMoved: (error?: ServerError) => void
+  /** Set if only another node's leadership counts, and not an election or a partition. */
+  readonly awaitsSuccessor?: true
 }
 
 /** Maximum duration of one wait, so that the loop exits soon after the last stream has ended. */
@@ -45,6 +47,13 @@ export class RouteWatcher {
     }
   }
 
+  /** Runs `onReplaced` once a node other than `node` is known to lead the context. Returns a function that cancels the watch. */
+  watchLeader(context: string, node: string, onReplaced: () => void): () => void {
+    const entry: WatchedRoute = { route: 'leader', node, onMoved: onReplaced, awaitsSuccessor: true }
+    this.#add(context, entry)
+    return () => void this.#watched.get(context)?.delete(entry)
+  }
+
   /** Moves the proxied streams, including those that are opened later. */
   stop(): void {
     this.#isStopping = true
@@ -55,9 +64,10 @@ export class RouteWatcher {
 
   #add(context: string, entry: WatchedRoute): void {
     const known = this.#watched.get(context)
-    const untilMs = this.routes.isCutOff?.(context, entry.node)
-      ? this.clock.monotonicMs() + CUT_OFF_STREAM_MS
-      : 0
+    const untilMs =
+      !entry.awaitsSuccessor && this.routes.isCutOff?.(context, entry.node)
+        ? this.clock.monotonicMs() + CUT_OFF_STREAM_MS
+        : 0
     if (known !== undefined) known.set(entry, untilMs)
     else {
       const entries = new Map([[entry, untilMs]])
@@ -72,6 +82,7 @@ export class RouteWatcher {
       await routes.changed(context, WAIT_MS_MAX)
       for (const [entry, untilMs] of entries) {
         const { node, route } = entry
+        if (entry.awaitsSuccessor && (routes.nodeFor(context, route) ?? node) === node) continue
         const isCutOff = routes.isCutOff?.(context, node) === true && clock.monotonicMs() >= untilMs
         // Any other node's replica is as good as the one that the round-robin would choose next.
         const isAnyReplica = route === 'store' && node !== routes.node

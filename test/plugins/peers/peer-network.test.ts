@@ -215,6 +215,27 @@ t.test('a silent node is disconnected on both sides after the configured time', 
   await until('the service receives the cancel', () => b.service.calls[0]!.cancelled)
 })
 
+t.test(
+  'calls to a node that has gone silent fail at once, while the next attempt is still pending',
+  async t => {
+    const clock = new ManualClock()
+    const a = await start(t, 'a', { clock })
+    const b = await start(t, 'b')
+    const proxy = await TcpProxy.start(t, b.address.port)
+    know(a.network, { node: 'b', address: { host, port: proxy.port } })
+    t.equal(await a.call('b'), 'hello')
+    proxy.swallows = true
+    await until('the silence is noticed', () => {
+      if (!a.network.calls.isConnected('b')) return true
+      clock.advance(100)
+      return false
+    })
+    // This starts the next attempt, which cannot time out while the clock stands still.
+    clock.advance(1)
+    await t.rejects(a.call('b'), { isUnprocessed: true, message: /not connected.*silent/ })
+  }
+)
+
 t.test('rejects node methods as unprocessed until their plugins have started', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
