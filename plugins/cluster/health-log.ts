@@ -87,7 +87,10 @@ export class HealthLog {
       const [before, leader] = JSON.parse(change) as (string | null)[]
       const contexts = abbreviateNames(changed.map(({ context }) => context))
       if (leader === null)
-        this.log.warn({ contexts, before }, 'no leader: appends are blocked until a new one is elected')
+        this.log.warn(
+          { contexts, before },
+          'no leader: appends on this node are blocked until it hears from one'
+        )
       else this.log.info({ contexts, leader, ...(before !== null && { before }) }, 'new leader')
     }
   }

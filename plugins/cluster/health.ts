@@ -68,9 +68,10 @@ export function raftHealth(administration: Administration): HealthCheck {
 }
 
 function describeFollower(follower: FollowerStatus): string {
-  const { isAnswering, behindEntries, behindBytes, behindMs } = follower
+  const { isAnswering, needsTransfer, behindEntries, behindBytes, behindMs } = follower
   const behind = `${behindEntries} entries, ${behindBytes} bytes and ${Math.round(behindMs / 1000)} s behind`
   if (!isAnswering) return behindEntries === 0 ? 'not responding' : `not responding, ${behind}`
+  if (needsTransfer) return `awaits a state transfer, ${behind}`
   return behindMs < LAG_THRESHOLD_MS ? 'up to date' : behind
 }
 

@@ -406,6 +406,7 @@ export class ClusterAdministration {
       metadata,
       reports: this.#cluster.reports,
       consensus: this.#cluster.options.consensus,
+      link: this.#cluster.options.link,
       cutOff: this.#cluster.options.cutOff
     })
   }

@@ -128,6 +128,7 @@ export class Cluster {
       waitsFor: group => reconciler.waitsFor(group),
       nodesBehind: status => this.replicas.nodesBehind(status),
       followers: status => this.replicas.followers(status),
+      blockers: status => this.replicas.blockers(status),
       retention: () => this.retention.reports(),
       integrity: () => this.repair.report(),
       split: () => this.bootstrapGuard.splitBrain ?? this.#fence.splitBrain,
@@ -202,7 +203,10 @@ export class Cluster {
     this.view = { ...common, ownName, local: this.#local, reports }
 
     // Background work on the groups.
-    this.replicas = new ReplicationMonitor(common)
+    this.replicas = new ReplicationMonitor({
+      ...common,
+      isStuck: (node, group) => this.reports.isStuck(node, group)
+    })
     this.retention = new RetentionManager(common)
     this.repair = new ClusterRepair({
       ...common,

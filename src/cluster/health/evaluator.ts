@@ -86,8 +86,10 @@ function mergeProblems(
     return { kind, severity, contexts, nodes, since, ...text }
   })
   const broken = findings.filter(isBroken)
-  // Omit a `degraded` finding if all its nodes already appear in a `broken` finding.
-  const named = new Set(broken.flatMap(({ kind, nodes }) => (isCorruption(kind) ? [] : nodes)))
+  // Omit a `degraded` finding if all its nodes already appear in a `broken` finding. `commitsBlocked` leaves the remedies to them.
+  const named = new Set(
+    broken.flatMap(({ kind, nodes }) => (isCorruption(kind) || kind === 'commitsBlocked' ? [] : nodes))
+  )
   const degraded = findings.filter(
     ({ kind, severity, nodes }) =>
       severity === 'degraded' &&

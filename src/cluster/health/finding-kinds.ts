@@ -19,8 +19,14 @@ export const CLUSTER_FINDING_KINDS = {
       'Keep all data, and [recover from the quorum loss](../how-to/recover-from-quorum-loss.md) with `myelin continue-alone`.'
   },
   noLeader: {
-    meaning: 'A quorum of the primaries is reachable, but has not elected a leader.',
+    meaning: 'A quorum of the primaries is reachable, but no leader is known.',
     remedy: 'Check the logs of the primaries, and the network between them.'
+  },
+  commitsBlocked: {
+    meaning:
+      'A context has a leader, but appends are blocked. For two seconds, an entry has been waiting with none completed, or too few primaries or active backups have been able to acknowledge one. The others are silent, need a state transfer, have a full or stalled disk, or have stopped.',
+    remedy:
+      'Start or repair the members that the finding names. A state transfer ends by itself, and `myelin contexts` shows its progress.'
   },
   backupMissing: {
     meaning:

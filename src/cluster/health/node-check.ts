@@ -2,7 +2,7 @@ import { formatRanges, subtractRanges } from '../../eventstore/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import { canBeRead, lackingRanges } from './corruption.js'
 import type { ClusterObservation, ContextObservation } from './observation.js'
-import { isRunning, quorumSize } from './problems.js'
+import { canAcknowledge, quorumSize } from './problems.js'
 
 const ALL_EVENTS: readonly TokenRange[] = [[0, Number.MAX_SAFE_INTEGER]]
 
@@ -25,7 +25,7 @@ function describeDependency(
   const others = replicas.filter(member => member !== own)
   if (others.length === 0)
     return `${context} has its only replica on ${node}. While ${node} is running with its data, add other nodes with "myelin add-node-to-context"`
-  const voters = others.filter(member => member.role === 'PRIMARY' && isRunning(member))
+  const voters = others.filter(member => member.role === 'PRIMARY' && canAcknowledge(member))
   if (own === undefined && voters.length < quorumSize(primaries))
     return `${context} may still depend on ${node}. Wait until "myelin contexts" shows no pending change`
   if (voters.length < quorumSize(primaries))

@@ -3,6 +3,7 @@ import type { CutOff } from '../../messaging/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { PlannedRole } from '../metadata/records.js'
 import type {
+  Blocker,
   ContextFailure,
   CorruptionReport,
   HttpEndpoint,
@@ -33,6 +34,10 @@ export interface NodeObservation extends NodeInfo {
   readonly isEmpty: boolean
   /** Why such a node has not joined again, if it is trying to. */
   readonly notJoined?: string | undefined
+  /** What happened when the observing node last dialled it, if it is not connected. */
+  readonly whyUnreachable?: string | undefined
+  /** Whether it accepts the observing node's connections, but has not connected in return. */
+  readonly isUnheard?: boolean
   readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
@@ -49,6 +54,10 @@ export interface ContextObservation {
   readonly leader: string | null
   /** Whether the leader changed a moment ago although the former leader is still running, as in a leadership transfer. */
   readonly isChangingLeader?: boolean
+  /** The leader that a connected node hears from, if the observing node has known none for longer than an election takes. */
+  readonly leaderElsewhere?: string | undefined
+  /** The members because of which the leader commits nothing, if that is so. */
+  readonly blockedBy?: readonly Blocker[] | undefined
   /** The number of primaries among the actual members. */
   readonly primaries: number
   /** The number of active backups that must acknowledge every append. */
@@ -88,6 +97,10 @@ export interface MemberObservation {
   readonly role: string
   readonly state: MemberState
   readonly cutOff?: CutOff | undefined
+  /** Whether the member must catch up before it can acknowledge an append, even if it does not count as lagging yet. */
+  readonly isBehind?: boolean
+  /** Whether its replica makes no progress. A member whose disk is only nearly full still acknowledges appends. */
+  readonly isStuck?: boolean
   /** Set for a primary that is still being removed. */
   readonly isDeparting?: boolean
   readonly held?: UnverifiedStore | undefined

@@ -1,4 +1,5 @@
 import type { Consensus, Fork, LeaderChanges, Member } from '../../consensus/index.js'
+import type { PeerConnectivity } from '../../peers/index.js'
 import type { NodeServices } from '../metadata/cluster-deps.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
@@ -22,6 +23,7 @@ export interface HealthSources extends Pick<ClusterObservation, 'node' | 'notJoi
   readonly reports: NodeReports
   readonly leaderChanges: LeaderChanges
   readonly consensus: Pick<Consensus, 'membershipOf'>
+  readonly link: Pick<PeerConnectivity, 'whyUnreachable'>
   readonly cutOff?: NodeServices['cutOff']
 }
 
@@ -46,6 +48,8 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
       ...info,
       isEmpty: reports.isEmpty(info.name),
       notJoined: reports.whyNotJoined(info.name),
+      whyUnreachable: info.connected ? undefined : sources.link.whyUnreachable?.(info.name),
+      isUnheard: info.connected && reports.isUnheard(info.name),
       failing: failingOn(info.name),
       scrubProblem: integrity.get(info.name)?.scrubProblem,
       hasBackupSchedule: reports.hasBackupSchedule(info.name),
@@ -94,6 +98,11 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
     context: record.name,
     leader,
     isChangingLeader: formerLeader !== undefined && connected.has(formerLeader),
+    leaderElsewhere:
+      leader === null && formerLeader === undefined
+        ? replicas.map(({ report }) => report?.follows).find(node => node !== undefined && node !== self)
+        : undefined,
+    blockedBy: leaderReport?.blockedBy,
     primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
     backupsNeeded: leaderReport?.backupsNeeded ?? 0,
     gate: leaderReport?.gate?.map(node => observeActiveBackup(node, record, leaderReport, indexed)),
@@ -119,6 +128,8 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
       node: member.node,
       role: member.role,
       cutOff: indexed.cutOff?.(member.node, record.name),
+      isBehind: leaderReport?.behind?.includes(member.node) === true,
+      isStuck: groupsOf(member.node)?.get(record.group)?.isStuck === true,
       isDeparting: departing.includes(member),
       held: reports.pendingStore(member.node, record.group),
       corrupt: indexed.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),

@@ -1,19 +1,49 @@
 /** The texts that say which applications a failed node or a network partition affects. */
-import { formatList } from '../../kernel/index.js'
+import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterObservation, MemberObservation } from './observation.js'
-import { type FindingDraft, type FindingText, findContexts, formatBlockedOperations } from './phrases.js'
+import {
+  type FindingDraft,
+  type FindingText,
+  findContexts,
+  findNode,
+  formatBlockedOperations,
+  outageTitle
+} from './phrases.js'
 
 const GUIDE = 'see docs/concepts/network-partitions.md'
 
 /** Describes a `nodeCutOff` finding. */
 export function describeCutOff({ contexts, nodes }: FindingDraft, facts: ClusterObservation): FindingText {
   const node = nodes[0]!
+  const members = membersOn(node, contexts, facts)
+  const effect = members.some(({ cutOff }) => cutOff !== undefined)
+    ? `Applications on ${node} cannot append or read the latest events, so it sends them to other nodes. ${describeRemaining(members)}`
+    : `${outageTitle(contexts)} on ${node}`
+  const isCertain =
+    members.some(({ cutOff }) => cutOff?.isCertain) ||
+    findContexts(contexts, facts).some(one => one.leader !== null || one.leaderElsewhere !== undefined)
+  const others = isCertain ? 'The other nodes still have a leader' : 'The other nodes may well have a leader'
   return {
-    title: `${node} is cut off from the leader of ${formatList(contexts)}`,
-    meaning: `Applications on ${node} cannot append or read the latest events, so it sends them to other nodes. ${describeRemaining(membersOn(node, contexts, facts))}. The other nodes still have a leader`,
+    title: `${node} ${isCertain ? 'is cut off from the' : 'does not hear from a'} leader of ${formatList(contexts)}`,
+    meaning: `${effect}. ${others}${node === facts.node ? describeUnheard(facts) : ''}`,
     remedy: `Repair the network between ${node} and the other nodes, in both directions (${GUIDE})`
   }
+}
+
+/** Returns a sentence that names the nodes that accept the observing node's connections, but do not connect to it. */
+function describeUnheard(facts: ClusterObservation): string {
+  const unheard = facts.nodes.filter(({ isUnheard }) => isUnheard).map(({ name }) => name)
+  const own = findNode(facts.node, facts)
+  if (unheard.length === 0 || own === undefined) return ''
+  const address = formatAddress(own.internalHostName, own.grpcInternalPort)
+  return `. ${own.name} reaches ${formatList(unheard)}, but no connection from there arrives at ${address}. A firewall or an outdated DNS record can cause that`
+}
+
+/** Returns a sentence with the addresses at which these nodes were dialled in vain, if there are any. */
+export function describeAttempts(nodes: readonly string[], facts: ClusterObservation): string {
+  const failures = nodes.flatMap(node => findNode(node, facts)?.whyUnreachable ?? [])
+  return failures.length === 0 ? '' : `. When ${facts.node} last tried, ${failures.join('; ')}`
 }
 
 /** Returns the sentences to add to a lost quorum, if the observing node may instead be cut off from a majority that works. */
@@ -29,6 +59,7 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   const node = nodes[0]!
   const risk =
     atRisk.length === 0 ? '' : `, but one more node failure would block ${formatBlockedOperations(atRisk)}`
+  if (areAppendsRefused(facts)) return `${node} is not fully available${risk}`
   const all = facts.contexts.map(({ context }) => context)
   const hasClients = membersOn(node, all, facts).some(
     ({ role }) => role === 'PRIMARY' || role === 'MESSAGING_ONLY'
@@ -39,6 +70,14 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   if (hasClients && (kind === 'replicaUnhealthy' || kind === 'copyLate'))
     return `${others}. Those on ${node} may be delayed`
   return `Service is not affected${risk}`
+}
+
+/** Returns whether some appends may fail although every context commits, for example at a storage quota. */
+function areAppendsRefused({ nodes, contexts }: ClusterObservation): boolean {
+  return (
+    contexts.some(one => one.lacksOldEvents && one.appendsNeedOldEvents) ||
+    nodes.some(({ problems = [] }) => problems.some(({ severity }) => severity === 'broken'))
+  )
 }
 
 function describeRemaining(members: readonly MemberObservation[]): string {

@@ -31,11 +31,12 @@ const KINDS: Partial<Record<MemberState, FindingKind>> = {
   unreachable: 'nodeSilent'
 }
 
-/** Returns all problems in the cluster. For a context whose appends are blocked, only the root cause is reported. */
+/** Returns all problems in the cluster. For a context that lacks a quorum or a backup, only the root cause is reported. */
 export function findProblems(facts: ClusterObservation): HealthProblem[] {
   const { node, notJoined, split, nodes, contexts } = facts
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
+  const unheard = nodes.filter(({ isUnheard }) => isUnheard).map(({ name }) => name)
   return [
     ...(split ? [{ kind: 'splitCluster', severity: 'broken', nodes: split.disputedNodes } as const] : []),
     ...nodes.flatMap(({ name, failing = [] }) =>
@@ -51,7 +52,7 @@ export function findProblems(facts: ClusterObservation): HealthProblem[] {
       .filter(other => other.notJoined !== undefined)
       .map(({ name }) => ({ ...degraded('notJoined', name), context: ADMIN_CONTEXT })),
     ...contexts.flatMap(corruptionIn),
-    ...contexts.flatMap(context => withCutOffNodes(node, context, withHistoryProblems(context))),
+    ...contexts.flatMap(context => withCutOffNodes(node, unheard, context, withHistoryProblems(context))),
     ...nodes.filter(({ scrubProblem }) => scrubProblem).map(({ name }) => degraded('scrubFailing', name)),
     ...nodes
       .filter(({ role }) => isBackupRole(role))
@@ -142,10 +143,12 @@ function withHistoryProblems(facts: ContextObservation): HealthProblem[] {
 
 /**
  * Adds the members that are cut off from a leader that is known to exist, in place of the problems that this causes. Such a member is
- * `broken` while it has clients, and in its own report.
+ * `broken` while it has clients, and in its own report. The observing node is also cut off if it cannot hear the `unheard` nodes that
+ * would elect a leader, because it then knows nothing of an election.
  */
 function withCutOffNodes(
   self: string,
+  unheard: readonly string[],
   facts: ContextObservation,
   problems: HealthProblem[]
 ): HealthProblem[] {
@@ -156,6 +159,12 @@ function withCutOffNodes(
     return [{ kind: 'nodeCutOff', severity, context, nodes: [node] }]
   })
   const isCutOff = (node: string) => found.some(({ nodes }) => nodes.includes(node))
+  const voters = problems.find(({ kind }) => kind === 'noLeader')?.nodes
+  const isDeaf =
+    voters !== undefined &&
+    voters.filter(node => !unheard.includes(node)).length < quorumSize(facts.primaries)
+  if (!isCutOff(self) && (isDeaf || facts.leaderElsewhere !== undefined))
+    found.push({ kind: 'nodeCutOff', severity: 'broken', context, nodes: [self] })
   const isSymptom = ({ kind, nodes }: HealthProblem) =>
     kind === 'noLeader' || kind === 'noMajority'
       ? isCutOff(self)
@@ -175,7 +184,7 @@ function forkIn(facts: ContextObservation): HealthProblem[] {
 
 /** Returns whether the context currently cannot accept writes. */
 export function areWritesBlocked(facts: ContextObservation): boolean {
-  return findOutage(facts) !== undefined
+  return findOutage(facts) !== undefined || facts.blockedBy !== undefined
 }
 
 /**
@@ -210,9 +219,9 @@ function problemsIn(facts: ContextObservation): HealthProblem[] {
   if (awaitsClosedReplicas(facts)) return []
   const outage = findOutage(facts)
   if (outage !== undefined) return [{ severity: 'broken', context, ...outage }]
-  const spare = members.filter(isPrimary).filter(isRunning).length - quorumSize(primaries)
+  const spare = members.filter(isPrimary).filter(canAcknowledge).length - quorumSize(primaries)
   const isInGate = (node: string) => facts.gate?.some(member => member.node === node) ?? true
-  return members.flatMap(member => {
+  const ofMembers = members.flatMap(member => {
     const { node, role, state } = member
     if (isClosed(member)) return []
     if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
@@ -220,6 +229,10 @@ function problemsIn(facts: ContextObservation): HealthProblem[] {
     const isAtRisk = (isPrimary(member) && spare <= 0) || (role === 'ACTIVE_BACKUP' && isInGate(node))
     return kind === undefined ? [] : [{ context, isAtRisk, ...degraded(kind, node) }]
   })
+  if (facts.blockedBy === undefined) return ofMembers
+  const nodes = facts.blockedBy.map(({ node }) => node)
+  const variant = JSON.stringify(facts.blockedBy)
+  return [{ kind: 'commitsBlocked', severity: 'broken', context, nodes, variant }, ...ofMembers]
 }
 
 /** Returns why the context cannot accept writes, or undefined if it can. */
@@ -242,8 +255,10 @@ function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'no
       ? { kind: 'noMajority', nodes: namesOf(others) }
       : { kind: 'copiesLost', nodes: namesOf(lost) }
   }
-  // The existence of a leader implies recent contact with a quorum, so only full disks or missing backups can block writes.
-  if (primaries - full.length < quorum) return { kind: 'disksFull', nodes: namesOf(full) }
+  // A leader with a nearly full disk refuses appends, and stays unless the others form a quorum. A follower goes on until it is stuck.
+  const isRefusing = full.some(({ node }) => node === leader) && all.filter(canAcknowledge).length < quorum
+  if (isRefusing || primaries - full.filter(({ isStuck }) => isStuck).length < quorum)
+    return { kind: 'disksFull', nodes: namesOf(full) }
   const backups = facts.gate ?? members.filter(({ role }) => role === 'ACTIVE_BACKUP')
   const missing = backups.filter(member => !isRunning(member))
   if (missing.length === 0 || backups.length - missing.length >= backupsNeeded) return undefined
@@ -266,8 +281,13 @@ function isPrimary({ role }: MemberObservation): boolean {
   return role === 'PRIMARY'
 }
 
+/** Returns whether a member could acknowledge an append now, and so take the place of one that fails. */
+export function canAcknowledge({ state, isBehind }: MemberObservation): boolean {
+  return state === 'healthy' && !isBehind
+}
+
 /** Returns whether a member follows the log. */
-export function isRunning({ state }: MemberObservation): boolean {
+function isRunning({ state }: MemberObservation): boolean {
   return state === 'healthy' || state === 'lagging'
 }
 

@@ -3,6 +3,8 @@ import type { Timer } from '../../kernel/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
+import type { Blocker } from '../rpc/protocol.js'
+import { findBlockers, needsTransfer } from './blockers.js'
 
 /** The Raft status of a context's replica on this node. */
 export interface ReplicaStatus {
@@ -25,6 +27,8 @@ export interface FollowerStatus {
   readonly role: string
   /** Whether the member has recently responded to the leader. */
   readonly isAnswering: boolean
+  /** Set if the member cannot store new entries until it has received the leader's state. */
+  readonly needsTransfer?: true
   readonly behindEntries: number
   readonly behindBytes: number
   readonly behindMs: number
@@ -33,6 +37,19 @@ export interface FollowerStatus {
 const SAMPLE_MS = 1000
 /** Sampling and reporting add up to two seconds to this, and a read waits for five. */
 const BEHIND_MS = 2000
+
+/** A leader is blocked once this many samples in a row have found it waiting, with nothing applied in between. */
+const BLOCKED_SAMPLES = 3
+
+/** How long a leader has been waiting at the same applied index. */
+interface Wait extends Pick<GroupStatus, 'term' | 'applied'> {
+  readonly samples: number
+}
+
+export interface ReplicationMonitorOptions extends ClusterDeps {
+  /** Returns whether a node says that its replica of a group makes no progress. */
+  readonly isStuck: (node: string, group: number) => boolean
+}
 
 /** The size of a log at one point in time. */
 interface LogSizeSample {
@@ -56,9 +73,10 @@ const SAMPLES_MAX = 256
 export class ReplicationMonitor {
   /** The log history by group. Also recorded for groups led by other nodes, because this node may become their leader. */
   readonly #histories = new Map<number, LagHistory>()
+  #waits: ReadonlyMap<number, Wait> = new Map()
   readonly #timer: Timer
 
-  constructor(private readonly options: ClusterDeps) {
+  constructor(private readonly options: ReplicationMonitorOptions) {
     this.#timer = scheduleContextScan(
       options.clock,
       SAMPLE_MS,
@@ -97,14 +115,16 @@ export class ReplicationMonitor {
   followers(status: GroupStatus): FollowerStatus[] {
     const history = this.#histories.get(status.group) ?? new LagHistory()
     const length = this.#length(status)
-    return status.peers.flatMap(({ id, match, isActive }) => {
+    return status.peers.flatMap(peer => {
+      const { id, match, isActive } = peer
       const member = status.membership.members.find(member => member.id === id)
       if (member === undefined) return []
       // A new leader does not know the match index of a member that has not responded since the election.
       const isKnown = isActive || match > 0
       const { entries, bytes, ms } = history.lag(isKnown ? match : length.last, length)
       const behind = { behindEntries: entries, behindBytes: bytes, behindMs: ms }
-      return [{ node: member.node, role: member.role, isAnswering: isActive, ...behind }]
+      const transfer = needsTransfer(peer, status) && ({ needsTransfer: true } as const)
+      return [{ node: member.node, role: member.role, isAnswering: isActive, ...transfer, ...behind }]
     })
   }
 
@@ -114,23 +134,50 @@ export class ReplicationMonitor {
    */
   nodesBehind(status: GroupStatus): string[] {
     const history = this.#histories.get(status.group) ?? new LagHistory()
-    return status.peers.flatMap(({ node, match, next, state }) => {
+    return status.peers.flatMap(peer => {
+      const { node, match, next } = peer
       // Until a member has accepted an entry from this leader, its log is assumed to end where the leader probes it.
       const last = match > 0 ? match : next - 1
       const isLate = last < status.commit && history.lag(last, this.#length(status)).ms >= BEHIND_MS
-      return node !== undefined && (isLate || state === 'snapshot' || next < status.first) ? node : []
+      return node !== undefined && (isLate || needsTransfer(peer, status)) ? node : []
     })
+  }
+
+  /** Returns the members because of which a group that this node leads commits nothing, or undefined if it is not blocked. */
+  blockers(status: GroupStatus): Blocker[] | undefined {
+    const blockers = this.#findBlockers(status)
+    // A state transfer takes a while, so a new leader that depends on one does not wait to say so.
+    const causes = new Set(blockers.map(({ cause }) => cause))
+    const awaitsTransfer = causes.has('transfer') && !causes.has('slow') && !causes.has('stuck')
+    const isLasting = awaitsTransfer || this.#samplesAt(status) >= BLOCKED_SAMPLES
+    return isLasting && blockers.length > 0 ? blockers : undefined
+  }
+
+  #findBlockers(status: GroupStatus): Blocker[] {
+    return status.role === 'leader'
+      ? findBlockers(status, node => this.options.isStuck(node, status.group))
+      : []
+  }
+
+  #samplesAt({ group, term, applied }: GroupStatus): number {
+    const wait = this.#waits.get(group)
+    return wait?.term === term && wait.applied === applied ? wait.samples : 0
   }
 
   #sample(): void {
     const { consensus } = this.options
     const groups = new Set(consensus.groups())
     for (const group of this.#histories.keys()) if (!groups.has(group)) this.#histories.delete(group)
+    const waits = new Map<number, Wait>()
     for (const group of groups) {
+      const status = consensus.status(group)!
       const history = this.#histories.get(group) ?? new LagHistory()
       this.#histories.set(group, history)
-      history.record(this.#length(consensus.status(group)!))
+      history.record(this.#length(status))
+      if (this.#findBlockers(status).length > 0)
+        waits.set(group, { term: status.term, applied: status.applied, samples: this.#samplesAt(status) + 1 })
     }
+    this.#waits = waits
   }
 
   #length({ last, writtenBytes }: GroupStatus): LogSizeSample {

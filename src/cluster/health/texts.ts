@@ -1,10 +1,10 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { ContextFailure } from '../rpc/protocol.js'
+import type { Blocker, ContextFailure } from '../rpc/protocol.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
-import { describeCutOff, describePossibleCutOff, describeRisk } from './partition-texts.js'
+import { describeAttempts, describeCutOff, describePossibleCutOff, describeRisk } from './partition-texts.js'
 import {
   type FindingDraft,
   type FindingText,
@@ -197,8 +197,9 @@ function describeOutage(subject: FindingDraft, facts: ClusterObservation): Findi
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Changes to nodes, contexts and users are also blocked' : ''
   const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : outageCause(subject, facts)
+  const attempts = describeAttempts(subject.nodes, facts)
   const doubt = kind === 'noMajority' ? describePossibleCutOff(contexts, facts) : ''
-  return { title, meaning: `${why}${also}${doubt}`, remedy }
+  return { title, meaning: `${why}${attempts}${also}${doubt}`, remedy }
 }
 
 function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservation) {
@@ -255,6 +256,13 @@ function bestSurvivor(
   return findNode(best?.[0], facts)
 }
 
+const BLOCKER_CAUSES: Readonly<Record<Blocker['cause'], string>> = {
+  silent: 'does not respond',
+  transfer: 'must first receive a state transfer',
+  stuck: 'has a full or stalled disk, or a replica that has stopped',
+  slow: 'has not finished writing the oldest pending entry'
+}
+
 function outageCause(subject: FindingDraft, facts: ClusterObservation) {
   const { kind, nodes, contexts } = subject
   const names = formatList(nodes)
@@ -265,7 +273,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
       if (nodes.some(node => whyClosed(node, contexts, facts) !== undefined))
         return closedReplicas(subject, facts)
       return {
-        why: `${names} ${unreachable}, and the remaining primaries do not form a quorum`,
+        why: `${describeAbsence(nodes, facts)}, and the remaining primaries do not form a quorum`,
         remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, ${lastResort(subject, facts)}`
       }
     case 'backupMissing': {
@@ -299,12 +307,37 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         why: `The disk of ${names} is full or nearly full. Events can still be read`,
         remedy: `Free up space on ${names}, or enlarge the disk`
       }
+    case 'commitsBlocked': {
+      const { blockedBy = [] } = findContexts(contexts, facts)[0]!
+      // A later release may report other causes.
+      const causes = blockedBy.map(
+        ({ node, cause }) => `${node} ${BLOCKER_CAUSES[cause] ?? BLOCKER_CAUSES.slow}`
+      )
+      return {
+        why: `There is a leader, but it cannot commit: ${causes.join('; ')}`,
+        remedy: `Check the log, the disk and the network of ${names}. A state transfer ends by itself. To see its progress: ${formatAdminCommand(['contexts'], facts)}`
+      }
+    }
     default:
       return {
-        why: `${names} ${isOne ? 'is' : 'are'} electing a leader, which normally takes a few seconds`,
+        why: `${names} ${isOne ? 'is' : 'are'} running, but ${facts.node} knows of no leader. An election normally takes a few seconds`,
         remedy: `Wait. If this lasts longer than a minute, check the log of ${formatList(nodes, 'or')} for the cause`
       }
   }
+}
+
+/** Says which of these members are unreachable, and which are connected although their replicas do not work. */
+function describeAbsence(nodes: readonly string[], facts: ClusterObservation): string {
+  const stopped = nodes.filter(node => findNode(node, facts)?.connected)
+  const away = nodes.filter(node => !stopped.includes(node))
+  const say = (some: readonly string[], one: string, many: string) =>
+    some.length === 0 ? [] : `${formatList(some)} ${some.length === 1 ? one : many}`
+  return [
+    say(away, 'is unreachable', 'are unreachable'),
+    say(stopped, `is running but ${BLOCKER_CAUSES.stuck}`, `are running but each ${BLOCKER_CAUSES.stuck}`)
+  ]
+    .flat()
+    .join('; ')
 }
 
 /** Returns what to do if the unreachable nodes never come back. Recovery needs a replica on another node, and every node has `_admin`. */
@@ -373,8 +406,7 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
         }
       return {
         title: `No reachable node has all offloaded events of ${formatList(contexts)}`,
-        meaning:
-          'Every reachable replica has offloaded some of its events. Appends are not affected, but replays and reads of old aggregates may fail',
+        meaning: `Every reachable replica has offloaded some of its events. ${hasBrokenFinding ? 'Replays' : 'Appends are not affected, but replays'} and reads of old aggregates may fail`,
         remedy:
           'Bring back a node that has the offloaded events, or restore the event files from a backup (see docs/how-to/set-up-tiered-storage.md)'
       }
@@ -418,7 +450,7 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
     default:
       return {
         title: `${node} is unreachable`,
-        meaning: risk,
+        meaning: `${risk}${describeAttempts(nodes, facts)}`,
         remedy: `Start ${node} again, or repair its network${hasBrokenFinding ? '' : `. If it is permanently lost, remove it: ${formatAdminCommand(['unregister-node', '-n', node], facts)}`}`
       }
   }

@@ -5,6 +5,7 @@ import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { FirstElectionState } from '../metadata/first-quorum.js'
 import { PEER_FEATURE_VERSION_MIN } from '../metadata/schema.js'
 import {
+  type Blocker,
   ClusterRpc,
   type ContextFailure,
   type GroupReport,
@@ -32,6 +33,7 @@ export interface NodeReportsOptions extends ClusterDeps {
   /** Returns the lag of the other members of a group that this node leads. */
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
   readonly nodesBehind: (status: GroupStatus) => readonly string[]
+  readonly blockers: (status: GroupStatus) => readonly Blocker[] | undefined
   /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
   readonly integrity: () => IntegrityReport | undefined
@@ -63,6 +65,8 @@ export class NodeReports {
   readonly #latest = new Map<string, NodeReport>()
   /** Connected nodes that are not in a cluster, with the responses in which they said so. */
   readonly #empty = new Map<string, NodeReportResponse>()
+  /** The connected nodes that have accepted a report from this one. */
+  readonly #listening = new Set<string>()
   readonly #waiting = new Set<() => void>()
   readonly #sent = new Map<string, string>()
   #ownText = ''
@@ -236,6 +240,17 @@ export class NodeReports {
     return node === this.options.node ? this.options.integrity() : this.#latest.get(node)?.integrity
   }
 
+  /** Returns whether a node's replica of a group makes no progress. See `Consensus.isStuck`. */
+  isStuck(node: string, group: number): boolean {
+    if (node === this.options.node) return this.options.consensus.isStuck(group)
+    return this.#reports.get(node)?.get(group)?.isStuck === true
+  }
+
+  /** Returns whether a node accepts this node's reports, but sends none. If that lasts, it cannot connect to this node. */
+  isUnheard(node: string): boolean {
+    return this.#listening.has(node) && !this.#latest.has(node)
+  }
+
   /** Returns whether a node rejects writes because its disk is full or nearly full. */
   isFull(node: string): boolean {
     if (node === this.options.node) return this.options.eventStore.lowDiskSpaceReason !== undefined
@@ -267,6 +282,7 @@ export class NodeReports {
   forget(node: string): void {
     this.#sent.delete(node)
     this.#latest.delete(node)
+    this.#listening.delete(node)
     this.#empty.delete(node)
     this.plugins.set(node, undefined)
     if (this.#reports.delete(node)) this.#wake()
@@ -373,6 +389,7 @@ export class NodeReports {
   async #send(node: string, report: NodeReport): Promise<void> {
     try {
       const response = await this.options.rpc.call(node, ClusterRpc.report, report)
+      this.#listening.add(node)
       if (response.isMember !== false) this.#empty.delete(node)
       else {
         this.#empty.set(node, response)
@@ -396,7 +413,7 @@ function countCorruptEvents(report: IntegrityReport | undefined): number {
 
 function createGroupReport(
   group: number,
-  { consensus, waitsFor, followers, nodesBehind }: NodeReportsOptions
+  { consensus, waitsFor, followers, nodesBehind, blockers }: NodeReportsOptions
 ): GroupReport {
   const status = consensus.status(group)!
   const { role, term, self, membership, gateRequired, fork, stateDiffersAt } = status
@@ -408,6 +425,7 @@ function createGroupReport(
     member: self,
     term,
     ...(role === 'leader' && { leads: term }),
+    follows: role === 'follower' && consensus.isInContact(group) ? status.leader : undefined,
     role: membership.members.find(({ id }) => id === self)?.role,
     ...(status.lastTerm <= BOOTSTRAP_TERM && { isNew: true }),
     ...(consensus.isStuck(group) && { isStuck: true }),
@@ -418,6 +436,7 @@ function createGroupReport(
     silent: namesOf(others.filter(({ isAnswering }) => !isAnswering)),
     late: namesOf(others.filter(({ isAnswering, behindMs }) => isAnswering && behindMs >= LAG_THRESHOLD_MS)),
     behind: role === 'leader' ? nodesBehind(status) : undefined,
+    blockedBy: blockers(status),
     backupsNeeded: role === 'leader' && gateRequired > 0 ? gateRequired : undefined,
     gate:
       role === 'leader'

@@ -216,6 +216,8 @@ export interface GroupReport {
   readonly term: number
   /** The term in which the node is the leader. Absent on followers. */
   readonly leads?: number | undefined
+  /** The leader that the replica hears from. Absent on the leader, and in release 0.5. */
+  readonly follows?: string | undefined
   /** The node's actual role. Absent until it has been added to the group. */
   readonly role?: GroupRole | undefined
   /** Set if the replica has no entry from an elected leader. */
@@ -242,12 +244,26 @@ export interface GroupReport {
   readonly late?: readonly string[] | undefined
   /** The members on which a read would have to wait. Reported only by the leader. */
   readonly behind?: readonly string[] | undefined
+  /** The members because of which nothing can be committed, if that is so. Reported only by the leader, and not by release 0.5. */
+  readonly blockedBy?: readonly Blocker[] | undefined
   /** The number of active backups that must acknowledge every append. Reported only by the leader. */
   readonly backupsNeeded?: number | undefined
   /** The nodes of the actual active backups. Reported only by the leader. */
   readonly gate?: readonly string[] | undefined
   /** Reported only by the leader. */
   readonly pinnedLeader?: PinnedLeader | undefined
+}
+
+/** A member that a group's next commit waits for. */
+export interface Blocker {
+  readonly node: string
+  /**
+   * - `silent`: it does not respond to the leader.
+   * - `transfer`: it needs a state transfer before it can store entries.
+   * - `stuck`: its disk is full or stalled, or its replica has stopped.
+   * - `slow`: it responds, but has not stored the entry. For the leader: it has not stored or applied it.
+   */
+  readonly cause: 'silent' | 'transfer' | 'stuck' | 'slow'
 }
 
 export type RetentionReport = Pick<

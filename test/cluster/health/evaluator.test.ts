@@ -1,5 +1,6 @@
 import t from 'tap'
 import { HealthEvaluator } from '../../../src/cluster/health/evaluator.js'
+import { findDependenciesOn } from '../../../src/cluster/health/node-check.js'
 import type {
   ClusterObservation,
   ContextObservation,
@@ -383,4 +384,51 @@ t.test('the remedy does not empty a node while another context depends on it', a
     finding!.remedy,
     'add primaries on other nodes to every context that would lose its quorum without a, stop a'
   )
+})
+
+t.test('a nearly full disk blocks appends on a leader that cannot hand over, and on no follower', async t => {
+  const severity = (...members: MemberObservation[]) => evaluate(context('x', 'a', ...members)).severity
+  const stuck = (node: string) => ({ ...p(node, 'diskFull'), isStuck: true })
+  t.equal(severity(p('a', 'diskFull'), p('b'), p('c', 'unreachable')), 'broken')
+  t.equal(severity(p('a', 'diskFull'), p('b'), p('c')), 'degraded')
+  t.equal(severity(p('a'), p('b', 'diskFull'), p('c', 'diskFull')), 'degraded')
+  t.equal(severity(p('a'), stuck('b'), stuck('c')), 'broken')
+})
+
+t.test('a member that is connected is not called unreachable', async t => {
+  const [finding] = evaluate(context('x', null, p('a'), p('b', 'stopped'), p('c', 'unreachable'))).findings
+  t.match(finding, {
+    kind: 'noMajority',
+    meaning: /^c is unreachable; b is running but has a full or stalled/
+  })
+})
+
+t.test('a member that is behind cannot take the place of another', async t => {
+  const behind = (node: string) => ({ ...p(node), isBehind: true })
+  const five = context('x', 'a', p('a'), p('b'), p('c'), behind('d'), p('e', 'unreachable'))
+  t.match(evaluate(five).findings, [{ meaning: /one more node failure would block/ }])
+  t.match(findDependenciesOn('b', cluster(context('x', 'a', p('a'), p('b'), behind('c')))), [
+    /no quorum without b/
+  ])
+})
+
+t.test('no finding says that applications can append while a quota rejects their appends', async t => {
+  const facts = cluster(context('x', 'a', p('a'), p('b'), p('c', 'unreachable')))
+  const problems = [{ component: 'quota', kind: 'quotaLow', severity: 'broken', context: 'x' }] as const
+  const nodes = facts.nodes.map(node => (node.name === 'a' ? { ...node, problems } : node))
+  const { findings } = new HealthEvaluator().evaluate({ ...facts, nodes }, 0)
+  t.match(findings, [{ kind: 'quotaLow' }, { kind: 'nodeSilent', meaning: /^c is not fully available/ }])
+})
+
+t.test('a finding about unreachable nodes names the addresses that were dialled', async t => {
+  for (const [leader, b] of [
+    ['a', 'healthy'],
+    [null, 'unreachable']
+  ] as const) {
+    const facts = cluster(context('x', leader, p('a'), p('b', b), p('c', 'unreachable')))
+    const whyUnreachable = 'c:8224 (10.0.0.3) did not respond'
+    const nodes = facts.nodes.map(node => (node.name === 'c' ? { ...node, whyUnreachable } : node))
+    const [finding] = new HealthEvaluator().evaluate({ ...facts, nodes }, 0).findings
+    t.match(finding!.meaning, `When a last tried, ${whyUnreachable}`)
+  }
 })

@@ -47,6 +47,7 @@ export const SITUATIONS: Record<SituationName, Situation> = {
     commands: ['continue-alone b']
   },
   noLeader: { context: { leader: null }, commands: VERIFY },
+  commitsBlocked: { context: { blockedBy: [{ node: 'b', cause: 'transfer' }] }, commands: ['contexts d'] },
   backupMissing: {
     context: { backupsNeeded: 1, primaries: 2 },
     members: { c: { role: 'ACTIVE_BACKUP', state: 'unreachable' } },

@@ -187,6 +187,7 @@ t.test('the commands of every kind of finding work as printed', options, async t
       t,
       'notJoined',
       'noLeader',
+      'commitsBlocked',
       'disksFull',
       'replicaUnhealthy',
       'copyLate',

@@ -30,7 +30,7 @@ t.test('the loss of a leader is logged with the contexts, then what to do, then 
   const [lost, ...others] = after(1)
   t.match(
     lost,
-    /^warn no leader: appends are blocked until a new one is elected .*"contexts":"orders".*node-1/
+    /^warn no leader: appends on this node are blocked until it hears from one .*"contexts":"orders".*node-1/
   )
   t.same(others, [])
   const [broken, ...more] = after(10)

@@ -15,6 +15,8 @@ export interface PeerStatus {
   readonly isLearner: boolean
   /** The applied index that the member last reported. */
   readonly applied: Index | undefined
+  /** Whether the member last reported a stalled, full or nearly full disk. */
+  readonly isDiskStalled?: boolean | undefined
   /** Monotonic time of the member's last heartbeat response. */
   readonly lastContactMs?: number | undefined
   /** The number of consecutive failed state transfers to the member, and the last error message. */
@@ -107,6 +109,7 @@ function peersOf({ replica, peers, snapshots }: Group): PeerStatus[] {
         isActive: peers.isActive(id),
         isLearner,
         applied: peers.reportOf(id)?.applied,
+        isDiskStalled: peers.reportOf(id)?.isDiskStalled,
         lastContactMs: peers.reportOf(id)?.lastContactMs,
         transferFailures: snapshots.failuresOf(id)
       }

@@ -10,6 +10,7 @@ import { NodeReports } from './reports.js'
 const FINDING_KINDS: readonly FindingKind[] = [
   'backupLacksContext',
   'backupMissing',
+  'commitsBlocked',
   'copiesLost',
   'copyIncomplete',
   'copyLate',
