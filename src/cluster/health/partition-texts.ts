@@ -59,7 +59,7 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   const node = nodes[0]!
   const risk =
     atRisk.length === 0 ? '' : `, but one more node failure would block ${formatBlockedOperations(atRisk)}`
-  if (areAppendsRefused(facts)) return `${node} is not fully available${risk}`
+  if (mayAppendsFail(facts)) return `${node} is not fully available${risk}`
   const all = facts.contexts.map(({ context }) => context)
   const hasClients = membersOn(node, all, facts).some(
     ({ role }) => role === 'PRIMARY' || role === 'MESSAGING_ONLY'
@@ -72,10 +72,11 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   return `Service is not affected${risk}`
 }
 
-/** Returns whether some appends may fail although every context commits, for example at a storage quota. */
-function areAppendsRefused({ nodes, contexts }: ClusterObservation): boolean {
+/** Returns whether appends may fail although no outage is known: at a storage quota, or while a lost leader has yet to be replaced. */
+function mayAppendsFail({ nodes, contexts }: ClusterObservation): boolean {
+  const away = new Set<string | null>(nodes.filter(({ connected }) => !connected).map(({ name }) => name))
   return (
-    contexts.some(one => one.lacksOldEvents && one.appendsNeedOldEvents) ||
+    contexts.some(one => away.has(one.leader) || (one.lacksOldEvents && one.appendsNeedOldEvents)) ||
     nodes.some(({ problems = [] }) => problems.some(({ severity }) => severity === 'broken'))
   )
 }

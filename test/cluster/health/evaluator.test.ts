@@ -403,6 +403,11 @@ t.test('a member that is connected is not called unreachable', async t => {
   })
 })
 
+t.test('no finding says that applications can append while the last known leader is unreachable', async t => {
+  const [finding] = evaluate(context('x', 'c', p('a'), p('b'), p('c', 'unreachable'))).findings
+  t.match(finding, { kind: 'nodeSilent', meaning: /^c is not fully available/ })
+})
+
 t.test('a member that is behind cannot take the place of another', async t => {
   const behind = (node: string) => ({ ...p(node), isBehind: true })
   const five = context('x', 'a', p('a'), p('b'), p('c'), behind('d'), p('e', 'unreachable'))
