@@ -121,3 +121,22 @@ t.test('a process that was frozen during a write does not blame its disk', async
   await cluster.advance(400)
   t.same(a.events, [])
 })
+
+t.test('a group that waits for an unreachable backup leaves room in the queue for the others', async t => {
+  const cluster = await TestCluster.start({
+    roles: ['PRIMARY', 'ACTIVE_BACKUP'],
+    groups: 2,
+    membersOf: group => (group === GROUP ? ['a', 'b'] : ['a']),
+    options: { limits: { queueBytesMax: 100 }, raft: { uncommittedBytesMax: 30 } }
+  })
+  t.teardown(() => cluster.close())
+  cluster.network.isolate('b')
+  await cluster.advance(SOON_MS)
+  const outcomes = Array.from({ length: 10 }, () => outcome(cluster.propose(cluster.a, 'ten bytes.')))
+  await cluster.advance(200)
+  t.equal(await outcome(cluster.propose(cluster.a, 'other', GROUP + 1)), 'result of other')
+  cluster.network.heal()
+  await cluster.advance(1000)
+  t.equal(await outcomes[2], 'result of ten bytes.', 'the entries in the log waited for the backup')
+  t.match(await outcomes[3], { message: /commits require the active backup b/ })
+})

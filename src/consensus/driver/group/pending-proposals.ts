@@ -63,7 +63,7 @@ export class PendingProposals {
 
   /** Passes as many waiting proposals to the core as the size limits allow. */
   offer(): void {
-    const { replica, peers } = this
+    const { replica, peers, gate } = this
     const waiting = this.#waiting
     if (waiting.length === 0) return
     const { raft } = replica.core
@@ -79,6 +79,14 @@ export class PendingProposals {
     }
     // Hold proposals during a leadership transfer, so that this node can still accept them if the transfer fails.
     if (raft.leadTransferee !== NONE) return
+    // The queue is shared by all groups, so one that waits for an unreachable backup must not fill it.
+    if (
+      raft.uncommittedBytes + waiting[0]!.data.length > raft.options.uncommittedBytesMax &&
+      gate.isBlocked
+    ) {
+      this.#rejectWaiting(() => new NotStoredError(replica.group, gate.whyNotCommitted()))
+      return
+    }
     const count = this.#countThatFits()
     if (count === 0) return
     const taken = count === waiting.length ? waiting : waiting.slice(0, count)

@@ -56,6 +56,12 @@ export class CommitGate {
     return this.replica.isSoleVoter && this.required === 0
   }
 
+  /** Whether so many active backups are known to be unreachable that nothing can be committed. */
+  get isBlocked(): boolean {
+    const { gate = [] } = this.replica.membership
+    return gate.filter(id => !this.peers.isUnreachable(id)).length < this.required
+  }
+
   /** What this node could commit with if it were the leader. Undefined if no backup is required. */
   get reach(): BackupReach | undefined {
     const { transport, now } = this.shared
