@@ -60,6 +60,8 @@ export interface ContextObservation {
   readonly blockedBy?: readonly Blocker[] | undefined
   /** The number of primaries among the actual members. */
   readonly primaries: number
+  /** Set if no connected replica knows the actual members, so that `primaries` counts the desired ones. */
+  readonly isMembershipUnknown?: boolean
   /** The number of active backups that must acknowledge every append. */
   readonly backupsNeeded: number
   /** The actual active backups, which may differ from the desired ones. Absent until the leader has reported. */
@@ -103,6 +105,8 @@ export interface MemberObservation {
   readonly isStuck?: boolean
   /** Set for a primary that is still being removed. */
   readonly isDeparting?: boolean
+  /** Set for a member that is still a primary, although it is to have another role. */
+  readonly isBeingDemoted?: boolean
   readonly held?: UnverifiedStore | undefined
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */

@@ -88,12 +88,20 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
     reported === undefined || formerLeader === undefined
       ? reported
       : { ...reported, silent: reported.silent?.filter(node => !connected.has(node)), late: undefined }
-  const known = leaderReport ?? groupsOf(self)?.get(record.group)
-  // Departing primaries count towards the quorum until they are removed.
-  const departing = (consensus.membershipOf(record.group)?.members ?? []).filter(
-    ({ node, role }) => role === 'PRIMARY' && !desired.some(member => member.node === node)
-  )
   const replicas = [...connected].map(node => ({ node, report: groupsOf(node)?.get(record.group) }))
+  // A replica that has not received anything yet knows no members.
+  const known = [
+    leaderReport,
+    groupsOf(self)?.get(record.group),
+    ...replicas.map(({ report }) => report)
+  ].find(report => report?.primaries)
+  // Departing and demoted primaries count towards the quorum until the change has taken effect.
+  const voters = (consensus.membershipOf(record.group)?.members ?? []).filter(
+    ({ role }) => role === 'PRIMARY'
+  )
+  const departing = voters.filter(({ node }) => !desired.some(member => member.node === node))
+  const isVoter = (node: string) =>
+    voters.some(voter => voter.node === node) || groupsOf(node)?.get(record.group)?.role === 'PRIMARY'
   return {
     context: record.name,
     leader,
@@ -104,6 +112,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
         : undefined,
     blockedBy: leaderReport?.blockedBy,
     primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
+    isMembershipUnknown: known === undefined,
     backupsNeeded: leaderReport?.backupsNeeded ?? 0,
     gate: leaderReport?.gate?.map(node => observeActiveBackup(node, record, leaderReport, indexed)),
     minActiveBackups:
@@ -131,6 +140,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
       isBehind: leaderReport?.behind?.includes(member.node) === true,
       isStuck: groupsOf(member.node)?.get(record.group)?.isStuck === true,
       isDeparting: departing.includes(member),
+      isBeingDemoted: member.role !== 'PRIMARY' && isVoter(member.node),
       held: reports.pendingStore(member.node, record.group),
       corrupt: indexed.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
       hasFailed: indexed

@@ -239,7 +239,7 @@ function problemsIn(facts: ContextObservation): HealthProblem[] {
 function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'nodes'> | undefined {
   const { leader, members, primaries, backupsNeeded } = facts
   const quorum = quorumSize(primaries)
-  const all = members.filter(isPrimary)
+  const all = members.filter(member => isPrimary(member) || member.isBeingDemoted)
   const full = all.filter(({ state }) => state === 'diskFull')
   if (leader === null) {
     const first = members.filter(({ held }) => held?.isFirst)
@@ -251,9 +251,17 @@ function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'no
     const isLost = ({ state }: MemberObservation) => state === 'empty' || state === 'catchingUp'
     const lost = all.filter(isLost)
     const others = all.filter(member => !isRunning(member) && !isLost(member))
-    return running.length + others.length >= quorum
-      ? { kind: 'noMajority', nodes: namesOf(others) }
-      : { kind: 'copiesLost', nodes: namesOf(lost) }
+    if (running.length + others.length >= quorum) return { kind: 'noMajority', nodes: namesOf(others) }
+    // The remedy for lost copies discards data, so it must not rest on a guess about who the primaries are.
+    const replicas = members.filter(({ role }) => role !== 'MESSAGING_ONLY')
+    const away = replicas.filter(({ state }) => state === 'unreachable')
+    const isGuess = facts.isMembershipUnknown
+      ? away.length > 0 || replicas.some(isRunning)
+      : all.length < primaries
+    if (!isGuess) return { kind: 'copiesLost', nodes: namesOf(lost) }
+    return away.length > 0
+      ? { kind: 'noMajority', nodes: namesOf(away) }
+      : { kind: 'noLeader', nodes: namesOf(replicas) }
   }
   // A leader with a nearly full disk refuses appends, and stays unless the others form a quorum. A follower goes on until it is stuck.
   const isRefusing = full.some(({ node }) => node === leader) && all.filter(canAcknowledge).length < quorum

@@ -175,3 +175,29 @@ t.test('a node that reaches only a follower says that it is cut off from the lea
     t.same((await untilFinding(one, 'nodeCutOff', /still have a leader/, context)).nodes, [one.name])
   t.notMatch(textOn(one), /elect/)
 })
+
+t.test('no quorum-loss recovery is advised while a primary that is being demoted still votes', async t => {
+  const nodes = createNodes(t)
+  const [a, b] = (await nodes.form('a', 'b', 'c')) as [MemoryNode, MemoryNode]
+  await a.administration.removeMember('default', 'c')
+  await nodes.settled()
+  const { group } = a.cluster.admin.metadata.find('default')!
+  nodes.network.filter = (_from, _to, sent) => sent.group !== group
+  await until('the context has no leader', () => [a, b].every(node => !node.consensus.leaderOf(group)))
+  await a.administration.setMember('default', { node: 'a', role: 'PASSIVE_BACKUP' })
+  await untilFinding(a, 'noLeader')
+  await virtualTime.sleep(1000)
+  t.notMatch(textOn(a) + textOn(b), /copiesLost/)
+})
+
+t.test('nor by a new member that has not heard who the primaries are', async t => {
+  const nodes = createNodes(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  const { group } = a.cluster.admin.metadata.find('default')!
+  nodes.network.filter = (_from, _to, sent) => sent.group !== group
+  const b = await nodes.start('b')
+  await join(b, a)
+  await until('b runs the group', () => b.consensus.status(group) !== undefined)
+  nodes.crash('a')
+  t.same((await untilFinding(b, 'noMajority')).nodes, ['a'])
+})
