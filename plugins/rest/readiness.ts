@@ -14,9 +14,10 @@ export interface ReadinessOptions {
 }
 
 /**
- * Returns the `readinessState` health component. It is UP from the time all ports are open until shutdown starts. After startup, it first
- * waits for this node's contexts to be ready, so that a rolling restart does not move on before this node is serving them again.
- * Later, the lack of a leader alone does not make it unready: without a quorum that would hold on every node, and stop commands and queries.
+ * Returns the `readinessState` health component. It is UP from the time all ports are open until shutdown starts or the node is
+ * unregistered. After startup, it first waits for this node's contexts to be ready, so that a rolling restart does not move on before
+ * this node is serving them again. Later, the lack of a leader alone does not make it unready: without a quorum that would hold on every
+ * node, and stop commands and queries.
  */
 export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,
@@ -28,6 +29,12 @@ export function readinessHealth(
   let isSettled = false
   const reason = () => {
     if (info.phase !== 'ready') return `The server is ${info.phase}`
+    if (administration.isUnregistered) {
+      // If the node is registered again, it has to catch up like a new one.
+      isSettled = false
+      readySinceMs = undefined
+      return 'This node was removed from its cluster. To use it again, run "myelin register-node"'
+    }
     readySinceMs ??= clock.now()
     if (isIsolated()) return 'This node is cut off from the leaders of its contexts, which other nodes serve'
     if (isSettled) return undefined

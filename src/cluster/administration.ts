@@ -127,6 +127,12 @@ export class ClusterAdministration {
     return this.#hasRequestedJoin && admin.ownId !== undefined && !admin.metadata.areRolesSettled(admin.ownId)
   }
 
+  /** Whether this node has been removed from its cluster, and has not been registered again. */
+  get isUnregistered(): boolean {
+    const kind = this.#cluster.admin.membershipState?.kind
+    return kind === 'leaving' || kind === 'left'
+  }
+
   /** Whether this node started without its journal and has not yet regained all its roles. */
   get isRejoining(): boolean {
     return this.#cluster.rejoiner.isInProgress

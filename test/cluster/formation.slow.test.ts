@@ -234,6 +234,7 @@ t.test('a node that was removed while down learns of it on its return, and bring
   t.same(Object.keys(rolesOf(a!.administration, 'default')), ['a', 'b'])
   const again = await nodes.restart('c')
   t.equal(again.administration.isInitialised, false, 'it stays removed after a restart')
+  t.same([a!.administration.isUnregistered, again.administration.isUnregistered], [false, true])
   t.equal(again.eventStore.has('default'), false)
 })
 

@@ -36,6 +36,7 @@ class StagedCluster implements Partial<Administration> {
   readonly cluster = 'c1'
   isJoining = false
   isRejoining = false
+  isUnregistered = false
   /** The context properties that the health of every context is evaluated against. */
   properties: Record<string, string> = {}
   readonly #nodes = new Map<string, NodeInfo>()

@@ -90,3 +90,16 @@ t.test('if readiness requires the cluster, the timeout applies only once the nod
   }
   t.same(check(), { status: 'UP' }, 'one context without a leader does not keep it from serving the others')
 })
+
+t.test('an unregistered node is not ready until it has been registered again and has joined', async t => {
+  const { administration, clock, info, check } = start()
+  info.phase = 'ready'
+  t.same(check(), { status: 'UP' })
+  administration.isUnregistered = true
+  clock.advance(31_000)
+  t.match(check(), because(/removed from its cluster/))
+  Object.assign(administration, { isUnregistered: false, isJoining: true })
+  t.match(check(), because(/not fully joined/))
+  administration.isJoining = false
+  t.same(check(), { status: 'UP' })
+})
