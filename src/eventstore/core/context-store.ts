@@ -18,6 +18,7 @@ import { type Cancellable, SearchScheduler, TimeSlicer } from './pacing/time-sli
 import { EventTimestamps } from './read/event-timestamps.js'
 import { EventTracker, type EventTrackerSink } from './read/event-tracker.js'
 import { type EventReader, OutOfRangeDetector } from './read/out-of-range-detector.js'
+import { awaitCatchUpBeforeStreaming } from './read/stream-barrier.js'
 import { LiveStateView, ReplaceableState } from './state/replaceable-state.js'
 import { StorageQuota } from './storage-quota.js'
 import { checkWrite } from './write-checks.js'
@@ -298,37 +299,6 @@ export class ContextStore implements ApiServices {
       this.#corruption = error.message
     return toReadError(error)
   }
-}
-
-const POLL_MS = 1000
-
-/**
- * Resolves when a new stream may start sending stored events. This node first catches up with the leader, because it may have missed a
- * transformation. If there is no leader, the node serves its local events. Never rejects.
- */
-async function awaitCatchUpBeforeStreaming(
-  store: Pick<ApiServices, 'options' | 'caughtUp'>,
-  isOpen: () => boolean
-): Promise<void> {
-  const { clock, sequencer, group } = store.options
-  let isCatchingUp = false
-  await new Promise<void>(resolve => {
-    const start = () => {
-      timer.cancel()
-      resolve()
-    }
-    const catchUp = () => {
-      isCatchingUp = true
-      Promise.resolve(store.caughtUp()).then(start, () => {
-        isCatchingUp = false
-      })
-    }
-    const timer = clock.every(POLL_MS, () => {
-      if (!isOpen() || sequencer.leaderOf?.(group) === undefined) start()
-      else if (!isCatchingUp) catchUp()
-    })
-    catchUp()
-  })
 }
 
 /** Converts a failed write into AXONIQ-9100 if storage is full or corrupt, or AXONIQ-1900 if it is busy. Other errors pass through. */

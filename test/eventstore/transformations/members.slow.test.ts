@@ -2,7 +2,7 @@ import t from 'tap'
 import { failingTransformations } from '../../../src/cluster/cluster.js'
 import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
-import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
+import { aggregateFeature, dcbFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { NO_REPAIR_SOURCES } from '../../../src/eventstore/replica/integrity/repairable-files.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { sendEach } from '../batches.js'
@@ -171,6 +171,36 @@ t.test('a new stream waits until its node has caught up, unless there is no lead
   sequencer.readBarrier = () => follow(late)
   await inTime(late, () => sent.length === 2)
   t.match(sent, [/Jane Roe/, /empty/])
+})
+
+t.test('so does a new DCB stream', async t => {
+  const { leader, open, follow } = await group()
+  const late = await open()
+  await follow(late)
+  await transform(leader.store, ERASING)
+  const sequencer = Object.assign(late.sequencer, {
+    leaderOf: (): string | undefined => undefined,
+    readBarrier: (): Promise<unknown> => Promise.reject(new Error('too far behind'))
+  })
+  const sent: string[] = []
+  const stream = async () => {
+    const { reads } = late.store.feature(dcbFeature)
+    for await (const batch of reads.stream({ from: 0, criteria: [] }, { view: 'dcb' }, new AbortController()))
+      return sent.push('bytes' in batch ? String(batch.bytes) : '')
+    return undefined
+  }
+  void stream()
+  await inTime(late, () => sent.length === 1)
+  sequencer.leaderOf = () => 'leader'
+  void stream()
+  const untilMs = late.clock.now() + 5000
+  await inTime(late, () => late.clock.now() > untilMs)
+  sequencer.readBarrier = () => follow(late)
+  await inTime(late, () => sent.length === 2)
+  t.same(
+    sent.map(bytes => bytes.includes('Jane Roe')),
+    [true, false]
+  )
 })
 
 t.test('a search by time finds the new timestamps', async t => {

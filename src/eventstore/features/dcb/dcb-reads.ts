@@ -4,6 +4,7 @@ import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { ApiServices } from '../../core/feature.js'
 import { type Cancellable, NEVER_CANCELLED } from '../../core/pacing/time-slicer.js'
 import type { BatchFormat, EventBatch } from '../../core/read/event-batch.js'
+import { awaitCatchUpBeforeStreaming } from '../../core/read/stream-barrier.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import {
   type Criteria,
@@ -180,8 +181,7 @@ export class DcbReads {
     this.#streams.set(controller, open)
     const removeReader = store.addReader({ reader: `an application (${peer})` }, from)
     try {
-      // Catch up, so that the stream sees every acknowledged tag change. Without a leader, the stream still delivers the local events.
-      await store.caughtUp()?.catch(() => {})
+      await awaitCatchUpBeforeStreaming(store, () => !caller.cancelled)
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1
         if (next < head) {
