@@ -33,6 +33,6 @@ USER 1001
 VOLUME /axonserver/data
 EXPOSE 8024 8124 8224
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["node", "/opt/myelin/health-check.mjs"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=1h CMD ["node", "/opt/myelin/health-check.mjs"]
 ENTRYPOINT ["myelin"]
 CMD ["start"]

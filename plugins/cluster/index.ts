@@ -166,7 +166,8 @@ export default definePlugin({
   inject: { member: ClusterMember, gate: lazy(ContextGate) },
   start: ({ member }) => member.start(),
   stop: ({ member }) => member.stop(),
-  startDeadlineMs: 10 * 60_000
+  // Recovery takes as long as the data and the disk make it take. If it were cut short, every restart would fail in the same way.
+  startDeadlineMs: 24 * 60 * 60_000
 })
 
 /** Creates the cluster components from the properties. They take plain arguments, so that the simulator can run them without a kernel. */

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isSea } from 'node:sea'
+import { reasonOf } from '../../src/kernel/index.js'
 import type { InstalledBinding } from './installed-binding.js'
 
 /** Whether a binding works on this machine. `works` and `why` are stored in `bindings.json`. */
@@ -9,11 +10,23 @@ export interface ProbeResult {
   readonly works: boolean
   /** The reason why the binding does not work. */
   readonly why?: string
-  /** Whether another probe would give the same result. True after a load failure or a crash, false after an error such as a full disk. */
+  /** Whether another probe would give the same result. True after a load failure or a crash, false after an I/O error. */
   readonly isFinal: boolean
 }
 
-const PROBE_TIMEOUT_MS = 20_000
+interface ProbeExit {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+  readonly output: string
+}
+
+/** A probe needs less than a second of CPU time, but a starved machine can stretch that to minutes. */
+const PROBE_TIMEOUT_MS = 10 * 60_000
+/** The signals that a process brings on itself. Any other comes from outside, such as from the OOM killer or an operator's Ctrl-C. */
+const CRASH_SIGNALS = ['SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGILL', 'SIGSEGV', 'SIGSYS', 'SIGTRAP']
+/** The errors of a machine that lacks disk space, memory, threads or file descriptors. */
+const SHORTAGE =
+  /No space left|quota exceeded|Cannot allocate memory|out of memory|bad_alloc|temporarily unavailable|thread_create|Too many open files/i
 const OUTPUT_CHARACTERS_MAX = 2000
 const LOAD_FAILED = 3
 /** The errors for a missing dependency, and for a missing binary of `@harperfast/rocksdb-js`, which npm installs as an optional package. */
@@ -74,9 +87,14 @@ run().then(() => process.exit(0), error => { console.error((error.cause || error
 
 /**
  * Tests a binding in a child process, because an incompatible binding can abort the process without a catchable error. The test runs inside
- * the store's `directory`, because a temporary directory may be on another disk or not writable.
+ * the store's `directory`, because a temporary directory may be on another disk or not writable. Rejects if the machine kept the probe from
+ * finishing, because that is no reason to pass over a binding.
  */
-export async function probeBinding(installed: InstalledBinding, directory: string): Promise<ProbeResult> {
+export async function probeBinding(
+  installed: InstalledBinding,
+  directory: string,
+  timeoutMs = PROBE_TIMEOUT_MS
+): Promise<ProbeResult> {
   // A single executable application always runs the server, regardless of its arguments, so it cannot run the probe script.
   if (isSea()) {
     return { works: false, why: 'it cannot be probed from a single executable application', isFinal: false }
@@ -85,34 +103,49 @@ export async function probeBinding(installed: InstalledBinding, directory: strin
   try {
     await rm(location, { recursive: true, force: true })
     await mkdir(location, { recursive: true })
-    return await runChild([installed.binding.packageName, installed.entry, location])
+    return toProbeResult(
+      await runChild([installed.binding.packageName, installed.entry, location], timeoutMs)
+    )
+  } catch (error) {
+    throw new Error(
+      `The test of the storage engine ${installed.binding.name} in ${directory} could not finish (${reasonOf(error)}). That says nothing about the engine, and no data was changed. Check that the directory is writable and that the machine has CPU time, memory and disk space to spare, and start the node again`,
+      { cause: error }
+    )
   } finally {
     await rm(location, { recursive: true, force: true })
   }
 }
 
-function runChild(args: readonly string[]): Promise<ProbeResult> {
-  return new Promise(resolve => {
+function runChild(args: readonly string[], timeoutMs: number): Promise<ProbeExit> {
+  return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, ['-e', SCRIPT, '--', ...args], {
       stdio: ['ignore', 'ignore', 'pipe'],
       // Options meant for the server, such as a debugger, would pause or slow down the child.
       env: { ...process.env, NODE_OPTIONS: '' },
-      timeout: PROBE_TIMEOUT_MS,
+      signal: AbortSignal.timeout(timeoutMs),
       killSignal: 'SIGKILL'
     })
     let output = ''
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    // There is no `stderr` if the process has run out of file descriptors.
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(0, OUTPUT_CHARACTERS_MAX)
     })
-    child.on('error', error => resolve({ works: false, why: error.message, isFinal: false }))
-    child.on('close', (code, signal) => resolve(toProbeResult(code, signal, output.trim())))
+    child.on('error', error =>
+      reject(
+        error.name === 'AbortError' ? new Error(`it did not finish within ${timeoutMs / 1000} s`) : error
+      )
+    )
+    child.on('close', (code, signal) => resolve({ code, signal, output: output.trim() }))
   })
 }
 
-function toProbeResult(code: number | null, signal: NodeJS.Signals | null, output: string): ProbeResult {
+/** Throws if the way in which the probe ended says nothing about the binding. */
+function toProbeResult({ code, signal, output }: ProbeExit): ProbeResult {
   if (code === 0) return { works: true, isFinal: true }
+  const shortage = output.split('\n').find(line => SHORTAGE.test(line))
+  if (shortage !== undefined) throw new Error(shortage.trim())
+  if (signal !== null && !CRASH_SIGNALS.includes(signal)) throw new Error(`it was ended by ${signal}`)
   const details = output === '' ? '' : `: ${output.split('\n')[0]}`
-  if (signal === 'SIGKILL') return { works: false, why: `the probe timed out${details}`, isFinal: false }
   if (signal !== null)
     return { works: false, why: `it crashed the probe with ${signal}${details}`, isFinal: true }
   if (code === LOAD_FAILED && NOT_INSTALLED.test(output))

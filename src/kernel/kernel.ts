@@ -60,7 +60,12 @@ export class Kernel {
     this.log = logging.logger.child({ logger: PLUGIN_LOGGER })
     this.#bindKernelServices()
     this.#plugins = selection.plugins.map(plugin => this.#register(plugin))
-    this.#runner = new PluginRunner({ settings: this.settings, clock: this.resolve(Clock), timing })
+    this.#runner = new PluginRunner({
+      settings: this.settings,
+      clock: this.resolve(Clock),
+      timing,
+      log: this.log
+    })
   }
 
   /**

@@ -55,7 +55,7 @@ export interface Plugin<State = unknown, Injected extends Dependency = Dependenc
   readonly inject?: Injected
   /** The part of the plugin that is activated per context. `src/activation/per-context.ts` describes its other members. */
   readonly perContext?: { readonly config?: readonly PropertyDeclaration[]; readonly inject?: Dependency }
-  /** Timeout for `start`. Defaults to 30 s. */
+  /** Timeout for `start`. Defaults to 10 minutes. */
   readonly startDeadlineMs?: number
   /** Timeout for `stop`. Defaults to 10 s. */
   readonly stopDeadlineMs?: number

@@ -76,6 +76,18 @@ t.test('a plugin that exceeds its start timeout is aborted, and the other plugin
   t.same(events.slice(-2), ['start one', 'stop one'])
 })
 
+t.test('a plugin may take minutes to start on a starved machine', async t => {
+  const clock = new ManualClock()
+  let finish: (() => void) | undefined
+  const slow = recorded('slow', [], { start: () => new Promise<void>(resolve => (finish = resolve)) })
+  const starting = Kernel.start({ ...quiet, clock, plugins: [slow] })
+  await until(() => finish !== undefined)
+  clock.advance(9 * 60_000)
+  await new Promise(setImmediate)
+  finish!()
+  await t.resolves(starting.then(kernel => kernel.stop()))
+})
+
 t.test('cancelling startup aborts the starting plugin and stops the started ones', async t => {
   const events: string[] = []
   const cancel = new AbortController()

@@ -2,17 +2,21 @@ import { TIMED_OUT, withTimeout } from '../async/timeout.js'
 import type { Clock } from '../clock.js'
 import type { Resolver } from '../di/container.js'
 import { KernelError, pluginError } from '../kernel-error.js'
+import type { Logger } from '../logger.js'
 import type { Plugin } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import type { BootTiming } from './boot-timing.js'
 
-const START_DEADLINE_MS = 30_000
+/** Generous, because a start that is merely slow would fail again at every restart. A warning names the plugin much earlier. */
+const START_DEADLINE_MS = 10 * 60_000
+const SLOW_START_WARNING_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
 
 export interface PluginRunnerOptions {
   readonly settings: Settings
   readonly clock: Clock
   readonly timing: BootTiming
+  readonly log: Logger
 }
 
 /** A plugin whose bindings are in the container. */
@@ -67,8 +71,16 @@ export class PluginRunner {
   async #start(plugin: Plugin, injected: Injected, cancel: AbortSignal): Promise<unknown> {
     const { name, startDeadlineMs: deadlineMs = START_DEADLINE_MS } = plugin
     const step = new AbortController()
+    const { clock, log } = this.options
+    const startMs = clock.monotonicMs()
+    const warnings = clock.every(SLOW_START_WARNING_MS, () =>
+      log.warn(
+        { plugin: name, elapsedMs: Math.round(clock.monotonicMs() - startMs) },
+        'still waiting for a plugin to start'
+      )
+    )
     const limits = {
-      clock: this.options.clock,
+      clock,
       timeoutMs: deadlineMs,
       cancel: { signal: cancel, graceMs: STOP_DEADLINE_MS }
     }
@@ -86,6 +98,7 @@ export class PluginRunner {
       if (error instanceof KernelError) throw error
       throw pluginError('KERNEL_START_FAILED', name, error)
     } finally {
+      warnings.cancel()
       cancel.removeEventListener('abort', abort)
     }
   }

@@ -82,7 +82,7 @@ function choose({
         ? undefined
         : (found.find(candidate => candidate.binding.name === name) ?? installed(name)),
     verify: async ({ binding: { name } }): Promise<ProbeResult> => {
-      if (failing.includes(name)) return { works: false, why: 'the probe timed out', isFinal: false }
+      if (failing.includes(name)) return { works: false, why: 'the probe failed', isFinal: false }
       return name in broken
         ? { works: false, why: broken[name]!, isFinal: true }
         : { works: true, isFinal: true }
@@ -110,7 +110,7 @@ t.test('one of the installed bindings is chosen', async t => {
       message: /"npm ci".*engine=classic-level\. No state store was created.*rocksdb-js is not installed\)$/
     })
     await t.rejects(choose({ broken, failing: ['harperfast'] }), {
-      message: /No state store.*probe timed out/
+      message: /No state store.*probe failed/
     })
     await t.rejects(choose({ runtime: NODE_20, missing: ['rocksdb', 'harperfast'] }), {
       message: /the package rocksdb is not installed/
@@ -300,10 +300,10 @@ t.test('a binding is probed in a child process', async t => {
   const directory = await temporaryDirectory(t)
   const libraries = join(directory, 'libraries')
   await mkdir(libraries)
-  const tryLibrary = async (source: string): Promise<ProbeResult> => {
+  const tryLibrary = async (source: string, timeoutMs?: number): Promise<ProbeResult> => {
     const entry = join(libraries, `${Math.abs(source.length)}.cjs`)
     await writeFile(entry, source)
-    return probeBinding(installed('classic-level', { entry }), join(directory, 'state'))
+    return probeBinding(installed('classic-level', { entry }), join(directory, 'state'), timeoutMs)
   }
 
   await t.test('a library that aborts its process is reported with a final result', async t => {
@@ -327,14 +327,31 @@ t.test('a binding is probed in a child process', async t => {
   })
 
   await t.test('a library that fails during use is reported with a result that is not final', async t => {
-    const source =
-      'exports.ClassicLevel = class { async open() { throw new Error("No space left on device") } }'
+    const source = 'exports.ClassicLevel = class { async open() { throw new Error("Invalid argument") } }'
     t.match(await tryLibrary(source), {
       works: false,
-      why: 'the probe failed: No space left on device',
+      why: 'the probe failed: Invalid argument',
       isFinal: false
     })
   })
+
+  await t.test(
+    'a probe that the machine or an operator cuts short has no result, and blames no engine',
+    async t => {
+      const hang = 'for (;;);'
+      for (const [source, reason, timeoutMs] of [
+        [hang, 'it did not finish within 0.1 s', 100],
+        [`process.kill(process.pid, "SIGKILL"); ${hang}`, 'it was ended by SIGKILL'],
+        [`process.kill(process.pid, "SIGTERM"); ${hang}`, 'it was ended by SIGTERM'],
+        ['throw new Error("Cannot allocate memory")', 'Cannot allocate memory'],
+        ['console.error("uv_thread_create failed"); process.abort()', 'uv_thread_create failed'],
+        ['exports.ClassicLevel = class { open() { throw new Error("No space left") } }', 'No space left']
+      ] as const)
+        await t.rejects(tryLibrary(source, timeoutMs), {
+          message: new RegExp(`could not finish \\(${reason}\\).*start the node again$`)
+        })
+    }
+  )
 
   await t.test('a library that returns wrong data is reported as not working', async t => {
     const source = `exports.ClassicLevel = class {
