@@ -1,7 +1,12 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import t, { type Test } from 'tap'
-import { ConnectionError, type ConnectOptions, connect } from '../../src/client/entry.js'
+import {
+  ConnectionError,
+  type ConnectOptions,
+  connect,
+  type QueryRegistration
+} from '../../src/client/entry.js'
 import { ManualClock } from '../../src/kernel/manual-clock.js'
 import { freePorts } from '../support/free-ports.js'
 import { until } from '../support/until.js'
@@ -175,6 +180,43 @@ t.test('the connection to a node', async t => {
     t.equal((await direct.commands.dispatch({ type })).data, 'done')
     t.strictSame(errors, [])
   })
+
+  for (const [behaviour, padding, isComplete] of [
+    ['misses no update', '', true],
+    ['starts over if too much is emitted', 'x'.repeat(1024 * 1024), false]
+  ] as const) {
+    await t.test(`a subscription query ${behaviour} while its handler moves`, async t => {
+      const clientId = unique('mover')
+      const reconnecting = gate()
+      let isMoving = false
+      // Every call asks for the token, so the handler cannot register again before the gate opens.
+      const token = async () => {
+        isMoving = registration !== undefined
+        if (isMoving) await reconnecting.opened
+        return 'token'
+      }
+      let registration: QueryRegistration | undefined
+      const { client, direct } = await setUp(t, { clientId, token })
+      const type = unique('Count')
+      let count = 0
+      registration = await client.queries.handle(type, () => ({ count }))
+      const emit = () => registration.emit({ count: ++count, padding })
+      const seen: number[] = []
+      for await (const { data } of direct.queries.subscribe({ type })) {
+        seen.push((data as { count: number }).count)
+        if (seen.at(-1) === 41) break
+        if (count === 0) await emit()
+        else if (count === 1) {
+          const url = `${server.url}/v1/instructions?client=${clientId}&context=${CONTEXTS.dcb}`
+          await fetch(url, { method: 'PATCH' })
+          await until('the handler has left its stream', () => isMoving)
+          while (count < 41) await emit()
+          reconnecting.open()
+        }
+      }
+      t.strictSame(seen, isComplete ? range(42) : [0, 1, 41])
+    })
+  }
 
   for (const lost of ['handler', 'subscriber']) {
     await t.test(

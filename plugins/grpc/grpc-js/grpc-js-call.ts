@@ -127,7 +127,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   /**
    * Handles the stream's `end` event, which is not always a real half-close:
    * - Node.js also emits it when a client disappears, so the stream must still be open in the next event loop iteration.
-   * - A Node.js client half-closes a cancelled call before resetting it. If the half-close would commit the call, the server first waits
+   * - A Node.js client half-closes a cancelled call before resetting it. If the call has a request stream, the server first waits
    *   one round trip for a possible reset.
    */
   onComplete(): void {
@@ -135,7 +135,7 @@ export class GrpcJsCall implements TransportCall, MessageSink {
       if (!this.isAborted) this.#listener?.onEnd()
     }
     if (this.#kind === 'unary') end()
-    else if (this.#kind === 'clientStream' && mayBeNodeJsClient(this.metadata.get('user-agent')))
+    else if (this.#kind !== 'serverStream' && mayBeNodeJsClient(this.metadata.get('user-agent')))
       afterRoundTrip(this.call.stream.session, end)
     else setImmediate(end)
   }

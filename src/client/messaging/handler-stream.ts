@@ -36,6 +36,7 @@ export class HandlerStream<Out, In> {
   /** The instructions that are being awaited, and their acknowledgements once those have arrived. */
   readonly #acks = new Map<string, InstructionAck | undefined>()
   #running = 0
+  #isUnsubscribed = false
   #retirement: { readonly reason: unknown } | undefined
 
   constructor(
@@ -65,6 +66,12 @@ export class HandlerStream<Out, In> {
   async retired(): Promise<unknown> {
     await this.#monitor.until(() => !this.isActive)
     return this.#retirement?.reason
+  }
+
+  /** Resolves with true once the server has confirmed all that was sent before `drain`, and with false if the call ends first. */
+  async confirmed(): Promise<boolean> {
+    await this.#monitor.until(() => this.#isUnsubscribed || this.ended.aborted)
+    return this.#isUnsubscribed
   }
 
   /** Returns a promise if the channel applies backpressure. */
@@ -107,7 +114,11 @@ export class HandlerStream<Out, In> {
     if (!this.isActive) return
     this.#retire(reason)
     void Promise.all(Array.from(this.#types, type => this.unsubscribe(type)))
-      .then(() => this.#monitor.until(() => this.#running === 0 || this.ended.aborted))
+      .then(() => {
+        this.#isUnsubscribed = !this.ended.aborted
+        this.#monitor.notify()
+        return this.#monitor.until(() => this.#running === 0 || this.ended.aborted)
+      })
       .then(() => this.call.end())
   }
 

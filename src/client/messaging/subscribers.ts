@@ -12,12 +12,18 @@ import { toReceived } from '../messages.js'
 import type { ReceivedMessage } from '../types.js'
 import { toErrorMessage } from './replies.js'
 
+/** Bounds the responses that wait for the stream that replaces an earlier one. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024
+/** Estimated memory of a held response without its payload. */
+const RESPONSE_BYTES = 256
+
 type Filter = (query: ReceivedMessage) => boolean
 type Response = NonNullable<SubscriptionQueryResponse['response']>
 
 /** What `Subscribers` needs from a `HandlerStream`. */
 interface Stream {
   readonly isActive: boolean
+  confirmed(): Promise<boolean>
   bytesOf(request: QueryRequest): number
   send(request: {
     $case: 'subscriptionQueryResponse'
@@ -33,29 +39,50 @@ interface Subscriber {
   readonly stream: Stream
   /** Whether anything has been emitted for it. Whatever was emitted around the loss of its stream may not have arrived. */
   hasUpdates: boolean
+  /** What has been emitted since its stream became inactive. Undefined if that was too much. */
+  held: Response[] | undefined
 }
 
 /** The subscription queries that the server has announced to a client's handlers. The server bounds their number. */
 export class Subscribers {
   readonly #subscribers = new Map<string, Subscriber>()
+  readonly #heldBytes = new WeakMap<Stream, number>()
 
   constructor(private readonly session: Session) {}
 
-  /** The server announces the open subscription queries again on each new stream, but does not notify their subscribers. */
+  /** The server announces the open subscription queries again on each new stream. They then get what was emitted in between. */
   add(stream: Stream, { subscriptionIdentifier: id, queryRequest }: SubscriptionQuery): void {
     if (queryRequest === undefined) return
     const earlier = this.#subscribers.get(id)
-    this.#forget(id)
-    try {
-      const memory = this.session.hold(stream.bytesOf(queryRequest))
-      const query = memory === undefined ? toReceived(queryRequest, queryRequest.query) : undefined
-      this.#subscribers.set(id, { request: queryRequest, query, memory, stream, hasUpdates: false })
-    } catch (error) {
-      this.#fail(stream, id, 'AXONIQ-1900', reasonOf(error))
+    const bytes = stream.bytesOf(queryRequest)
+    if (!earlier?.hasUpdates || earlier.stream === stream) {
+      this.#register(stream, id, queryRequest, bytes)
       return
     }
-    if (earlier?.hasUpdates && earlier.stream !== stream)
-      this.#fail(stream, id, 'AXONIQ-4001', 'The handler has reconnected, so updates may have been lost')
+    // Until then, the updates on the new stream could overtake those on the old one.
+    void earlier.stream.confirmed().then(isConfirmed => {
+      if (this.#subscribers.get(id) !== earlier || !stream.isActive) return
+      const subscriber = this.#register(stream, id, queryRequest, bytes)
+      if (subscriber === undefined) return
+      if (isConfirmed && earlier.held !== undefined)
+        for (const response of earlier.held) void this.#sendUpdate(id, subscriber, response)
+      else this.#fail(stream, id, 'AXONIQ-4001', 'The handler has reconnected, so updates may have been lost')
+    })
+  }
+
+  /** Returns undefined, and fails the subscription query, if there is no memory for it. */
+  #register(stream: Stream, id: string, request: QueryRequest, bytes: number): Subscriber | undefined {
+    this.#forget(id)
+    try {
+      const memory = this.session.hold(bytes)
+      const query = memory === undefined ? toReceived(request, request.query) : undefined
+      const subscriber = { request, query, memory, stream, hasUpdates: false, held: [] }
+      this.#subscribers.set(id, subscriber)
+      return subscriber
+    } catch (error) {
+      this.#fail(stream, id, 'AXONIQ-1900', reasonOf(error))
+      return undefined
+    }
   }
 
   #forget(id: string): void {
@@ -115,9 +142,21 @@ export class Subscribers {
       const { request, query } = subscriber
       if (request.query !== type || (filter !== undefined && !filter(query ?? toReceived(request, type))))
         continue
-      subscriber.hasUpdates = true
-      if (subscriber.stream.isActive) backpressure = this.send(subscriber.stream, id, response)
+      backpressure = this.#sendUpdate(id, subscriber, response) ?? backpressure
     }
     await backpressure
+  }
+
+  /** Sends an update or a completion, or holds it while the subscriber has no active stream. */
+  #sendUpdate(id: string, subscriber: Subscriber, response: Response): Promise<void> | undefined {
+    const { stream } = subscriber
+    subscriber.hasUpdates = true
+    if (stream.isActive) return this.send(stream, id, response)
+    const payloadBytes = response.$case === 'update' ? (response.value.payload?.data.length ?? 0) : 0
+    const heldBytes = (this.#heldBytes.get(stream) ?? 0) + RESPONSE_BYTES + payloadBytes
+    this.#heldBytes.set(stream, heldBytes)
+    if (heldBytes <= HELD_BYTES_MAX) subscriber.held?.push(response)
+    else subscriber.held = undefined
+    return undefined
   }
 }

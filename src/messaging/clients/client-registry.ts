@@ -29,6 +29,12 @@ export interface ConnectedClient extends ClientDescription, ClientKey {
   readonly node?: string
 }
 
+/** One request to a client to reconnect. */
+export interface Move {
+  /** A monotonic time. */
+  readonly requestedAtMs: number
+}
+
 export interface ClientListener {
   clientConnected?(client: ConnectedClient): void
   clientDisconnected?(client: ConnectedClient, reason: string): void
@@ -53,8 +59,8 @@ export class ClientRegistry {
   readonly #newest = new WeakMap<ReadonlySet<ConnectedClient>, ConnectedClient>()
   /** For each context, the number of tagged local clients plus the number of tagged remote handlers. */
   readonly #tagged = new Map<string, number>()
-  /** Maps the context and id of each moving client to the monotonic time of the reconnect request. */
-  readonly #moving = new Map<string, number>()
+  /** Maps the context and id of each moving client to its latest reconnect request. */
+  readonly #moving = new Map<string, Move>()
   readonly #listeners = new Set<ClientListener>()
 
   constructor(
@@ -141,18 +147,23 @@ export class ClientRegistry {
   /** Records that a client was asked to reconnect. Its handlers are expected to register again soon, on any node. */
   markMoving(clientId: string, context: string): void {
     const nowMs = this.clock.monotonicMs()
-    for (const [id, requestedAtMs] of this.#moving) {
+    for (const [id, { requestedAtMs }] of this.#moving) {
       if (nowMs - requestedAtMs < MOVE_TIMEOUT_MS) break
       this.#moving.delete(id)
     }
     const key = `${context} ${clientId}`
     this.#moving.delete(key)
-    this.#moving.set(key, nowMs)
+    this.#moving.set(key, { requestedAtMs: nowMs })
   }
 
   isMoving(clientId: string, context: string): boolean {
-    const requestedAtMs = this.#moving.get(`${context} ${clientId}`)
-    return requestedAtMs !== undefined && this.clock.monotonicMs() - requestedAtMs < MOVE_TIMEOUT_MS
+    return this.moveOf(clientId, context) !== undefined
+  }
+
+  /** Returns the client's latest reconnect request, while it counts as moving. */
+  moveOf(clientId: string, context: string): Move | undefined {
+    const move = this.#moving.get(`${context} ${clientId}`)
+    return move && this.clock.monotonicMs() - move.requestedAtMs < MOVE_TIMEOUT_MS ? move : undefined
   }
 
   #countDisconnect(connectedMs: number): void {

@@ -1,7 +1,7 @@
 import type { Scheduler } from '../../kernel/index.js'
 import { identityOf, overloadError, ServerError } from '../../wire/index.js'
 import { checkName, NAME_CHARACTERS_MAX, peekName, truncate } from '../client-text.js'
-import { type ClientRegistry, clientStreamId } from '../clients/client-registry.js'
+import { type ClientRegistry, clientStreamId, type Move } from '../clients/client-registry.js'
 import { entriesOf } from '../clients/entry-quota.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { invalidResponseFailure, type MessageFailure } from './error-response.js'
@@ -50,6 +50,8 @@ export abstract class HandlerStream extends Handler {
   protected abstract override readonly owner: StreamOwner<this>
   #componentName: string | undefined
   #isClosed = false
+  /** The reconnect request that preceded this stream, if there was one. It was meant for the client's earlier streams. */
+  #earlierMove: Move | undefined
   /** What the stream itself counts as. */
   #ownEntries = 0
 
@@ -120,20 +122,33 @@ export abstract class HandlerStream extends Handler {
     if (!this.#isClosed) this.queue.resume()
   }
 
-  /** Cleans up after the call has ended: removes the registrations first, then reroutes or fails the unfinished messages. */
+  /** Cleans up after the call has been cancelled or its connection has closed. A client that was asked to reconnect may leave that way. */
   close(reason: string): void {
     if (this.#isClosed) return
+    const move = this.owner.shared.clients.moveOf(this.clientId, this.context)
+    if (move === undefined || move === this.#earlierMove) this.markLost()
+    this.cleanUp(reason)
+  }
+
+  /** Closes the stream and ends the call: with `error` if the server cuts the client off, and without if the client has finished. */
+  terminate(reason: string, error?: unknown): void {
+    if (this.#isClosed) return
+    if (error !== undefined) this.markLost()
+    this.cleanUp(reason)
+    if (error === undefined) this.out.end()
+    else this.out.fail(error)
+  }
+
+  /** Sets `isLost`, unless the client has unsubscribed from everything. */
+  markLost(): void {
+    this.isLost ||= this.byName.size > 0
+  }
+
+  /** Removes the registrations first, then reroutes or fails the unfinished messages. */
+  protected cleanUp(reason: string): void {
     this.#isClosed = true
     if (this.byName.size <= CLOSED_AT_ONCE_MAX) this.#finishClosing(reason)
     else void this.owner.shared.scheduler.forEach(this.context, this.#closeInSteps(reason))
-  }
-
-  /** Closes the stream and ends the call, with `error` if one is given. */
-  terminate(reason: string, error?: unknown): void {
-    if (this.#isClosed) return
-    this.close(reason)
-    if (error === undefined) this.out.end()
-    else this.out.fail(error)
   }
 
   protected recordResponse(): void {
@@ -181,6 +196,7 @@ export abstract class HandlerStream extends Handler {
     this.#count(entries, registrationBytes([clientId]))
     this.#ownEntries = entries
     this.clientId = clientId
+    this.#earlierMove = this.owner.shared.clients.moveOf(clientId, this.context)
     this.owner.streamsPerClient.set(clientId, streams + 1)
     this.streamId = clientStreamId(clientId, this.owner.shared.randomId())
   }

@@ -89,6 +89,8 @@ export abstract class Handler {
   protected readonly byName = new Map<string, HandlerRegistration>()
   /** Number of commands or queries that were sent to the handler since it last responded. Meaningful only for a local handler. */
   sentSinceResponse = 0
+  /** Whether the stream has ended without its client leaving in order, so that messages from the client may be missing. */
+  isLost = false
   /** The result names of each registration. A command has one, which is empty. */
   readonly #resultNames = new Map<string, readonly string[]>()
   /** A reservation in the account of the queue. Forking it saves looking up that account for each message. */

@@ -100,6 +100,7 @@ export abstract class PerContextRouter<
   /** Terminates all streams of the context. */
   close({ reason, streamError }: ContextCloseReason): void {
     const streams = [...this.streams]
+    for (const stream of streams) stream.markLost()
     // Remove all registrations first, so that no message is rerouted to a stream that is about to end.
     for (const stream of streams) stream.unsubscribeAll()
     for (const stream of streams) stream.terminate(reason, streamError)

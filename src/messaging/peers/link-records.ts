@@ -43,6 +43,8 @@ export const RECORD_KINDS = {
    * Body: `ExpectedHandlerJson`.
    */
   expected: 17,
+  /** The stream has ended without its client leaving in order. `handlerClosed` follows. Nodes of 0.5.0 neither send nor read this. */
+  handlerLost: 18,
   // Kinds from 32 up are sent by the node that uses the handlers.
   /** Body: a `Command`. */
   command: 32,

@@ -25,6 +25,10 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
     this.subscriptions = context.subscriptions
   }
 
+  handlers(): Iterable<QueryHandler> {
+    return this.#idsByHandler.keys()
+  }
+
   /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
   forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''

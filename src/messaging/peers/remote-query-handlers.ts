@@ -41,7 +41,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     this.queue.resume()
   }
 
-  /** Handles the loss of the link, in steps: reroutes the queued queries and fails those that were sent. */
+  /** Handles the loss of the link, in steps: reroutes the queued queries, fails those that were sent, and ends the subscription queries. */
   *close(reason: string): Iterable<void> {
     yield* this.detachAll()
     for (const instruction of this.queue.drain()) {
@@ -49,7 +49,9 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     }
     for (const handler of this.handlers.values()) {
       for (const task of [...handler.tasks]) yield task.handlerLost(reason)
-      if (!handler.isClosed) yield this.#closeHandler(handler, reason)
+      if (handler.isClosed) continue
+      handler.isLost = true
+      yield this.#closeHandler(handler, reason)
     }
   }
 
@@ -76,6 +78,9 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
       }
       case RECORD_KINDS.subscriptionResponse:
         subscriptions.respond(handler, record.body)
+        break
+      case RECORD_KINDS.handlerLost:
+        handler.isLost = true
         break
       case RECORD_KINDS.handlerClosed:
         this.detach(handler)

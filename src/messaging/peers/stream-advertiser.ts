@@ -88,6 +88,7 @@ export class StreamAdvertiser implements HandlerObserver {
     if (number === 0) return
     this.#advertised.delete(stream)
     this.#streams.delete(number)
+    if (stream.isLost && stream.kind === 'query') this.output.send(RECORD_KINDS.handlerLost, number)
     this.output.sendText(RECORD_KINDS.handlerClosed, number, reason)
   }
 

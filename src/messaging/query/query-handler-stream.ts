@@ -112,15 +112,15 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
     this.owner.subscriptions.abort(id, invalidResponseFailure(this, error))
   }
 
-  override close(reason: string): void {
-    super.close(reason)
-    this.feed.close()
-  }
-
   override resume(): void {
     this.#output.drained()
     this.feed.resume()
     super.resume()
+  }
+
+  protected override cleanUp(reason: string): void {
+    super.cleanUp(reason)
+    this.feed.close()
   }
 
   #reportsVersion(matches: (version: string) => boolean): boolean {

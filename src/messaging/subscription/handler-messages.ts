@@ -6,6 +6,7 @@ import { peekName } from '../client-text.js'
 const REQUEST_FIELD = 3
 /** Field number of `SubscriptionQueryRequest.unsubscribe` in query.proto. */
 const UNSUBSCRIBE_FIELD = 2
+const GET_INITIAL_RESULT_FIELD = 3
 
 /** Field numbers on the way from a `SubscriptionQueryRequest` to the name of its query. */
 const NAME_PATH = { subscribe: 1, queryRequest: 3, query: 2 }
@@ -23,6 +24,11 @@ export function peekQueryName(request: Buffer): string {
 /** Wraps a subscriber's `SubscriptionQueryRequest` in the `QueryProviderInbound` that a handler receives. */
 export function wrapSubscriptionRequest(request: Buffer): Buffer {
   return wrapMessage(REQUEST_FIELD, request)
+}
+
+/** Encodes the `SubscriptionQueryRequest` for the initial result, from the original `SubscriptionQuery`. */
+export function encodeInitialResultRequest(subscriptionQuery: Buffer): Buffer {
+  return wrapMessage(GET_INITIAL_RESULT_FIELD, subscriptionQuery)
 }
 
 /** Encodes the unsubscribe message for a handler, from the original `SubscriptionQuery`. */

@@ -114,12 +114,11 @@ export class SubscriptionQuery {
     if (kind === 'update' && isDelivered) for (const counted of this.counts) counted.updates++
   }
 
-  handlerClosed(handler: QueryHandler, reason: string): void {
+  /** Forgets a closed handler. Returns true if it was the last one that had yet to send the initial result. */
+  removeHandler(handler: QueryHandler): boolean {
     this.handlers.delete(handler)
     this.#endAttempt(handler, 'abandoned')
-    if (!this.#initialResultOwedBy.delete(handler) || this.#initialResultOwedBy.size > 0) return
-    const message = `The connection to the handler was lost (${reason}) before the initial result arrived.`
-    this.subscriber.initialResultFailed('AXONIQ-4001', message)
+    return this.#initialResultOwedBy.delete(handler) && this.#initialResultOwedBy.size === 0
   }
 
   ended(): void {

@@ -21,11 +21,13 @@ import type { QueryRoutes } from '../query/query-routes.js'
 import { addToIndex, removeFromIndex } from '../set-index.js'
 import {
   deliveredSize,
+  encodeInitialResultRequest,
   encodeUnsubscribe,
   encodeUnsubscribeById,
   extractQueryRequest,
   wrapSubscriptionRequest
 } from './handler-messages.js'
+import { LostHandlers } from './lost-handlers.js'
 import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import type { Replay } from './subscription-feed.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
@@ -33,6 +35,8 @@ import { SubscriptionCountTable } from './subscription-stats.js'
 
 /** Another node that has forwarded subscription queries to local handlers. */
 export interface RemoteSubscriptionCaller {
+  /** Returns the handlers that have one of that node's subscription queries. */
+  handlers(): Iterable<QueryHandler>
   /** Forwards a `SubscriptionQueryResponse` to that node. */
   responded(handler: QueryHandler, subscriptionId: string, response: Buffer): void
   /** Ends a subscription query at its handlers, and reports `failure` to that node. */
@@ -51,6 +55,7 @@ export class Subscriptions implements SubscriptionHost {
   /** By the identity of the subscriber. Without access control, all count as one. */
   readonly #byCaller = new Map<string, Set<SubscriptionQuery>>()
   readonly #byHandler = new Map<QueryHandler, Set<SubscriptionQuery>>()
+  readonly #lost = new LostHandlers()
   /**
    * The subscription queries that have ended, by id, each with the task that tells its handlers. One lost connection can end thousands, so
    * a task may run in a later tick, but always before the id is used again.
@@ -78,6 +83,12 @@ export class Subscriptions implements SubscriptionHost {
     for (const { handlers } of this.#subscriptions.values()) entries += handlers.size
     for (const subscriptions of this.#byHandler.values()) entries += subscriptions.size
     return entries
+  }
+
+  /** Yields the handlers that have a subscription query of a local or remote subscriber, some of them more than once. */
+  *handlers(): Iterable<QueryHandler> {
+    yield* this.#byHandler.keys()
+    for (const remoteCaller of new Set(this.#remoteCallers.values())) yield* remoteCaller.handlers()
   }
 
   openCall(out: OutboundStream, clientId: string): SubscriptionCall {
@@ -209,21 +220,33 @@ export class Subscriptions implements SubscriptionHost {
     return oversizeFailure(name, deliveredBytes, this.shared.options.messageBytesMax)
   }
 
-  /** Announces to a new handler all active subscription queries with the name `query`. */
+  /**
+   * Announces to a new handler all active subscription queries with the name `query`. If the handler is back after it was lost, those that
+   * other handlers have served meanwhile end instead, because they lack its updates from that time.
+   */
   replay(handler: QueryHandler, query: string): void {
+    if (this.#lost.registered(handler)) {
+      const served = [...(this.#byQueryName.get(query) ?? [])].filter(
+        ({ handlers }) => handlers.size > 0 && !handlers.has(handler)
+      )
+      void this.shared.scheduler.forEach(this.context, served, subscription =>
+        this.#endIncomplete(subscription, `its handler ${handler.clientId} was disconnected when it started`)
+      )
+    }
     if (this.#byQueryName.has(query)) handler.feed.replay(this.#replay(handler, query))
   }
 
   /**
-   * Removes a closed handler. A subscriber receives an error only if its initial result is lost. Updates continue to arrive from other
-   * handlers, and from the closed handler once it reconnects.
+   * Removes a closed handler. If it was lost, its subscription queries end, because updates may be missing. If it left in order, they
+   * continue with the other handlers, and with this one once it has registered again.
    */
   handlerClosed(handler: QueryHandler, reason: string): void {
+    this.#lost.closed(handler)
     const subscriptions = this.#byHandler.get(handler)
     this.#byHandler.delete(handler)
     if (subscriptions === undefined) return
     void this.shared.scheduler.forEach(this.context, subscriptions, subscription =>
-      subscription.handlerClosed(handler, reason)
+      this.#continueWithout(subscription, handler, reason)
     )
   }
 
@@ -240,6 +263,26 @@ export class Subscriptions implements SubscriptionHost {
 
   randomId(): string {
     return this.shared.randomId()
+  }
+
+  #continueWithout(subscription: SubscriptionQuery, handler: QueryHandler, reason: string): void {
+    const isResultMissing = subscription.removeHandler(handler)
+    if (handler.isLost)
+      this.#endIncomplete(
+        subscription,
+        `the connection to its handler ${handler.clientId} was lost (${reason})`
+      )
+    else if (isResultMissing && handler.isMoving)
+      this.requestInitialResult(subscription, encodeInitialResultRequest(subscription.subscriptionQuery))
+    else if (isResultMissing) {
+      const message = `The handler has left (${reason}) before the initial result arrived.`
+      subscription.subscriber.initialResultFailed('AXONIQ-4001', message)
+    }
+  }
+
+  #endIncomplete(subscription: SubscriptionQuery, cause: string): void {
+    if (this.#subscriptions.get(subscription.id) === subscription)
+      this.end(subscription.id, 'AXONIQ-4001', `${cause}, so updates may be missing. Send the query again.`)
   }
 
   /** Holds a request for the initial result until a handler has caught up. Returns false if no consistency rule applies. */

@@ -35,8 +35,9 @@ export const MESSAGING_ERRORS = {
     name: 'CONNECTION_TO_HANDLER_LOST',
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
-    summary: 'The handler disconnected before it responded. The message may have been processed.',
-    remedy: 'Check whether the message took effect before you retry it.'
+    summary:
+      'The handler disconnected before it responded. The message may have been processed, and a subscription query may have missed updates.',
+    remedy: 'Check whether a command took effect before you retry it. Send a query again.'
   },
   'AXONIQ-4002': {
     name: 'COMMAND_TIMEOUT',

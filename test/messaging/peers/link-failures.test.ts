@@ -52,13 +52,7 @@ t.test('a link is closed when its node stops reading subscription queries', asyn
   subscriber.permits(10)
   subscriber.subscribe('s1')
   subscriber.requestInitialResult('s1', { component: 'c'.repeat(600_000) })
-  t.match(subscriber.responses, [
-    {
-      response: {
-        value: { errorCode: 'AXONIQ-4001', errorMessage: { message: /a is not reading its messages/ } }
-      }
-    }
-  ])
+  t.match(subscriber.error, { code: 'AXONIQ-4001', message: /a is not reading its messages/ })
 })
 
 t.test('a subscription query is rejected if a subscriber on another node uses its id', async t => {

@@ -198,24 +198,6 @@ t.test('a subscription query', async t => {
     )
   })
 
-  t.test('continues after a broken link is restored', async t => {
-    const cluster = new TestCluster(['a', 'b'])
-    const handler = new Handler(cluster.get('a').queries)
-    cluster.network.settle()
-    const subscriber = new Subscriber(cluster.get('b').queries)
-    subscriber.permits(10)
-    subscriber.subscribe('s1')
-    cluster.network.settle()
-    cluster.network.break('a', 'b')
-    cluster.network.settle()
-    cluster.clock.advance(250)
-    cluster.network.settle()
-    t.same(handler.calls, ['subscribe s1', 'unsubscribe s1', 'subscribe s1'])
-    handler.update('s1', 'again')
-    cluster.network.settle()
-    t.same(subscriber.results, ['again'])
-  })
-
   t.test('fails in isolation when its subscriber or the link cannot keep up with its updates', async t => {
     const peers = { ...defaultOptions.peers, unsentBytesMax: 1000 }
     const cluster = new TestCluster(['a', 'b'], { peers })

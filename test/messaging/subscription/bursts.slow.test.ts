@@ -20,7 +20,7 @@ async function subscribed() {
     subscriber.subscribe(id, { component: 'c'.repeat(ANNOUNCEMENT_BYTES - 100), numberOfPermits: 10 })
     return subscriber
   })
-  old.stream.close('restarted')
+  old.stream.terminate('restarted')
   await cluster.settle()
   return { cluster, queries, subscribers }
 }
@@ -70,33 +70,19 @@ for (const node of ['a', 'b']) {
   })
 }
 
-t.test(
-  'a remote handler gets all subscription queries back after a link loss and after a restart',
-  async t => {
-    const { cluster, subscribers } = await subscribed()
-    const handler = new Handler(cluster.get('b').queries)
-    await cluster.settle()
-    t.equal(take(handler), all('subscribe'))
-    cluster.network.break('a', 'b')
-    cluster.network.settle()
-    t.ok(handler.out.written.length < COUNT, 'the cleanup yields to the event loop')
-    await cluster.settle()
-    t.equal(take(handler), all('unsubscribe'))
-    cluster.clock.advance(250)
-    await cluster.settle()
-    t.equal(take(handler), all('subscribe'))
-    cluster.kill('b')
-    const restarted = new Handler(cluster.start('b').messaging.queries)
-    await cluster.settle()
-    cluster.clock.advance(250)
-    await cluster.settle()
-    t.equal(take(restarted), all('subscribe'))
-    restarted.update(IDS.at(-1)!)
-    await cluster.settle()
-    t.same(subscribers.at(-1)!.results, ['update'])
-    t.ok(subscribers.every(({ outcome }) => outcome === 'open'))
-  }
-)
+t.test('the loss of a link ends all subscription queries, at the subscribers and at the handler', async t => {
+  const { cluster, subscribers } = await subscribed()
+  const handler = new Handler(cluster.get('b').queries)
+  await cluster.settle()
+  t.equal(take(handler), all('subscribe'))
+  cluster.network.break('a', 'b')
+  cluster.network.settle()
+  t.ok(handler.out.written.length < COUNT, 'the cleanup yields to the event loop')
+  await cluster.settle()
+  t.equal(take(handler), all('unsubscribe'))
+  t.ok(subscribers.every(({ outcome }) => outcome === 'failed'))
+  t.same([cluster.memoryUsed('a'), cluster.memoryUsed('b')], [0, 0])
+})
 
 t.test('an id that is used again before the handler has been told of its end stays subscribed', async t => {
   const { cluster, queries, subscribers } = await subscribed()
@@ -129,6 +115,9 @@ t.test('a remote handler that does not read loses its stream, and a slow one bes
     slow.stream.resume()
   }
   t.match(stuck.out.error, { code: 'AXONIQ-1900', message: /client-percent/ })
-  t.equal(slow.calls.length, 20)
+  slow.out.hasBackpressure = false
+  slow.stream.resume()
+  await cluster.settle()
+  t.equal(slow.calls.filter(call => call.startsWith('subscribe')).length, 20)
   t.ok(cluster.memoryUsed('b') < 10_000)
 })

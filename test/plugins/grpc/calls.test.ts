@@ -1,3 +1,4 @@
+import { constants } from 'node:http2'
 import { deflateSync, gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t from 'tap'
@@ -235,6 +236,17 @@ t.test('a call ends at its deadline, and its service is notified', async t => {
   )
   t.equal(chat.calls[0]?.call.cancelled, true)
   t.equal(server.methods.methods[0]?.counters.active, 0)
+})
+
+t.test('a Node.js client that cancels a bidirectional call does not seem to end it in order', async t => {
+  const chat = recorder('/test.Service/Chat', 'bidiStream')
+  const server = await serve(t, [chat.method])
+  const open = request(connect(t, server.port), '/test.Service/Chat')
+  open.write(frame(Buffer.of(1)))
+  await eventually(() => chat.calls[0]?.messages.length === 1, 'the call has arrived')
+  open.close(constants.NGHTTP2_CANCEL)
+  await eventually(() => chat.calls[0]!.events.includes('cancel'), 'the service was notified')
+  t.strictSame(chat.calls[0]!.events, ['cancel'])
 })
 
 t.test('compressed messages are accepted up to the size limit', async t => {

@@ -192,8 +192,9 @@ export class GrpcCall implements TransportCall, Http2StreamListener, MessageSink
 
   /** Called when END_STREAM has arrived and all messages have been delivered. */
   onComplete(): void {
-    // This half-close commits the call. A Node.js client also half-closes when it cancels, so wait for a possible RST_STREAM.
-    if (this.#kind === 'clientStream' && this.metadata.mayBeNodeJsClient)
+    // This half-close commits the call, or ends it in order. A Node.js client also half-closes when it cancels, so wait for a possible
+    // RST_STREAM.
+    if ((this.#kind === 'clientStream' || this.#kind === 'bidiStream') && this.metadata.mayBeNodeJsClient)
       this.connection.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
   }
