@@ -3,6 +3,7 @@ import {
   type CallHost,
   type ContextGate,
   contextRefusal,
+  type ServerCall,
   type ServerCallBase
 } from '../../src/wire/grpc/index.js'
 import {
@@ -40,7 +41,7 @@ export class CallAuthorizer implements CallHost {
   }
 
   /** Says so if a token or a context may be unknown only to this node. The code remains the one that Axon's clients expect. */
-  explain({ path }: ServerCallBase, error: unknown): unknown {
+  explain({ path }: ServerCall, error: unknown): unknown {
     if (!(error instanceof ServerError && ['AXONIQ-1001', 'AXONIQ-1302'].includes(error.code))) return error
     const state = this.gate?.metadataState?.() ?? 'current'
     // Once a client has connected, a denial is almost always a missing role, which should not look like an outage.

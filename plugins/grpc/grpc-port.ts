@@ -12,6 +12,7 @@ import {
 import type { LocalTransport } from '../../src/local-client/index.js'
 import type { CallForwarder } from '../../src/peers/index.js'
 import type {
+  CallHost,
   ContextGate,
   GrpcEndpoint,
   GrpcMethod,
@@ -22,6 +23,7 @@ import { type AccessGate, ConnectionShares, type PortTls, TcpListener } from '..
 import { BuiltInTransport } from './built-in/built-in-transport.js'
 import { CallAuthorizer } from './call-authorizer.js'
 import { CallerRegistry } from './caller-registry.js'
+import { ConnectionActivity } from './connection-activity.js'
 import { withContextFromMessage } from './context-from-message.js'
 import { HealthService } from './health-service.js'
 import { MethodTable } from './method-table.js'
@@ -67,6 +69,7 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
   /** Undefined until the port is opened. */
   transport: Transport | undefined
   readonly #callers: CallerRegistry
+  readonly #activity: ConnectionActivity
   #served: Contributions = { services: [] }
   #health: HealthService | undefined
 
@@ -74,6 +77,7 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
     const { admission, port, host, tls, connectionsMax: max } = options
     const slots = admission.slots({ name: 'gRPC connections', max, property: 'myelin.grpc.max-connections' })
     this.#callers = new CallerRegistry(new ConnectionShares(slots, peer => this.connections.trust(peer)))
+    this.#activity = new ConnectionActivity(options.clock)
     this.connections = new TcpListener({
       port,
       host,
@@ -87,6 +91,10 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
 
   get port(): number {
     return this.connections.port
+  }
+
+  idleTimesMs(): ReadonlyMap<string, number> {
+    return this.#activity.idleTimesMs()
   }
 
   async open(contributions: Contributions): Promise<void> {
@@ -105,7 +113,13 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
       methods.add(withContextFromMessage(forwarding?.route(method) ?? method, gate))
     }
     const authorizer = new CallAuthorizer(log, this.#callers, gate, access)
-    const dispatch = (path: string, call: TransportCall) => methods.dispatch(path, call, authorizer)
+    const host: CallHost = {
+      log,
+      authorize: call => authorizer.authorize(call),
+      explain: (call, error) => authorizer.explain(call, error),
+      observerOf: (peer, method) => this.#activity.observerOf(peer, method)
+    }
+    const dispatch = (path: string, call: TransportCall) => methods.dispatch(path, call, host)
     this.transport = await this.#createTransport({
       sessionCheckMs: SESSION_CHECK_MS,
       ...options,
@@ -165,8 +179,12 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
 
   #accept(socket: Socket): void {
     const peer = `${socket.remoteAddress}:${socket.remotePort}`
-    if (this.#callers.add(peer, socket, this.options.tls?.clientOf(socket))) this.transport!.accept(socket)
-    else socket.destroy()
+    if (!this.#callers.add(peer, socket, this.options.tls?.clientOf(socket))) {
+      socket.destroy()
+      return
+    }
+    socket.once('close', this.#activity.add(peer, socket.remoteAddress ?? ''))
+    this.transport!.accept(socket)
   }
 
   /** Runs a shutdown step on every service. If a service fails or times out, the remaining services and the node still stop. */

@@ -133,7 +133,8 @@ function createMessaging({
     memory: admission.memory,
     node: messagingNode(settings, endpoint, log),
     calls,
-    getCluster
+    getCluster,
+    idleTimesMs: () => endpoint()?.idleTimesMs?.()
   })
   logConnections(messaging, log.child({ logger: 'io.axoniq.axonserver.logging' }))
   return messaging

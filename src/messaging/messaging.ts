@@ -85,6 +85,8 @@ export interface MessagingDeps {
   readonly calls?: NodeCalls | undefined
   /** A function, because the cluster is created with messaging. Without a cluster, this node serves every context, and has no events. */
   readonly getCluster?: () => MessagingCluster | undefined
+  /** See `GrpcEndpoint.idleTimesMs`. A client whose connection is not listed counts as idle. */
+  readonly idleTimesMs?: () => ReadonlyMap<string, number> | undefined
 }
 
 /** Creates and connects all messaging components of a node. Nothing is persisted: after a restart, clients register again. */
@@ -200,7 +202,8 @@ export class Messaging {
       ...components,
       moves: this.#moves,
       node: node.name,
-      placement: this.placement
+      placement: this.placement,
+      idleTimesMs: () => deps.idleTimesMs?.()
     })
     this.#windows = clock.every(Math.max(1, options.metricsWindowMs / 3), () => this.#advanceTimers())
   }

@@ -32,6 +32,7 @@ t.test(
       for (const { program } of programs) program.kill()
     })
     await Promise.all(programs.map(({ program }) => program.printed('ready', 1, 60_000)))
+    for (const name of seats) await nodes.recall(name, [name])
     await until('each client is connected to its preferred node', async () => {
       const clients = await Promise.all(seats.map(name => nodes.clients(name)))
       return clients.every((found, seat) => String(found) === seats[seat])
@@ -50,6 +51,7 @@ t.test(
     }
     await compare('rolling restart')
     for (const name of seats) {
+      await nodes.recall(name, [name])
       await nodes.kill(name)
       await start(nodes, name)
       await nodes.settled(name)
@@ -69,7 +71,7 @@ async function start(nodes: ClusterProcesses, name: string): Promise<void> {
     'axoniq.axonserver.autocluster.first': `localhost:${internal}`,
     'axoniq.axonserver.autocluster.contexts': '_admin,default',
     'axoniq.axonserver.tags.seat': name,
-    // Short delays, so that clients are moved back to their preferred nodes while under load.
+    // Short delays, so that balancing has many chances to disturb the clients.
     'axoniq.axonserver.cluster.rebalance-delay': '1',
     'axoniq.axonserver.cluster.rebalance-interval': '1',
     'axoniq.axonserver.cluster.balancing-rate': '1000'

@@ -23,6 +23,9 @@ type Properties = Readonly<Record<string, string>>
 
 const START_DEADLINE_MS = 60_000
 
+/** How long a client gets to follow a reconnect request before it is asked again. */
+const RECONNECT_MS = 3000
+
 /** A set of server processes. Each keeps its name, ports and directory across restarts, as in a real deployment. */
 export class ClusterProcesses {
   readonly #ports = new Map<string, Promise<Ports>>()
@@ -135,6 +138,20 @@ export class ClusterProcesses {
     const response = await fetch(`${await this.#url(node)}/v1/components/clients`)
     const clients = (await response.json()) as { name: string; axonServerNode: string }[]
     return clients.filter(({ axonServerNode }) => axonServerNode === node).map(({ name }) => name)
+  }
+
+  /** Asks clients whose tags match a node to reconnect until they are on it. Balancing would move them only once they are idle. */
+  async recall(node: string, clientIds: readonly string[]): Promise<void> {
+    let askedAtMs = Number.NEGATIVE_INFINITY
+    await until(`${clientIds} are on ${node}`, async () => {
+      const present = await this.clients(node)
+      const absent = clientIds.filter(clientId => !present.includes(clientId))
+      if (performance.now() - askedAtMs < RECONNECT_MS) return absent.length === 0
+      askedAtMs = performance.now()
+      for (const clientId of absent)
+        await fetch(`${await this.#url(node)}/v1/instructions?client=${clientId}`, { method: 'PATCH' })
+      return absent.length === 0
+    })
   }
 
   /** Waits until the node reports a leader for every context and no pending changes. */

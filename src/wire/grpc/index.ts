@@ -12,6 +12,7 @@ export { HANDLER_BYTES, isWrite, listStreamMethod, unaryMethod } from './methods
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {
   type CallHost,
+  type CallObserver,
   MethodCounters,
   type ServedMethod,
   type ServerCallBase,

@@ -46,6 +46,14 @@ export interface ServedMethod {
   readonly requestBytesMax?: number | undefined
 }
 
+/** Follows the calls of one connection. */
+export interface CallObserver {
+  opened(method: GrpcMethod): void
+  /** Called when a stream has sent or received messages. */
+  progressed(): void
+  closed(method: GrpcMethod): void
+}
+
 /** The port on which a call has arrived. */
 export interface CallHost {
   readonly log: Logger
@@ -53,6 +61,7 @@ export interface CallHost {
   authorize(call: ServerCallBase): Promise<void> | void
   /** Returns the error to send for a call that has failed with `error`. */
   explain?(call: ServerCall, error: unknown): unknown
+  observerOf?(peer: string, method: GrpcMethod): CallObserver | undefined
 }
 
 /** Serves a call from a client, a peer or a plugin. */
@@ -76,6 +85,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   readonly memory: Reservation
   /** `CallHost.authorize` sets them, unless the transport knows them. */
   rights: CallRights
+  protected readonly observer: CallObserver | undefined
   protected isPaused = false
   /** Whether the service has received the whole request. */
   protected hasRequest = false
@@ -97,6 +107,8 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
     this.rights = transport.rights ?? NO_RIGHTS
     counters.calls++
     counters.active++
+    this.observer = host.observerOf?.(this.peer, method)
+    this.observer?.opened(method)
   }
 
   get cancelled(): boolean {
@@ -241,6 +253,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
     this.unwatchRights()
     this.#isEnded = true
     this.counters.active--
+    this.observer?.closed(this.method)
   }
 }
 
@@ -356,6 +369,7 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
   onMessage(message: Buffer): void {
     this.counters.messagesReceived++
     this.#received++
+    this.observer?.progressed()
     if (this.#received > 1 && this.method.kind === 'serverStream') {
       this.abort(messageCountError('more than one'))
       return
@@ -394,12 +408,14 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
   write(message: Buffer): boolean {
     if (this.isEnded || this.cancelled) return true
     this.counters.messagesSent++
+    this.observer?.progressed()
     return this.transport.write(message)
   }
 
   writeBatch(batch: MessageBatch): boolean {
     if (this.isEnded || this.cancelled || batch.count === 0) return true
     this.counters.messagesSent += batch.count
+    this.observer?.progressed()
     return writeBatch(this.transport, batch)
   }
 

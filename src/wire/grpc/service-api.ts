@@ -174,6 +174,11 @@ export const GrpcService = extensionPoint<GrpcService>('wire/GrpcService@1')
 export interface GrpcEndpoint {
   /** The bound port, even if port 0 was configured. 0 until the server has started. */
   readonly port: number
+  /**
+   * Returns how long each open connection has had neither a call in flight nor a message on a stream, by `ServerCall.peer`. Heartbeats do
+   * not count, and nor does a silent stream that clients reopen by themselves.
+   */
+  idleTimesMs?(): ReadonlyMap<string, number>
 }
 
 export const GrpcEndpoint = token<GrpcEndpoint>('wire/GrpcEndpoint@1')

@@ -51,6 +51,7 @@ export class RoamingClient {
   done = 0
   #connection: Connection | undefined
   #isOver = false
+  #isResting = false
   #sequence = 0
   #worked: Promise<void> | undefined
   #isHandling: Promise<unknown> | undefined
@@ -71,6 +72,12 @@ export class RoamingClient {
 
   start(): void {
     this.#worked = this.#work()
+  }
+
+  /** Stops sending, and stays connected. */
+  async rest(): Promise<void> {
+    this.#isResting = true
+    await this.#worked
   }
 
   async stop(): Promise<void> {
@@ -172,7 +179,7 @@ export class RoamingClient {
   }
 
   async #work(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#isOver && !this.#isResting) {
       await this.#try('command', calls => this.#command(calls))
       await this.#try('query', calls => this.#query(calls))
       await this.#try('append', calls => this.#append(calls))

@@ -95,13 +95,14 @@ t.test('clients in several contexts keep working during a rolling restart', { ti
     )
   }
   await allWork()
+  await Promise.all(clients.map(client => client.rest()))
   const isSpread = () =>
     contexts.every((_, index) => {
       const own = clients.slice(index * clientsPerContext, (index + 1) * clientsPerContext)
       const counts = names.map(name => own.filter(({ nodes }) => nodes.at(-1) === name).length)
       return Math.max(...counts) - Math.min(...counts) <= 2
     })
-  await until('the clients of every context are spread over the nodes', isSpread)
+  await until('the idle clients of every context are spread over the nodes', isSpread)
   const connections = clients.map(({ nodes }) => nodes.length)
   t.comment(`connections ${connections}; ${clients.reduce((sum, { done }) => sum + done, 0)} calls completed`)
   const errors = clients.flatMap(({ errors }) => errors)

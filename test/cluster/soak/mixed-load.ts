@@ -134,7 +134,15 @@ export class MixedLoad {
   async #connect(context: string, index: number): Promise<Client> {
     const servers = NODES.map(node => this.cluster.nodes.server(node).address)
     const tags = { node: NODES[index % NODES.length]! }
-    const client = await connect({ servers, context, tags, connectTimeoutMs: DEADLINE_MS, onError() {} })
+    const clientId = `${tags.node}/${context}`
+    const client = await connect({
+      servers,
+      context,
+      clientId,
+      tags,
+      connectTimeoutMs: DEADLINE_MS,
+      onError() {}
+    })
     this.#clients.push(client)
     return client
   }

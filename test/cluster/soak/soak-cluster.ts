@@ -27,9 +27,6 @@ export class SoakCluster extends ManyContexts {
       isDcb: index => index % 2 === 1,
       propertiesOf: node => ({
         'axoniq.axonserver.tags.node': node,
-        // Clients must be back on their preferred nodes before the descriptors are counted.
-        'axoniq.axonserver.cluster.rebalance-interval': '1',
-        'axoniq.axonserver.cluster.balancing-rate': '1000',
         // An hour must produce as many files as years do. A node keeps 128 segments open, and must reach that number before the baseline.
         'axoniq.axonserver.event.segment-size': '64KB',
         'myelin.scrub.interval': String(intervalMs)
@@ -55,6 +52,7 @@ export class SoakCluster extends ManyContexts {
     await delay(downMs)
     await this.start(victim)
     await this.ready(victim)
+    await this.#recallClients(victim)
     // A backup is throttled on a busy node, so it may outlast the interval.
     this.#backup ??= this.#backUp().finally(() => {
       this.#backup = undefined
@@ -116,5 +114,14 @@ export class SoakCluster extends ManyContexts {
     const response = await fetch(`${this.nodes.server(node).url}/actuator/metrics/${name}?diagnostic=true`)
     if (!response.ok) throw new Error(`${node} does not report ${name}: HTTP status ${response.status}`)
     return ((await response.json()) as { measurements: { value: number }[] }).measurements[0]!.value
+  }
+
+  /** Moves the clients that prefer a node back to it, so that the descriptors are comparable. */
+  async #recallClients(home: string): Promise<void> {
+    const clientIds = (await Promise.all(NODES.map(node => this.nodes.clients(node)))).flat()
+    await this.nodes.recall(
+      home,
+      clientIds.filter(clientId => clientId.startsWith(`${home}/`))
+    )
   }
 }

@@ -14,18 +14,14 @@ export interface Stack {
 }
 
 const NODES = ['one', 'two', 'three']
-/** Each caller prefers the node with the same index, and returns there soon after a failover. */
+/** Each caller prefers the node with the same index, and is sent back there after a failover. */
 const CALLERS = ['first-caller', 'second-caller']
 
 /** Three nodes, two instances of the application with handlers, and two callers on different nodes. */
 export class Deployment {
   readonly callers: BankProcess[] = []
   readonly #instances: BankProcess[] = []
-  readonly #nodes = new ClusterProcesses({
-    'axoniq.axonserver.cluster.rebalance-delay': '1s',
-    'axoniq.axonserver.cluster.rebalance-interval': '1s',
-    'axoniq.axonserver.cluster.balancing-rate': '1s'
-  })
+  readonly #nodes = new ClusterProcesses()
   readonly readModel = this.#nodes.directory('read-model')
   #instancesStarted = 0
 
@@ -106,8 +102,7 @@ export class Deployment {
   }
 
   async #callersAtHome(): Promise<void> {
-    for (const [i, id] of CALLERS.entries())
-      await until(`${id} is on ${NODES[i]}`, async () => (await this.#nodes.clients(NODES[i]!)).includes(id))
+    for (const [i, id] of CALLERS.entries()) await this.#nodes.recall(NODES[i]!, [id])
   }
 
   #spawn(...args: string[]): BankProcess {

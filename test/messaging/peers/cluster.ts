@@ -34,6 +34,8 @@ export class TestCluster {
   properties: Readonly<Record<string, string>> = {}
   /** What each node last passed to `ServingNodesProvider.leaderless`. */
   readonly unheard = new Map<string, readonly string[]>()
+  /** How long each client connection has been idle, on any node. */
+  readonly idleTimesMs = new Map<string, number>()
   readonly #silent = new Set<string>()
   readonly #contexts = ['default']
   readonly #nodes = new Map<string, TestNode>()
@@ -60,6 +62,7 @@ export class TestCluster {
         randomId: () => `${name}-${++ids}`,
         node: { ...testNode, name },
         memory,
+        idleTimesMs: () => this.idleTimesMs,
         calls: this.network.callsOf(name),
         getCluster: () => clusterWith({ servingNodes: this.#peers(name), ...this.clusterOf(name) })
       }

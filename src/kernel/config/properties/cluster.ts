@@ -60,7 +60,7 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   flag(
     '.cluster.auto-balancing',
     true,
-    "Automatically move clients to nodes that have fewer clients or that better match the clients' tags."
+    "Automatically move idle clients to nodes that have fewer clients or that better match the clients' tags. Busy clients move only if the imbalance is large."
   ),
   duration(
     '.cluster.balancing-rate',

@@ -65,7 +65,7 @@ final class Outcomes {
         return kind.equals("query") && UnsentCommands.isUnsent(failed);
     }
 
-    private static String describe(Throwable failed) {
+    static String describe(Throwable failed) {
         StringBuilder text = new StringBuilder();
         for (Throwable cause = failed; cause != null; cause = cause.getCause()) {
             text.append(cause.getClass().getSimpleName()).append(": ").append(cause.getMessage()).append(" / ");
