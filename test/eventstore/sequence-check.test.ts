@@ -30,6 +30,18 @@ t.test('consecutive sequence numbers are reserved without waiting', t => {
   t.end()
 })
 
+t.test('an append that may never commit causes no conflict, so the log decides', async t => {
+  const highest = new Map([['order', 0]])
+  const check = new SequenceReserver({ caughtUp: () => undefined }, () => indexOf(highest))
+  const pending = await check.reserve(scanOf('order', 1))
+  t.same(await check.reserve(scanOf('order', 1)), [], 'a competitor is proposed without a reservation')
+  for (const wrong of [0, 3])
+    await t.rejects(Promise.resolve(check.reserve(scanOf('order', wrong))), /expected 1/)
+  highest.set('order', 1)
+  check.release(pending, false)
+  await t.rejects(Promise.resolve(check.reserve(scanOf('order', 1))), /expected 2/)
+})
+
 t.test('if the node cannot catch up, the client receives that error instead of a conflict', async t => {
   const caughtUp = () => Promise.reject(new Error('no leader'))
   const check = new SequenceReserver({ caughtUp }, () => indexOf(new Map([['order', 7]])))

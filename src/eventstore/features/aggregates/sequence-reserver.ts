@@ -1,7 +1,7 @@
 import { InFlightMap } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
-import type { ApiServices } from '../../core/feature.js'
+import { type ApiServices, throwIfServerError } from '../../core/feature.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 import { type MapKey, mapKey } from '../../core/index/map-key.js'
 import { APPEND_SLICE_COST, WorkCost } from '../../core/pacing/time-slicer.js'
@@ -29,13 +29,14 @@ export class SequenceReserver {
   ) {}
 
   /**
-   * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 unless they directly follow the stored or reserved ones. A
-   * transaction with too many aggregates for one time slice reserves nothing, and is checked only when it is applied.
+   * Reserves the transaction's sequence numbers, if they directly follow the stored or reserved ones. Otherwise rejects with AXONIQ-2000,
+   * unless only a reservation is in the way. Such a transaction reserves nothing, and is checked only when it is applied. So is one with too
+   * many aggregates for one time slice.
    */
   reserve(scan: TransactionScan): TransactionReservations | Promise<TransactionReservations> {
     if (hasManyAggregates(scan)) return []
     const isKnown = !this.#isCold(scan)
-    if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
+    if (isKnown && this.#isNext(scan)) return this.#reserveAll(scan)
     return this.#reserveLater(scan)
   }
 
@@ -54,31 +55,29 @@ export class SequenceReserver {
   async #reserveLater(scan: TransactionScan): Promise<TransactionReservations> {
     for (let isCaughtUp = false; ; isCaughtUp = true) {
       while (this.#isCold(scan)) await this.index().load([...scan.ranges.keys()])
-      const conflict = this.#conflict(scan)
-      if (conflict === undefined) return this.#reserveAll(scan)
-      if (isCaughtUp) throw conflict
+      if (this.#isNext(scan)) return this.#reserveAll(scan)
+      if (isCaughtUp) {
+        // Only stored events justify a conflict. A reserved transaction may never commit, and a client that reloads would not see it yet.
+        throwIfServerError(checkSequences(scan, this.index()))
+        return []
+      }
       // A follower or a new leader may not yet have applied an append that another node has already acknowledged to the client.
       await this.store.caughtUp()
     }
   }
 
   #isCold(scan: TransactionScan): boolean {
-    for (const id of scan.ranges.keys()) if (this.#highest(id) === undefined) return true
+    for (const id of scan.ranges.keys()) if (this.index().highestSequence(id) === undefined) return true
     return false
   }
 
   /** Call this only in the same tick in which `#isCold` has returned false. */
-  #conflict(scan: TransactionScan): Error | undefined {
-    for (const [aggregateId, { first }] of scan.ranges) {
-      const highest = this.#highest(aggregateId)!
-      if (first !== highest + 1)
-        return invalidSequenceError({ aggregateId, expected: highest + 1, actual: first })
+  #isNext(scan: TransactionScan): boolean {
+    for (const [id, { first }] of scan.ranges) {
+      const highest = this.#reserved.get(mapKey(id))?.last ?? this.index().highestSequence(id)!
+      if (first !== highest + 1) return false
     }
-    return undefined
-  }
-
-  #highest(aggregateId: string): number | undefined {
-    return this.#reserved.get(mapKey(aggregateId))?.last ?? this.index().highestSequence(aggregateId)
+    return true
   }
 
   #reserveAll(scan: TransactionScan): TransactionReservations {
