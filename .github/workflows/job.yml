@@ -62,3 +62,11 @@ jobs:
           name: logs-${{ inputs.job }}-${{ job.check_run_id }}
           path: .ci/*.log
           include-hidden-files: true
+
+      # A history that Porcupine has rejected, and its visualization.
+      - if: ${{ failure() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: histories-${{ inputs.job }}-${{ job.check_run_id }}
+          path: /tmp/myelin-history-*
+          if-no-files-found: ignore

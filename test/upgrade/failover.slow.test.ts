@@ -35,8 +35,11 @@ for (const released of [0, 2]) {
     await nodes.kill(leader)
     for (const [i, client] of clients.entries()) {
       await t.resolves(client.lastToken(DEADLINE_MS), `${survivors[i]} finds the new leader`)
-      const { code } = await client.append({ values: [i], aggregate: i, firstSequence: 0 }, DEADLINE_MS)
-      t.equal(code, '', 'and accepts an append')
+      const outcome = await client.perform(
+        { kind: 'append', values: [i], aggregate: i, expected: 0 },
+        DEADLINE_MS
+      )
+      t.same(outcome, { kind: 'ok' }, 'and accepts an append')
     }
     const { output } = await nodes.run(NODES[2], 'contexts')
     t.match(output, `(leader pinned to ${leader})`)

@@ -47,13 +47,18 @@ class NodeClient {
   async #run(): Promise<void> {
     while (!this.#isOver) {
       const value = this.aggregate * 1_000_000 + this.#next
-      const append = { values: [value], aggregate: this.aggregate, firstSequence: this.#next }
-      const { code, expected } = await this.#calls.append(append, DEADLINE_MS)
-      if (code === '') this.#next++
+      const append = {
+        kind: 'append',
+        values: [value],
+        aggregate: this.aggregate,
+        expected: this.#next
+      } as const
+      const outcome = await this.#calls.perform(append, DEADLINE_MS)
+      if (outcome.kind === 'ok') this.#next++
       else {
-        this.codes.push(code)
-        // The append was stored, but its acknowledgement was lost.
-        if (expected === this.#next + 1) this.#next++
+        this.codes.push(outcome.code!)
+        // The aggregate has no other writer, so an earlier attempt was stored, and its acknowledgement was lost.
+        if (outcome.kind === 'fail' && outcome.reason === 'conflict') this.#next++
       }
       await delay(PAUSE_MS)
     }

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import type { LoggedValue } from '../../simulation/history/operation.js'
 import { EventCalls } from './event-calls.js'
-import { History } from './history.js'
+import { History, type Request } from './history.js'
 import { type ManyContexts, NODES } from './many-contexts.js'
 
 const CALL_DEADLINE_MS = 10_000
@@ -80,27 +80,20 @@ export class ContextHistories {
     return events
   }
 
-  async #append(node: string, context: string): Promise<boolean> {
-    const history = this.of(context)
+  #append(node: string, context: string): Promise<boolean> {
     const values = [this.#nextValue++, this.#nextValue++]
-    const aggregate = values[0]!
-    const invocation = history.invoke({ kind: 'append', values, aggregate, expected: 0 })
-    const { outcome } = await this.#on(node)
-      .in(context)
-      .append({ values, aggregate, firstSequence: 0 }, CALL_DEADLINE_MS)
-    history.end(invocation, outcome)
-    return outcome.kind === 'ok'
+    return this.#perform(node, context, { kind: 'append', values, aggregate: values[0]!, expected: 0 })
   }
 
-  async #read(node: string, context: string): Promise<boolean> {
+  #read(node: string, context: string): Promise<boolean> {
+    return this.#perform(node, context, { kind: 'read' })
+  }
+
+  async #perform(node: string, context: string, request: Request): Promise<boolean> {
     const history = this.of(context)
-    const invocation = history.invoke({ kind: 'read' })
-    const token = await this.#on(node)
-      .in(context)
-      .lastToken(CALL_DEADLINE_MS)
-      .catch(() => undefined)
-    history.end(invocation, token === undefined ? { kind: 'unknown' } : { kind: 'ok', length: token + 1 })
-    return token !== undefined
+    const operation = history.invoke(request)
+    history.end(operation, await this.#on(node).in(context).perform(request, CALL_DEADLINE_MS))
+    return operation.outcome.kind === 'ok'
   }
 
   #on(node: string): EventCalls {

@@ -38,7 +38,6 @@ export class DoomedCluster {
   readonly #called = NAMES.map(name => ({
     name,
     isOpen: true,
-    isResponsive: true,
     grpcAddress: '',
     entry: { token: CLIENT_TOKEN }
   }))
@@ -46,8 +45,6 @@ export class DoomedCluster {
     processes: { nodes: this.#called, core: this.#called },
     history: this.#history,
     random: new SeededRandom(1),
-    appenders: 6,
-    readers: 2,
     pauseMs: 150
   })
   #seats = 0

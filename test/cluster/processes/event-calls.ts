@@ -1,28 +1,29 @@
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
-import { Event, EventWithToken, GetEventsRequest, TrackingToken } from '../../../src/wire/generated/event.js'
+import {
+  AppendEventsRequest,
+  AppendEventsResponse,
+  type Criterion,
+  SourceEventsRequest,
+  SourceEventsResponse,
+  type Tag
+} from '../../../src/wire/generated/dcb.js'
+import {
+  Event,
+  EventWithToken,
+  GetAggregateEventsRequest,
+  GetEventsRequest,
+  TrackingToken
+} from '../../../src/wire/generated/event.js'
+import { KeyedAppendRequest, Receipt } from '../../../src/wire/generated/receipts.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import type { LoggedValue } from '../../simulation/history/operation.js'
 import type { Credentials } from '../../support/bytes-client.js'
 import { isRefusalCode } from '../../support/refusals.js'
-import type { Outcome } from './history.js'
+import { type Append, isAppend, type Outcome, type Request, type Success } from './history.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
+const DCB_SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 const bytes = (message: Buffer) => message
-
-export interface NumberedAppend {
-  /** Unique numbers, each of which is stored as one event. */
-  readonly values: readonly number[]
-  readonly aggregate: number
-  readonly firstSequence: number
-}
-
-export interface AppendResult {
-  readonly outcome: Outcome
-  /** The AXONIQ code or gRPC status of the failure, or an empty string on success. */
-  readonly code: string
-  /** The sequence number that the server expected, if the append was rejected for a conflict. */
-  readonly expected?: number
-}
 
 /** A client for a node's event store that represents events and aggregates as numbers. */
 export class EventCalls {
@@ -45,20 +46,102 @@ export class EventCalls {
     return this
   }
 
-  append({ values, aggregate, firstSequence }: NumberedAppend, deadlineMs: number): Promise<AppendResult> {
-    return new Promise(resolve => {
-      const call = this.#client.makeClientStreamRequest(
+  /** Sends a request once, and never rejects. */
+  perform(request: Request, deadlineMs: number): Promise<Outcome> {
+    return this.#perform(request, deadlineMs).catch(classifyError)
+  }
+
+  async #perform(request: Request, deadlineMs: number): Promise<Success> {
+    if (isAppend(request)) return this.#append(request, deadlineMs)
+    if (request.kind === 'read') return { kind: 'ok', length: (await this.lastToken(deadlineMs)) + 1 }
+    if (request.kind === 'readAggregate') {
+      const message = encodeMessage(GetAggregateEventsRequest, {
+        aggregateId: String(request.aggregate),
+        initialSequence: 0,
+        allowSnapshots: false,
+        maxSequence: 0,
+        minToken: 0
+      })
+      const responses = await this.#receive(`${SERVICE}/ListAggregateEvents`, message, deadlineMs)
+      const events = responses.map(response => decodeMessage(Event, response))
+      return {
+        kind: 'ok',
+        values: events.map(event => Number(event.messageIdentifier)),
+        numbers: events.map(event => event.aggregateSequenceNumber)
+      }
+    }
+    const message = encodeMessage(SourceEventsRequest, {
+      fromSequence: request.from,
+      criterion: request.criteria.map(criterionOf)
+    })
+    const responses = (await this.#receive(`${DCB_SERVICE}/Source`, message, deadlineMs)).map(response =>
+      decodeMessage(SourceEventsResponse, response)
+    )
+    const events = responses.flatMap(({ result }) => (result?.$case === 'event' ? [result.value] : []))
+    const last = responses.at(-1)?.result
+    return {
+      kind: 'ok',
+      length: last?.$case === 'consistencyMarker' ? last.value : -1,
+      values: events.map(({ event }) => Number(event!.identifier)),
+      numbers: events.map(({ sequence }) => sequence)
+    }
+  }
+
+  async #append(request: Append, deadlineMs: number): Promise<Success> {
+    const parts = partsOf(request)
+    const { key } = request
+    if (key !== undefined) {
+      const messages = parts.map(part =>
+        encodeMessage(KeyedAppendRequest, {
+          ...part,
+          key,
+          expiresAt: 0,
+          eventsMayDiffer: false,
+          commandId: ''
+        })
+      )
+      const receipt = decodeMessage(
+        Receipt,
+        await this.#send('/myelin.Receipts/Append', messages, deadlineMs)
+      )
+      return { kind: 'ok', token: receipt.firstToken, isRepeat: receipt.isRepeat }
+    }
+    if (request.kind === 'append') {
+      await this.#send(
         `${SERVICE}/AppendEvent`,
+        parts.map(({ event }) => encodeMessage(Event, event!)),
+        deadlineMs
+      )
+      return { kind: 'ok' }
+    }
+    const messages = parts.map(({ condition, taggedEvent }) =>
+      encodeMessage(AppendEventsRequest, { condition, event: [taggedEvent!] })
+    )
+    const response = await this.#send(`${DCB_SERVICE}/Append`, messages, deadlineMs)
+    return { kind: 'ok', token: decodeMessage(AppendEventsResponse, response).sequenceOfTheFirstEvent }
+  }
+
+  #send(path: string, messages: readonly Buffer[], deadlineMs: number): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      const call = this.#client.makeClientStreamRequest(
+        path,
         bytes,
         bytes,
         this.#metadata,
         { deadline: Date.now() + deadlineMs },
-        error => resolve(error === null ? { outcome: { kind: 'ok' }, code: '' } : classifyError(error))
+        (error, response) => (error === null ? resolve(response!) : reject(error))
       )
       call.on('error', () => {})
-      for (const [i, value] of values.entries()) call.write(encodeEvent(value, aggregate, firstSequence + i))
+      for (const message of messages) call.write(message)
       call.end()
     })
+  }
+
+  #receive(path: string, request: Buffer, deadlineMs: number): Promise<Buffer[]> {
+    const options = { deadline: Date.now() + deadlineMs }
+    return this.#client
+      .makeServerStreamRequest(path, bytes, bytes, request, this.#metadata, options)
+      .toArray()
   }
 
   /**
@@ -116,24 +199,58 @@ export class EventCalls {
   }
 }
 
-function classifyError(error: ServiceError): AppendResult {
+function classifyError(error: ServiceError): Outcome {
   const code = error.metadata?.get('AxonIQ-ErrorCode')[0]?.toString() ?? `gRPC ${error.code}`
-  const expected = /expected (\d+)/.exec(error.details)?.[1]
-  const outcome: Outcome = { kind: isRefusalCode(code) ? 'fail' : 'unknown' }
-  return { outcome, code, ...(expected === undefined ? {} : { expected: Number(expected) }) }
+  // An unmet condition has no code of its own.
+  if (code === 'AXONIQ-2000' || error.details?.includes('Consistency condition is not met'))
+    return { kind: 'fail', code, reason: 'conflict' }
+  if (code === 'AXONIQ-2010') return { kind: 'fail', code, reason: 'keyReused' }
+  return { kind: isRefusalCode(code) ? 'fail' : 'unknown', code }
 }
 
-function encodeEvent(value: number, aggregate: number, aggregateSequenceNumber: number): Buffer {
-  return encodeMessage(Event, {
-    messageIdentifier: String(value),
-    aggregateIdentifier: String(aggregate),
-    aggregateSequenceNumber,
-    aggregateType: 'Register',
-    timestamp: Date.now(),
-    payload: { type: 'Written', revision: '', data: Buffer.alloc(100, value & 0xff) },
-    metaData: {},
-    snapshot: false
+/** Returns the content of the messages of an append, one for each event. */
+function partsOf(request: Append): Pick<KeyedAppendRequest, 'condition' | 'taggedEvent' | 'event'>[] {
+  const data = Buffer.alloc(100, request.payload ?? 0)
+  const timestamp = Date.now()
+  return request.values.map((value, i) => {
+    if (request.kind === 'append') {
+      const event = {
+        messageIdentifier: String(value),
+        aggregateIdentifier: String(request.aggregate),
+        aggregateSequenceNumber: request.expected! + i,
+        aggregateType: 'Register',
+        timestamp,
+        payload: { type: 'Written', revision: '', data },
+        metaData: {},
+        snapshot: false
+      }
+      return { condition: undefined, taggedEvent: undefined, event }
+    }
+    const { tags, criteria, from = 0 } = request
+    const event = {
+      identifier: String(value),
+      timestamp,
+      name: 'Written',
+      version: '',
+      payload: data,
+      metadata: {}
+    }
+    const condition =
+      i === 0 && criteria !== undefined
+        ? { consistencyMarker: from, criterion: criteria.map(criterionOf) }
+        : undefined
+    return { condition, taggedEvent: { event, tag: tags.map(tagOf) }, event: undefined }
   })
+}
+
+function criterionOf(tags: readonly string[]): Criterion {
+  return { tagsAndNames: { name: [], tag: tags.map(tagOf) } }
+}
+
+/** Parses `key=value`. */
+function tagOf(text: string): Tag {
+  const [key, value] = text.split('=')
+  return { key: Buffer.from(key!), value: Buffer.from(value!) }
 }
 
 function permits(trackingToken: number, numberOfPermits: number): Buffer {

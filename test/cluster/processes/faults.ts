@@ -8,13 +8,14 @@ import { CLEAR } from './tcp-proxy.js'
 export interface FaultContext {
   readonly processes: RaftProcesses
   readonly random: SeededRandom
+  /** The clients of the context that the fault is aimed at. */
   readonly clients: HistoryClients
 }
 
 /** Injects a fault for a while and then reverts it. Returns a description for the log. */
 export type Fault = (context: FaultContext) => Promise<string>
 
-const HELD = { delayMs: 0, held: true }
+export const HELD = { delayMs: 0, held: true }
 
 export const faults: Readonly<Record<string, Fault>> = {
   'kill the leader': async context => {
@@ -86,7 +87,9 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   'hand the leadership over': async context => {
     const leader = await target(context)
-    const result = await leader.probe.command<string>('transfer').catch((error: Error) => error.message)
+    const result = await leader.probe
+      .command<string>('transfer', { context: context.clients.context })
+      .catch((error: Error) => error.message)
     return `${leader.name} to ${result}`
   }
 }
@@ -119,8 +122,10 @@ async function during(
 }
 
 /** Returns the leader, or a random node if there is no leader. */
-async function target({ processes, random }: FaultContext): Promise<RaftProcess> {
-  return (await processes.findLeader()) ?? processes.nodes[random.below(processes.nodes.length)]!
+async function target({ processes, random, clients }: FaultContext): Promise<RaftProcess> {
+  return (
+    (await processes.findLeader(clients.context)) ?? processes.nodes[random.below(processes.nodes.length)]!
+  )
 }
 
 async function anyFollower(context: FaultContext): Promise<RaftProcess> {
@@ -138,10 +143,10 @@ function pair(context: FaultContext): [RaftProcess, RaftProcess] {
   return [one, rest[context.random.below(rest.length)]!]
 }
 
-function both({ processes }: FaultContext, one: RaftProcess, other: RaftProcess) {
+export function both({ processes }: FaultContext, one: RaftProcess, other: RaftProcess) {
   return [processes.link(one, other), processes.link(other, one)]
 }
 
-function between(random: SeededRandom, low: number, high: number): number {
+export function between(random: SeededRandom, low: number, high: number): number {
   return low + random.below(high - low + 1)
 }

@@ -1,15 +1,70 @@
 import { HistoryChecker, type OperationRecord } from '../../simulation/history/checker.js'
-import type { LoggedValue, OperationRequest } from '../../simulation/history/operation.js'
+import type { AppendOperation, LoggedValue, ReadOperation } from '../../simulation/history/operation.js'
 import { demand } from '../../simulation/world/violation.js'
 
-export type Outcome =
-  | { readonly kind: 'ok'; readonly length?: number }
-  | { readonly kind: 'fail' }
-  | { readonly kind: 'unknown' }
+/** An event matches if it has all the tags of at least one criterion. */
+type Criteria = readonly (readonly string[])[]
 
-export interface Invocation {
-  readonly request: OperationRequest
-  readonly position: number
+interface Keyed {
+  /** The idempotency key. */
+  readonly key?: string
+  /** The byte that fills the payload of each event. A repeat must have the same. */
+  readonly payload?: number
+}
+
+/** An append to a DCB context. With criteria, it has the condition that no event at or after position `from` matches them. */
+interface TaggedAppend {
+  readonly kind: 'appendTagged'
+  readonly values: readonly number[]
+  /** The tags of each event. */
+  readonly tags: readonly string[]
+  readonly criteria?: Criteria
+  readonly from?: number
+}
+
+export type Append = (AppendOperation | TaggedAppend) & Keyed
+
+/** A `read` asks for the length of the log, which is the last token plus one. */
+export type Request =
+  | Append
+  | ReadOperation
+  | { readonly kind: 'readAggregate'; readonly aggregate: number }
+  | { readonly kind: 'source'; readonly criteria: Criteria; readonly from: number }
+
+/** What the response contained. */
+export interface Success {
+  readonly kind: 'ok'
+  /** The position of an append's first event. */
+  readonly token?: number
+  /** Whether an earlier append with the same key has stored the events. */
+  readonly isRepeat?: boolean
+  /** The length of the log, or the consistency marker of a source. */
+  readonly length?: number
+  /** The events that were read. */
+  readonly values?: readonly number[]
+  /** Their sequence numbers in an aggregate, or their positions in a source. */
+  readonly numbers?: readonly number[]
+}
+
+/** After `fail`, the request will never take effect. After `unknown`, it may have, or may do so at any later time. */
+export type Outcome =
+  | Success
+  | { readonly kind: 'fail'; readonly code?: string; readonly reason?: 'conflict' | 'keyReused' }
+  | { readonly kind: 'unknown'; readonly code?: string }
+
+export interface Operation {
+  readonly client: number
+  /** The name of the node that was called, if the caller has chosen one. */
+  readonly node: string | undefined
+  /** The times of the call and the response, in nanoseconds since the start of this process. They increase strictly. */
+  readonly callNs: number
+  returnNs: number
+  readonly request: Request
+  outcome: Outcome
+}
+
+export function isAppend(request: Request): request is Append {
+  return request.kind === 'append' || request.kind === 'appendTagged'
 }
 
 /** Values that a stream delivered without a read barrier. The stream may lag, but must match a contiguous range of the log. */
@@ -18,29 +73,41 @@ interface StreamedRange {
   readonly values: readonly number[]
 }
 
-type Step =
-  | { readonly kind: 'invoked'; readonly invocation: Invocation }
-  | { readonly kind: 'ended'; readonly invocation: Invocation; readonly outcome: Outcome }
+interface Step {
+  readonly kind: 'invoked' | 'ended'
+  readonly operation: Operation
+}
 
-/** The requests and responses of all clients in this process, in real-time order. */
+/** The requests and responses of all clients of one context in this process. */
 export class History {
+  /** In real-time order. */
   readonly #steps: Step[] = []
   readonly #streamedRanges: StreamedRange[] = []
-  readonly counts = { ok: 0, fail: 0, unknown: 0 }
+  #lastNs = 0
 
-  get length(): number {
-    return this.#steps.length
+  /** In the order of their calls. */
+  get operations(): Operation[] {
+    return this.#steps.filter(({ kind }) => kind === 'invoked').map(({ operation }) => operation)
   }
 
-  invoke(request: OperationRequest): Invocation {
-    const invocation = { request, position: this.#steps.length }
-    this.#steps.push({ kind: 'invoked', invocation })
-    return invocation
+  invoke(request: Request, client = 0, node?: string): Operation {
+    const callNs = this.#nowNs()
+    const operation: Operation = {
+      client,
+      node,
+      callNs,
+      returnNs: callNs,
+      request,
+      outcome: { kind: 'unknown' }
+    }
+    this.#steps.push({ kind: 'invoked', operation })
+    return operation
   }
 
-  end(invocation: Invocation, outcome: Outcome): void {
-    this.counts[outcome.kind]++
-    this.#steps.push({ kind: 'ended', invocation, outcome })
+  end(operation: Operation, outcome: Outcome): void {
+    operation.returnNs = this.#nowNs()
+    operation.outcome = outcome
+    this.#steps.push({ kind: 'ended', operation })
   }
 
   streamed(range: StreamedRange): void {
@@ -48,22 +115,36 @@ export class History {
   }
 
   /**
-   * Checks the history against the final log of the replicas, and throws at the first violation. The log provides the total order, so
-   * checking takes constant time per operation.
+   * Checks the classic appends, the reads of the length and the streams against the final log of the replicas, and throws at the first
+   * violation. The log provides the total order, so checking takes constant time per operation. `porcupine/` checks all kinds of requests,
+   * but needs Go, and clients that pause now and then.
    */
   check(log: readonly LoggedValue[]): HistoryChecker {
     const checker = new HistoryChecker()
     checker.logged(log)
     const positions = new Map(log.map(({ value }, position) => [value, position]))
     const known = knownLengths(this.#steps, log)
-    const records = new Map<Invocation, OperationRecord>()
-    this.#steps.forEach((step, at) => {
-      if (step.kind === 'invoked') records.set(step.invocation, checker.invoke(step.invocation.request))
-      else checkEnd(step, { at, checker, positions, known, record: records.get(step.invocation)! })
+    const records = new Map<Operation, OperationRecord>()
+    this.#steps.forEach(({ kind, operation }, at) => {
+      const { request } = operation
+      if (request.kind !== 'append' && request.kind !== 'read') return
+      if (kind === 'invoked') records.set(operation, checker.invoke(request))
+      else checkEnd(operation, { at, checker, positions, known, record: records.get(operation)! })
     })
     checker.finish()
-    for (const range of this.#streamedRanges) checkStreamedRange(range, positions)
+    this.checkStreams(log)
     return checker
+  }
+
+  /** Throws unless each stream has delivered a contiguous range of the log. */
+  checkStreams(log: readonly LoggedValue[]): void {
+    const positions = new Map(log.map(({ value }, position) => [value, position]))
+    for (const range of this.#streamedRanges) checkStreamedRange(range, positions)
+  }
+
+  #nowNs(): number {
+    this.#lastNs = Math.max(this.#lastNs + 1, Math.round(performance.now() * 1e6))
+    return this.#lastNs
   }
 }
 
@@ -76,10 +157,11 @@ interface CheckContext {
   readonly record: OperationRecord
 }
 
-function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, context: CheckContext): void {
+function checkEnd({ request, outcome }: Operation, context: CheckContext): void {
   const { at, checker, positions, known, record } = context
-  const { request } = invocation
   if (outcome.kind !== 'ok') checker.complete(record, outcome)
+  // A repeat stores none of its own values.
+  else if (outcome.isRepeat === true) checker.complete(record, { kind: 'fail' })
   else if (request.kind === 'append') {
     const token = positions.get(request.values[0]!)
     demand(
@@ -102,7 +184,7 @@ function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, context: Ch
 /** Returns the maximum possible length of the log at each step. The log cannot contain a value before its append was requested. */
 function knownLengths(steps: readonly Step[], log: readonly LoggedValue[]): number[] {
   const requestedAt = new Map<number, number>()
-  steps.forEach(({ kind, invocation: { request } }, at) => {
+  steps.forEach(({ kind, operation: { request } }, at) => {
     if (kind === 'invoked' && request.kind === 'append')
       for (const value of request.values) requestedAt.set(value, at)
   })

@@ -40,16 +40,18 @@ t.test(
       throw error
     })
     t.comment(JSON.stringify(report, null, 2))
-    t.ok(
-      report.longestGapMs < 30_000,
-      `the longest gap between acknowledgements was ${report.longestGapMs} ms`
-    )
+    const { longestGapMs, operations } = report.contexts.default!
+    t.ok(longestGapMs < 30_000, `the longest gap between acknowledgements was ${longestGapMs} ms`)
     t.notMatch(
-      Object.keys(report.codes).join(),
+      Object.keys(operations).join(),
       /AXONIQ-(0001|9000)/,
       'no client got an internal error or a corruption error'
     )
-    t.ok(report.operations.ok > operationsMin, `${report.operations.ok} operations were acknowledged`)
+    const acknowledged = Object.entries(operations).reduce(
+      (sum, [name, count]) => sum + (name.endsWith(': ok') ? count : 0),
+      0
+    )
+    t.ok(acknowledged > operationsMin, `${acknowledged} operations were acknowledged`)
     t.strictSame(
       Object.keys(report.faults).sort(),
       Object.keys(faults).sort(),

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
 import { faults as links } from './faults.js'
+import { freezeFaults } from './freeze-faults.js'
 import { partitionFaults } from './partition-faults.js'
 import { RaftProcesses } from './raft-processes.js'
 import { roleFaults } from './role-faults.js'
@@ -19,7 +20,7 @@ const { values } = parseArgs({
 // `process.exit` runs the exit handlers, which kill the servers.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-const faults = { ...links, ...partitionFaults, ...roleFaults }
+const faults = { ...links, ...partitionFaults, ...roleFaults, ...freezeFaults }
 const only = values.only?.split(',') ?? Object.keys(faults)
 const unknown = only.filter(name => !(name in faults))
 if (unknown.length > 0) {
@@ -27,11 +28,17 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 console.log(`seed ${values.seed}`)
-const processes = await RaftProcesses.start({ proxies: true, others: true, secured: values.secured })
+const processes = await RaftProcesses.start({
+  proxies: true,
+  others: true,
+  dcb: true,
+  secured: values.secured
+})
 try {
   const report = await runNemesis(processes, {
     minutes: Number(values.minutes),
     seed: Number(values.seed),
+    plantsFaults: true,
     log: line => console.log(line),
     faults: Object.fromEntries(only.map(name => [name, faults[name]!]))
   })

@@ -6,7 +6,7 @@ import type { RaftProcesses } from './raft-processes.js'
 import { settled } from './role-faults.js'
 
 /** Twice what the manual promises, because five servers and their clients share the machine. */
-const PROGRESS_DEADLINE_MS = 20_000
+export const PROGRESS_DEADLINE_MS = 20_000
 const SETTLE_DEADLINE_MS = 60_000
 
 /** Returns whether `from` can no longer connect to `to`. Clients still reach every node. */
@@ -34,9 +34,22 @@ export function cut(
 }
 
 /** Connects a client that knows all core nodes, and starts on `first`. */
-export function connectTo({ core }: RaftProcesses, first: RaftProcess, clientId: string): Promise<Client> {
+export function connectTo(
+  { core }: RaftProcesses,
+  first: RaftProcess,
+  clientId: string,
+  context = 'default'
+): Promise<Client> {
   const servers = [first, ...core.filter(node => node !== first)].map(node => node.grpcAddress)
-  return connect({ ...first.clientOptions, servers, clientId, direct: true, random: () => 0.5, onError() {} })
+  return connect({
+    ...first.clientOptions,
+    servers,
+    clientId,
+    context,
+    direct: true,
+    random: () => 0.5,
+    onError() {}
+  })
 }
 
 /**
@@ -52,12 +65,12 @@ function faultOf(partition: Partition): Fault {
     // During a membership change, the nodes that remain may not form a quorum.
     await settled(processes, SETTLE_DEADLINE_MS)
     await processes.serving()
-    const leader = await processes.leader()
+    const leader = await processes.leader(clients.context)
     const victims = processes.core.filter(
       node => node !== leader || partition !== PARTITIONS['loses only the leader']
     )
     const victim = victims[random.below(victims.length)]!
-    const client = await connectTo(processes, victim, `progress-${random.below(2 ** 30)}`)
+    const client = await connectTo(processes, victim, `progress-${random.below(2 ** 30)}`, clients.context)
     try {
       const signal = AbortSignal.timeout(PROGRESS_DEADLINE_MS)
       const received = new Set<string>()

@@ -1,4 +1,4 @@
-import { ADMIN_GROUP, Administration } from '../../../src/cluster/index.js'
+import { Administration } from '../../../src/cluster/index.js'
 import { ConsensusToken, NotLeaderError } from '../../../src/consensus/index.js'
 import { aggregateFeature, EventStoreToken } from '../../../src/eventstore/index.js'
 import { definePlugin, Logger, type Resolved, Settings } from '../../../src/plugin-api.js'
@@ -48,14 +48,15 @@ async function command(
   op: string,
   args: Readonly<Record<string, unknown>>
 ): Promise<unknown> {
-  const group = Number(args.group ?? raft.groups().find(number => number !== ADMIN_GROUP))
+  const context = String(args.context ?? CONTEXT)
+  const group = Number(args.group ?? eventStore.stores().find(({ name }) => name === context)?.options.group)
   if (op === 'contexts') return eventStore.stores().map(store => store.name)
   if (op === 'group') return group
   if (op === 'status') return raft.status(group)
   if (op === 'metrics') return { ...raft.metrics }
   if (op === 'journal') return journal.stats
   if (op === 'transfer') return raft.transferLeadership(group, args.node as string | undefined)
-  if (op === 'digest') return filesDigest(eventStore, CONTEXT, Number(args.upTo))
-  if (op === 'lastToken') return eventStore.get(CONTEXT).currentLastToken()
+  if (op === 'digest') return filesDigest(eventStore, context, Number(args.upTo))
+  if (op === 'lastToken') return eventStore.get(context).currentLastToken()
   throw new Error(`no such command: ${op}`)
 }

@@ -70,9 +70,12 @@ export class RaftProcess {
     this.#probe = await ProbeClient.toServer(server)
   }
 
-  /** Returns the status of a Raft group, by default that of the context. */
-  status(group?: number): Promise<GroupStatus | undefined> {
-    return this.probe.command<GroupStatus | undefined>('status', { group })
+  /** Returns the status of a Raft group, given by its number or its context. Defaults to the context `default`. */
+  status(of?: number | string): Promise<GroupStatus | undefined> {
+    return this.probe.command<GroupStatus | undefined>(
+      'status',
+      typeof of === 'string' ? { context: of } : { group: of }
+    )
   }
 
   pause(): void {

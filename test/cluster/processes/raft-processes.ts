@@ -11,6 +11,7 @@ import { TcpProxy } from './tcp-proxy.js'
 /** Nodes that are always PRIMARY. */
 const CORE = ['a', 'b', 'c']
 const OTHERS = ['d', 'e']
+export const DCB_CONTEXT = 'tagged'
 const LEADER_DEADLINE_MS = 30_000
 const PLUGINS = join(repository, 'dist', 'test', 'cluster', 'processes')
 
@@ -19,6 +20,8 @@ export interface RaftProcessesOptions {
   readonly proxies?: boolean
   /** Whether to add two more nodes, whose roles change as faults are injected. */
   readonly others?: boolean
+  /** Whether to add `DCB_CONTEXT` to the classic context `default`. */
+  readonly dcb?: boolean
   /** Whether to enable TLS on every port, and access control. */
   readonly secured?: boolean
   readonly properties?: Readonly<Record<string, string>>
@@ -31,12 +34,14 @@ export class RaftProcesses {
   private constructor(
     private readonly cluster: ClusterProcesses,
     readonly nodes: readonly RaftProcess[],
+    readonly contexts: readonly string[],
     private readonly proxies: ReadonlyMap<string, TcpProxy>,
     private readonly security: Security | undefined
   ) {}
 
   static async start(options: RaftProcessesOptions = {}): Promise<RaftProcesses> {
     const names = options.others === true ? [...CORE, ...OTHERS] : CORE
+    const contexts = options.dcb === true ? ['default', DCB_CONTEXT] : ['default']
     const security = options.secured === true ? new Security() : undefined
     const cluster = new ClusterProcesses({ ...security?.properties, ...options.properties })
     const ports = await Promise.all(names.map(async name => (await cluster.ports(name)).internal))
@@ -50,7 +55,8 @@ export class RaftProcesses {
       const properties = {
         'axoniq.axonserver.hostname': host,
         'axoniq.axonserver.autocluster.first': `${first}:${ports[0]}`,
-        'axoniq.axonserver.autocluster.contexts': '_admin,default',
+        'axoniq.axonserver.autocluster.contexts': ['_admin', ...contexts].join(),
+        ...(options.dcb === true && { 'axoniq.axonserver.autocluster.dcb': DCB_CONTEXT }),
         'myelin.plugins': [
           join(PLUGINS, 'links-plugin.js'),
           ...defaultPlugins(),
@@ -61,7 +67,7 @@ export class RaftProcesses {
       }
       return new RaftProcess(cluster, name, ports[i]!, { host, prefix, properties }, security)
     })
-    const processes = new RaftProcesses(cluster, nodes, links, security)
+    const processes = new RaftProcesses(cluster, nodes, contexts, links, security)
     try {
       await Promise.all(nodes.map(node => node.start()))
       await processes.serving()
@@ -90,33 +96,33 @@ export class RaftProcesses {
     return [...this.proxies.values()]
   }
 
-  /** Returns the node that claims to be leader in the highest term, or undefined if none does. */
-  async findLeader(): Promise<RaftProcess | undefined> {
+  /** Returns the node that claims to lead the context in the highest term, or undefined if none does. */
+  async findLeader(context?: string): Promise<RaftProcess | undefined> {
     let found: { readonly node: RaftProcess; readonly term: number } | undefined
     for (const node of this.nodes.filter(one => one.isResponsive)) {
-      const status = await node.status().catch(() => undefined)
+      const status = await node.status(context).catch(() => undefined)
       if (status?.role.toLowerCase() !== 'leader' || status.term < (found?.term ?? 0)) continue
       found = { node, term: status.term }
     }
     return found?.node
   }
 
-  async leader(): Promise<RaftProcess> {
+  async leader(context?: string): Promise<RaftProcess> {
     let found: RaftProcess | undefined
     const isFound = async () => {
-      found = await this.findLeader()
+      found = await this.findLeader(context)
       return found !== undefined
     }
     await until('there is a leader', isFound, LEADER_DEADLINE_MS)
     return found!
   }
 
-  /** Waits until all three core nodes are primaries of both the context and `_admin`, and serve up-to-date reads. */
+  /** Waits until all three core nodes are primaries of the contexts and `_admin`, and serve up-to-date reads. */
   async serving(deadlineMs = LEADER_DEADLINE_MS): Promise<void> {
     for (const node of this.core) {
       let failure: unknown
       const isServing = () =>
-        serves(node).then(
+        serves(node, this.contexts).then(
           () => true,
           error => {
             failure = error
@@ -140,10 +146,11 @@ export class RaftProcesses {
   }
 }
 
-async function serves(node: RaftProcess): Promise<void> {
-  await node.probe.command('lastToken')
+async function serves(node: RaftProcess, contexts: readonly string[]): Promise<void> {
+  for (const context of contexts) await node.probe.command('lastToken', { context })
   // Until `_admin` has all its voters, it cannot survive the loss of a node, no matter how many voters the context has.
-  for (const status of [await node.status(), await node.status(ADMIN_GROUP)]) {
+  for (const group of [...contexts, ADMIN_GROUP]) {
+    const status = await node.status(group)
     const { voters = [], outgoing = [] } = status?.membership.conf ?? {}
     if (voters.length < CORE.length || outgoing.length > 0)
       throw new Error(`group ${status?.group} has voters [${voters}] and outgoing voters [${outgoing}]`)

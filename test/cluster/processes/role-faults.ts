@@ -1,12 +1,11 @@
 import { systemClock, TIMED_OUT, withTimeout } from '../../../src/kernel/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import type { ListedContext } from '../../support/cluster-processes.js'
-import type { Fault } from './faults.js'
+import type { Fault, FaultContext } from './faults.js'
 import type { RaftProcess } from './raft-process.js'
 import type { RaftProcesses } from './raft-processes.js'
 
-const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY']
-const CONTEXT = 'default'
+export const ROLES = ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'MESSAGING_ONLY']
 const RETRY_TIMEOUT_MS = 20_000
 const RESPONSE_TIMEOUT_MS = 5000
 
@@ -14,11 +13,11 @@ const RESPONSE_TIMEOUT_MS = 5000
 export const roleFaults: Readonly<Record<string, Fault>> = {
   'change a role': async context => {
     const node = anyOf(context.processes.others, context.random)
-    return changeRole(context.processes, node, anyOf(ROLES, context.random))
+    return changeRole(context, node, anyOf(ROLES, context.random))
   },
   'change a role and kill the node': async context => {
     const node = anyOf(context.processes.others, context.random)
-    const description = await changeRole(context.processes, node, anyOf(ROLES, context.random))
+    const description = await changeRole(context, node, anyOf(ROLES, context.random))
     await new Promise(resolve => setTimeout(resolve, context.random.below(500)))
     await node.kill()
     await node.start()
@@ -50,8 +49,12 @@ export async function settled(processes: RaftProcesses, deadlineMs: number): Pro
   }
 }
 
-async function changeRole({ core }: RaftProcesses, { name }: RaftProcess, role: string): Promise<string> {
-  return `${name} ${role}: ${await request(core, 'POST', `/v1/context/${CONTEXT}/${name}?role=${role}`)}`
+export async function changeRole(
+  { processes, clients }: FaultContext,
+  { name }: RaftProcess,
+  role: string
+): Promise<string> {
+  return `${name} ${role}: ${await request(processes.core, 'POST', `/v1/context/${clients.context}/${name}?role=${role}`)}`
 }
 
 /** Registers a node, retrying until it has joined. Has no effect if the node is already a member. */
@@ -82,6 +85,6 @@ async function request(
   }
 }
 
-function anyOf<T>(items: readonly T[], random: SeededRandom): T {
+export function anyOf<T>(items: readonly T[], random: SeededRandom): T {
   return items[random.below(items.length)]!
 }

@@ -74,15 +74,12 @@ t.test(
       name,
       grpcAddress: nodes.server(name).address,
       isOpen: true,
-      isResponsive: true,
       entry: {}
     }))
     const clients = new HistoryClients({
       processes: { nodes: core, core },
       history,
       random: new SeededRandom(1),
-      appenders: 6,
-      readers: 2,
       pauseMs: 40
     })
     clients.start()
