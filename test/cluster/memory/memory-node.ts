@@ -54,6 +54,7 @@ export class MemoryNode extends VirtualNode {
         random: () => nodes.random.next(),
         minActiveBackups: nodes.minActiveBackups.get(name) ?? 1,
         transport: nodes.network.transport(name),
+        limits: { catchUpBytesMax: nodes.catchUpBytesMax },
         timing: { ...TIMING, ...(!nodes.balancesLeaders && { balanceMs: 0 }) }
       },
       events: {
