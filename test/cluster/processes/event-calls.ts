@@ -210,7 +210,7 @@ function classifyError(error: ServiceError): Outcome {
 
 /** Returns the content of the messages of an append, one for each event. */
 function partsOf(request: Append): Pick<KeyedAppendRequest, 'condition' | 'taggedEvent' | 'event'>[] {
-  const data = Buffer.alloc(100, request.payload ?? 0)
+  const data = Buffer.alloc(request.payloadBytes ?? 100, request.payload ?? 0)
   const timestamp = Date.now()
   return request.values.map((value, i) => {
     if (request.kind === 'append') {

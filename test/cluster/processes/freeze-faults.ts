@@ -10,6 +10,9 @@ import type { RaftProcess } from './raft-process.js'
 import { anyOf, changeRole, ROLES, settled } from './role-faults.js'
 import { CLEAR } from './tcp-proxy.js'
 
+/** The nodes' `myelin.raft.catch-up-bytes-max`. Members catch up from the log after most faults, but a few large appends exceed it. */
+export const CATCH_UP_BYTES_MAX = 1024 * 1024
+const FILLER_APPENDS = 8
 const PREPARE_DEADLINE_MS = 60_000
 /** Longer than an election timeout, so that the others notice the silence. */
 const FROZEN_MS_MIN = 4000
@@ -38,6 +41,12 @@ async function freezeDuringTransfer(context: FaultContext, side: 'sender' | 'rec
   )
   await receiver.stop()
   const { last } = await statusOf(await findLeader())
+  for (let i = 0; i < FILLER_APPENDS; i++)
+    await until(
+      'a large append is acknowledged',
+      async () => clients.appendOn(await findLeader(), CATCH_UP_BYTES_MAX / FILLER_APPENDS),
+      PREPARE_DEADLINE_MS
+    )
   await until(
     `the leader has discarded the entries that ${receiver.name} needs`,
     async () => (await statusOf(await findLeader())).first > last + 1,
@@ -103,7 +112,11 @@ async function freezeDuringChange(context: FaultContext): Promise<string> {
   try {
     const description = await changeRole(context, changing, role)
     await pause(between(random, 0, 4 * SLOW.delayMs))
-    return `${description}; ${await demandProgressWithout(context, [victim])}`
+    const { conf, members: now } = (await leader.status(clients.context))!.membership
+    const hasRole = now.find(({ node }) => node === changing.name)?.role === role
+    const stage =
+      conf.outgoing.length > 0 ? 'in joint consensus' : hasRole ? 'committed' : 'not yet committed'
+    return `${description}, ${stage}; ${await demandProgressWithout(context, [victim])}`
   } finally {
     await heal(context)
   }

@@ -71,8 +71,10 @@ export class HistoryClients {
   }
 
   /** Appends once through a node. Returns whether that was acknowledged. */
-  async appendOn(node: Target): Promise<boolean> {
-    return (await this.#perform(0, node, this.#workload.independentAppend())).kind === 'ok'
+  async appendOn(node: Target, payloadBytes = 100): Promise<boolean> {
+    return (
+      (await this.#perform(0, node, { ...this.#workload.independentAppend(), payloadBytes })).kind === 'ok'
+    )
   }
 
   /** Appends through a client that finds its own node, until that succeeds. Returns an event's id, or undefined after the signal. */

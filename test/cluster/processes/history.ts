@@ -5,11 +5,13 @@ import { demand } from '../../simulation/world/violation.js'
 /** An event matches if it has all the tags of at least one criterion. */
 type Criteria = readonly (readonly string[])[]
 
-interface Keyed {
+interface AppendDetails {
   /** The idempotency key. */
   readonly key?: string
   /** The byte that fills the payload of each event. A repeat must have the same. */
   readonly payload?: number
+  /** The size of each payload. Defaults to 100. */
+  readonly payloadBytes?: number
 }
 
 /** An append to a DCB context. With criteria, it has the condition that no event at or after position `from` matches them. */
@@ -22,7 +24,7 @@ interface TaggedAppend {
   readonly from?: number
 }
 
-export type Append = (AppendOperation | TaggedAppend) & Keyed
+export type Append = (AppendOperation | TaggedAppend) & AppendDetails
 
 /** A `read` asks for the length of the log, which is the last token plus one. */
 export type Request =

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { faults as links } from './faults.js'
-import { freezeFaults } from './freeze-faults.js'
+import { CATCH_UP_BYTES_MAX, freezeFaults } from './freeze-faults.js'
 import { partitionFaults } from './partition-faults.js'
 import { RaftProcesses } from './raft-processes.js'
 import { roleFaults } from './role-faults.js'
@@ -32,7 +32,8 @@ const processes = await RaftProcesses.start({
   proxies: true,
   others: true,
   dcb: true,
-  secured: values.secured
+  secured: values.secured,
+  properties: { 'myelin.raft.catch-up-bytes-max': String(CATCH_UP_BYTES_MAX) }
 })
 try {
   const report = await runNemesis(processes, {
