@@ -111,7 +111,7 @@ async function freezeDuringChange(context: FaultContext): Promise<string> {
   for (const link of processes.links) link.apply(SLOW)
   try {
     const description = await changeRole(context, changing, role)
-    await pause(between(random, 0, 4 * SLOW.delayMs))
+    await pause(between(random, 0, 6 * SLOW.delayMs))
     const { conf, members: now } = (await leader.status(clients.context))!.membership
     const hasRole = now.find(({ node }) => node === changing.name)?.role === role
     const stage =
