@@ -197,10 +197,9 @@ t.test('ids that V8 hashes by length alone are never map keys, and are still tol
     keys: () => [long[0]],
     [Symbol.iterator]: () => [[long[0], { first: 0, last: 0 }]].values()
   }
-  await check.reserve({ ranges } as unknown as TransactionScan)
-  await t.rejects(async () => check.reserve({ ranges } as unknown as TransactionScan), {
-    code: 'AXONIQ-2000'
-  })
+  const reserve = () => check.reserve({ ranges } as unknown as TransactionScan)
+  t.equal((await reserve()).length, 1)
+  t.same(await reserve(), [], 'the first reservation is found')
   add([...long.slice(1), long[1]!])
   const expected = [-1, 1, 0, 0, 0, 0, 0, 0, 0, 0]
   const highest = () => long.map(id => index.highestSequence(id))
