@@ -236,6 +236,8 @@ module.exports = {
           '^src/$2/',
           // The commands of add-ons are written like those of the core.
           '^src/cli/',
+          // The dashboard's page shows these texts, and must not bundle the schemas that the index would bring along.
+          '^src/api/quarantine-texts\\.ts$',
           '^src/kernel/kernel\\.ts$',
           '^src/[^/]+/(index|testing)\\.ts$',
           '^src/wire/generated/',

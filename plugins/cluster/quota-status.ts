@@ -60,6 +60,7 @@ function storageShortage({ name: context, quota }: ContextStore): Problem[] {
       meaning: `${usage}. ${isFull ? 'Appends are' : 'At the quota, appends will be'} rejected, but reads still work`,
       remedy:
         'Check the free disk space and raise the quota, or let old events expire once they are backed up',
+      isCommandOptional: true,
       command: ['update-context', '-c', context, '-prop', `${STORAGE_QUOTA_PROPERTY}=${suggestedMiB}MB`]
     }
   ]
@@ -82,6 +83,7 @@ function receiptShortage(store: ContextStore): Problem[] {
       title: `Context ${store.name} ${isFull ? 'has run' : 'is running'} out of receipts`,
       meaning: `It holds ${counts.explicit} of at most ${limits.countMax}. At the limit, new idempotency keys and idempotent commands are refused`,
       remedy: `Shorten receipts.window for future receipts${canRaise ? ', or raise the limit' : ''}`,
+      isCommandOptional: canRaise,
       command: canRaise
         ? ['update-context', '-c', store.name, '-prop', `${RECEIPTS_MAX_PROPERTY}=${suggested}`]
         : undefined

@@ -58,7 +58,8 @@ function disarmedSchedules(context: string): Problem {
     meaning: 'None is published, and applications cannot schedule or cancel any',
     remedy:
       'If an import disarmed them, finish it with --switch-over. If no other context publishes these events, arm them',
-    command: ['schedules', 'arm', '-c', context]
+    command: ['schedules', 'arm', '-c', context],
+    isCommandOptional: true
   }
 }
 
@@ -71,7 +72,8 @@ function disarmedCopy(context: string): Problem {
     title: `Context ${context} is a disarmed copy`,
     meaning: 'It publishes no scheduled events, and its plugins, such as a webhook, send nothing',
     remedy: 'Delete it when you no longer need it. If it has replaced its source, arm it',
-    command: ['arm-context', '-c', context]
+    command: ['arm-context', '-c', context],
+    isCommandOptional: true
   }
 }
 

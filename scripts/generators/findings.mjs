@@ -33,12 +33,27 @@ The metric \`myelin.status.finding\` has the kind as a label, and programs can r
 
 \`\`\`json
 {"severity":"degraded","findings":[{"kind":"nodeSilent","severity":"degraded","contexts":["default"],"nodes":["node-3"],
- "since":1766486400000,"title":"node-3 is unreachable","meaning":"Applications on the other nodes …","remedy":"Start node-3 again, …"}]}
+ "since":1766486400000,"title":"node-3 is unreachable","meaning":"Applications on the other nodes …","remedy":"Start node-3 again, …",
+ "actions":[{"kind":"startNode","node":"node-3"},
+  {"kind":"run","node":"node-1","args":["unregister-node","-n","node-3"],"onlyIf":"nodesLost"}]}]}
 \`\`\`
 
 Each remedy has a complete command, addressed to the node that must receive it and not to a proxy. \`myelin status\` adds the TLS options that you
 gave it, which a command for another node needs even in a node's directory. With access control on, most remedies need an administrator's
-token in \`MYELIN_TOKEN\`, but a node without data knows only its own system token.`
+token in \`MYELIN_TOKEN\`, but a node without data knows only its own system token.
+
+\`actions\` has the steps of the remedy for programs, in the order of the text. Skip a \`kind\` or an \`onlyIf\` that you do not know.
+
+| \`kind\` | Step |
+|---|---|
+| \`run\` | Send \`myelin\` with \`args\` to \`node\`. If there is a \`missingOption\`, add it with a value. |
+| \`startNode\` | Bring \`node\` back into service. |
+| \`moveJournal\` | Stop \`node\`, move only its journal directory elsewhere, and start it. |
+| \`moveDirectory\` | Move \`path\` out of the event storage of \`node\`, and keep it. With \`whileStopped\`, stop the node first. |
+| \`addPrimary\` | Make any node but \`otherThan\` a \`PRIMARY\` of \`context\`. |
+
+\`onlyIf\` is what you must know first: the finding's nodes will not come back (\`nodesLost\`), the node's data is gone (\`dataLost\`), the automatic
+repair keeps failing (\`repairFails\`), no backup has the events (\`noSource\`), or you want this alternative (\`chosen\`).`
 
 function entries(kinds) {
   return Object.entries(kinds)

@@ -66,7 +66,7 @@ export interface NamedCommand extends Omit<CliCommand, 'confirmation'> {
   confirmation?(
     args: ParsedArguments,
     server: AdminClient
-  ): Confirmation | Promise<Confirmation> | 'after-preview'
+  ): Confirmation | 'after-preview' | Promise<Confirmation | 'after-preview'>
 }
 
 /** A command of the core that calls a running server. `commands/admin/commands.ts` gives it its group. */

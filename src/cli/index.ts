@@ -57,8 +57,10 @@ export async function builtInCommands(
   requested?: string
 ): Promise<NamedCommand[]> {
   const core = [...serverCommands(environment), ...environment.commands, completionCommand, ...ADMIN_COMMANDS]
-  if (core.some(command => firstWordOf(command) === requested)) return core
-  return [...core, ...(await loadAddOnCommands(requested))]
+  const own = core.filter(command => firstWordOf(command) === requested)
+  // An add-on may add a subcommand to a command of the core.
+  if (own.some(({ name }) => name === requested)) return core
+  return [...core, ...(await loadAddOnCommands(requested, { isCore: own.length > 0 }))]
 }
 
 /** Parses the arguments, runs the command, and returns the process exit code. */

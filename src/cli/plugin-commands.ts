@@ -9,11 +9,15 @@ const PLUGINS_GROUP = 'Plugins'
 /**
  * Loads the commands of the add-ons, whether or not `myelin.plugins` lists them: only the one called `requested`, or else all. A file
  * exports a command as a third-party plugin does, or else a list of named ones, for subcommands or for commands that share their code.
+ * `isCore` says that the core has subcommands of `requested`, so that it is known even if no add-on has any.
  */
-export async function loadAddOnCommands(requested?: string): Promise<NamedCommand[]> {
+export async function loadAddOnCommands(
+  requested?: string,
+  { isCore = false } = {}
+): Promise<NamedCommand[]> {
   const all = findAddOns().flatMap(addOn => [...addOn.commands.keys()].map(name => ({ addOn, name })))
   const matching = all.filter(({ name }) => name === requested)
-  const lists = (matching.length > 0 ? matching : all).map(async ({ addOn, name }) => {
+  const lists = (matching.length > 0 || isCore ? matching : all).map(async ({ addOn, name }) => {
     const exported = (await loadAddOnCommand(addOn, name)) as CliCommand | NamedCommand | NamedCommand[]
     const commands = [exported].flat().map(command => ({ name, group: PLUGINS_GROUP, ...command }))
     return commands.filter(command => firstWordOf(command) === name)

@@ -39,6 +39,7 @@ import { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
 import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
 import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
 import { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
+import { compareWithReplica } from './replicas/quarantine/replica-comparer.js'
 import { isMemberRemoved } from './replicas/removal-checker.js'
 import { transferLeadership } from './routing/leadership-transfer.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
@@ -197,7 +198,9 @@ export class Cluster {
     this.quarantine = new QuarantineManager({
       ...common,
       attest: (other, call) =>
-        other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
+        other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call),
+      compare: (other, call) =>
+        other === node ? compareWithReplica(common, call) : rpc.call(other, ClusterRpc.compare, call)
     })
     this.view = { ...common, ownName, local: this.#local, reports }
 
@@ -243,6 +246,7 @@ export class Cluster {
     const service = clusterService({
       ...common,
       attester,
+      compare: call => compareWithReplica(common, call),
       stores,
       replicaSummaries,
       changes,

@@ -6,10 +6,17 @@ import { describeRecoveries } from './recovery/recovery-fence.js'
 import type { PreservedStoreHandler } from './replicas/preserved/store-handler.js'
 import type { ReplicaAttester } from './replicas/quarantine/replica-attester.js'
 import type { NodeReports } from './routing/node-reports.js'
-import { ClusterRpc, type HttpEndpoint, type ReplicaSummary } from './rpc/protocol.js'
+import {
+  ClusterRpc,
+  type CompareRequest,
+  type CompareResponse,
+  type HttpEndpoint,
+  type ReplicaSummary
+} from './rpc/protocol.js'
 
 export interface ClusterServiceOptions extends JoinHandlerOptions {
   readonly attester: ReplicaAttester
+  readonly compare: (request: CompareRequest) => Promise<CompareResponse>
   readonly stores: PreservedStoreHandler
   readonly reports: NodeReports
   readonly replicaSummaries: () => readonly ReplicaSummary[]
@@ -36,6 +43,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
         self: admin.isOpen ? { node: options.node, cluster: admin.clusterId ?? null } : undefined
       })),
       rpcHandler(ClusterRpc.attest, call => options.attester.attest(call)),
+      rpcHandler(ClusterRpc.compare, call => options.compare(call)),
       rpcHandler(ClusterRpc.replicas, () => options.replicaSummaries()),
       rpcHandler(ClusterRpc.transferLeadership, async ({ group, to }) => ({
         leader: await consensus.transferLeadership(group, to)

@@ -1,12 +1,16 @@
+import { decodeEntryHeader } from './core/entry.js'
 import type { CoreOptions, EventStoreDeps } from './core/event-store-options.js'
 import { type ConfiguredFeature, configureFeature, FeatureSet } from './core/feature-set.js'
 import type { PortableCheckpoint } from './core/state-schema.js'
 import { aggregateFeature } from './features/aggregates/aggregate-feature.js'
+import { AggregateEntry, readEventCount, readEventFrames } from './features/aggregates/aggregate-state.js'
 import { conversionFeature } from './features/conversion/conversion-feature.js'
+import { DcbEntry, decodeConditionalAppendEvents } from './features/dcb/dcb-entries.js'
 import { dcbFeature } from './features/dcb/dcb-feature.js'
 import type { DcbOptions } from './features/dcb/tag-limits.js'
 import { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 import { pluginFeature } from './features/plugins/plugin-feature.js'
+import { decodeClaimedEntry, ReceiptEntry } from './features/receipts/receipt-entries.js'
 import { receiptFeature } from './features/receipts/receipt-feature.js'
 import { deletionFeature } from './features/retention/deletion-feature.js'
 import { retentionFeature } from './features/retention/retention-feature.js'
@@ -78,6 +82,17 @@ export function renameCheckpoint(
   to: string
 ): PortableCheckpoint {
   return from === to ? checkpoint : asDisarmedCopy(withFormerName(checkpoint, from))
+}
+
+/** Returns the events that a log entry asks to append, for tools that read a log without applying it. Undefined for any other entry. */
+export function appendedFramesOf(
+  entry: Buffer
+): { readonly count: number; readonly frames: Buffer; readonly storedAtMs: number } | undefined {
+  const { kind, storedAtMs } = decodeEntryHeader(entry)
+  if (kind === ReceiptEntry.claimed) return appendedFramesOf(decodeClaimedEntry(entry).inner)
+  if (kind === DcbEntry.appendIf) return { ...decodeConditionalAppendEvents(entry), storedAtMs }
+  if (kind !== AggregateEntry.append && kind !== AggregateEntry.appendAt) return undefined
+  return { count: readEventCount(entry), frames: readEventFrames(entry), storedAtMs }
 }
 
 /** Creates a node's event store. All members of a group must have the same features, so only tests override `features`. */

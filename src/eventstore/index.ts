@@ -1,4 +1,10 @@
-export { assembleEventStore, builtInSchema, type EventStoreOptions, renameCheckpoint } from './assemble.js'
+export {
+  appendedFramesOf,
+  assembleEventStore,
+  builtInSchema,
+  type EventStoreOptions,
+  renameCheckpoint
+} from './assemble.js'
 export {
   type AppendLimits,
   checkDeliverableSize,
@@ -11,6 +17,7 @@ export {
   asDcbEvent,
   encodeTaggedEvent,
   inStoredEvent,
+  isClassic,
   isTagged,
   STORED_EVENT,
   stagedEnvelope,

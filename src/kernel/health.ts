@@ -50,6 +50,8 @@ export interface Problem {
    * problem, the finding prefers a report that sets this.
    */
   readonly commandNode?: string | undefined
+  /** Whether `command` is an alternative that an operator has to choose, and that a program must not run by itself. */
+  readonly isCommandOptional?: boolean | undefined
   /** Whether other nodes may report the same problem. Reports with the same kind, context and title become one finding. */
   readonly isClusterWide?: boolean | undefined
   /** Whether the node cannot work at all. The component is then DOWN, and responds with 503. Ignored for a problem in one context. */

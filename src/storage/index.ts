@@ -98,6 +98,7 @@ export {
   MISSING_FILE_REASON
 } from './segments/repair/corruption-scan.js'
 export { LocalRecordSource, readIntactEvents } from './segments/repair/record-source.js'
+export { type IntactRun, salvageEvents } from './segments/repair/salvage.js'
 export { ForeignRecordsError } from './segments/repair/segment-assembler.js'
 export {
   type RebuildOptions,

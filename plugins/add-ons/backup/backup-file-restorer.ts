@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ContextDirectories } from '../../../src/eventstore/index.js'
-import { type FileSystem, segmentFileName } from '../../../src/storage/index.js'
+import { type FileSystem, StorageCorruptionError, segmentFileName } from '../../../src/storage/index.js'
 import { drain, writeThrough } from './files.js'
 import { type BackupFile, type ContextManifest, contextFiles } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
@@ -90,7 +90,7 @@ export class BackupFileRestorer {
 
 /** Returns the error for a restore that was rejected because the backup is corrupt. */
 export function corruptBackupError(directory: string, problem: string): Error {
-  return new Error(
+  return new StorageCorruptionError(
     `The backup in ${directory} is corrupt: ${problem}. Nothing was written. Run myelin backup verify to see what can still be restored`
   )
 }

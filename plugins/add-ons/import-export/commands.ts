@@ -99,4 +99,25 @@ const exportCommand: NamedCommand = {
     (await import('./run-export.js')).runExport(args, { server, warn, terminal })
 }
 
-export default [importCommand, exportCommand]
+const quarantineExportCommand: NamedCommand = {
+  name: 'quarantine export',
+  group: 'Cluster',
+  summary: 'write the events of a quarantine entry that no member has as JSON Lines',
+  description:
+    'It includes the events that the members may lack, and has the format of myelin export. The events are as the node stored them: later erasures and tag changes are not applied. See docs/how-to/manage-the-quarantine.md.',
+  operands: { usage: '<id>', description: 'ID of the entry, as shown by "myelin quarantine list"' },
+  options: [
+    { flags: '-f, --file <path>', description: 'the file to create (default: standard output)' },
+    {
+      flags: '--ignore-plugins',
+      description:
+        'export although plugins may have changed the stored events. Encrypted fields stay encrypted'
+    }
+  ],
+  example: 'quarantine export orders.member-4 -f orders.jsonl',
+  failureCode: 1,
+  run: async (args, server, warn) =>
+    (await import('./quarantine-export.js')).exportQuarantineEntry(args, server, warn)
+}
+
+export default [importCommand, exportCommand, quarantineExportCommand]

@@ -26,6 +26,21 @@ const LIST_NODES = {
   responses: { 200: { description: 'Sorted by name', schema: Type.Array(NodeJson) } }
 }
 const Severity = Type.String({ description: '`works`, `degraded` or `broken`', examples: ['degraded'] })
+const RemedyActionJson = Type.Object({
+  kind: Type.String({ description: '`run`, `startNode`, `moveJournal`, `moveDirectory` or `addPrimary`' }),
+  node: Type.Optional(NodeName),
+  args: Type.Optional(Type.Array(Type.String(), { description: 'The arguments of `myelin`, without `-S`' })),
+  missingOption: Type.Optional(
+    Type.String({ description: 'An option that the operator must add to `args`' })
+  ),
+  path: Type.Optional(Type.String({ description: 'Absolute, or relative to the event storage' })),
+  whileStopped: Type.Optional(Type.Boolean()),
+  context: Type.Optional(ContextName),
+  otherThan: Type.Optional(NodeName),
+  onlyIf: Type.Optional(
+    Type.String({ description: '`nodesLost`, `dataLost`, `repairFails`, `noSource` or `chosen`' })
+  )
+})
 const HealthReportJson = Type.Object({
   severity: Severity,
   findings: Type.Array(
@@ -38,7 +53,8 @@ const HealthReportJson = Type.Object({
       since: EpochMs,
       title: Type.String({ description: 'What is wrong' }),
       meaning: Type.String({ description: 'The cause, and the impact on applications' }),
-      remedy: Type.String({ description: 'What to do' })
+      remedy: Type.String({ description: 'What to do' }),
+      actions: Type.Array(RemedyActionJson, { description: 'The steps of the remedy, for programs' })
     })
   )
 })

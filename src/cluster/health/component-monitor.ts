@@ -161,7 +161,8 @@ function describe({
   meaning,
   remedy,
   command,
-  commandNode
+  commandNode,
+  isCommandOptional
 }: Problem): NonNullable<ProblemReport['text']> {
   // A command with an altered argument would act on something else, so it is either printed exactly or left out.
   const line = Array.isArray(command) ? command.join(' ') : undefined
@@ -170,7 +171,11 @@ function describe({
     title: printable(title, TITLE_LENGTH_MAX),
     meaning: printable(meaning, TEXT_LENGTH_MAX),
     remedy: printable(remedy, TEXT_LENGTH_MAX),
-    ...(isPrintable && { command: command!.map(String), ...(commandNode && { commandNode }) })
+    ...(isPrintable && {
+      command: command!.map(String),
+      ...(commandNode && { commandNode }),
+      ...(isCommandOptional && { isCommandOptional: true })
+    })
   }
 }
 

@@ -1,6 +1,7 @@
 import { formatRanges, mergeRanges, subtractRanges } from '../../eventstore/index.js'
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
+import { type Advice, advise, onlyIf, step } from './advice.js'
 import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
 import { type FindingText, formatAdminCommand, formatCommand } from './phrases.js'
 
@@ -74,7 +75,7 @@ export function describeCorruption(name: string, facts: ClusterObservation): Fin
     return {
       title: `${events}: ${intact} of ${desired} replicas are intact`,
       meaning: details.join('. '),
-      remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context, facts)}`
+      remedy: advise`The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${onlyIf('repairFails', replacementAdvice(context, facts))}`
     }
   // A member cannot supply the corrupt events if it is empty or is still waiting to receive them itself.
   const unavailable = context.members.filter(
@@ -103,7 +104,7 @@ function repairAdvice(
   { context, members }: ContextObservation,
   supplier: string | undefined,
   facts: ClusterObservation
-): string {
+): Advice {
   const affected = members
     .flatMap(({ node, corrupt }) => (corrupt === undefined ? [] : [{ node, ...corrupt }]))
     .sort((a, b) => (b.backup?.takenAtMs ?? 0) - (a.backup?.takenAtMs ?? 0))
@@ -111,10 +112,13 @@ function repairAdvice(
   const repair = (...options: string[]) => formatCommand(['repair', '-c', context, ...options], node, facts)
   const steps =
     backup === undefined || supply?.folders.includes(backup.directory)
-      ? `Put a backup or another node's old directory on ${node}, and add --from with its path to "${repair()}"`
-      : `Repair the events from the last backup of ${node} with "${repair('--from', backup.directory)}". If that lacks some of them, repeat it with another backup, or with another node's old directory`
+      ? step(
+          `Put a backup or another node's old directory on ${node}, and add --from with its path to "${repair()}"`,
+          ...repair().actions.map(action => ({ ...action, missingOption: '--from' }))
+        )
+      : advise`Repair the events from the last backup of ${node} with "${repair('--from', backup.directory)}". If that lacks some of them, repeat it with another backup, or with another node's old directory`
   const which = supplier === undefined ? '' : ' of the events that were not found in any directory'
-  return `${steps}. If there is no such source, accept the loss${which}: ${repair('--accept-loss')}`
+  return advise`${steps}. If there is no such source, accept the loss${which}: ${onlyIf('noSource', repair('--accept-loss'))}`
 }
 
 /**
@@ -124,13 +128,13 @@ function repairAdvice(
 function replacementAdvice(
   { context, leader, members }: ContextObservation,
   facts: ClusterObservation
-): string {
+): string | Advice {
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
   if (stuck === undefined || leader === null) return ''
   const target = ['-c', context, '-n', stuck.node]
   const remove = formatAdminCommand(['delete-node-from-context', ...target], facts)
   const add = formatAdminCommand(['add-node-to-context', ...target, '-r', stuck.role], facts)
-  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the other members have transformed or deleted these events. In that case, replace the replica. To do so, run "${remove}", and then: ${add}`
+  return advise`. If the repair keeps failing on ${stuck.node} although all members are reachable, the other members have transformed or deleted these events. In that case, replace the replica. To do so, run "${remove}", and then: ${add}`
 }
 
 function describeSupply({ node, corrupt }: MemberObservation, unreadable: readonly TokenRange[]): string {

@@ -1,5 +1,6 @@
 import { formatList, groupBy } from '../../kernel/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
+import { type Advice, advise, onlyIf } from './advice.js'
 import { type FindingKind, MERGED_INTO } from './finding-kinds.js'
 import type { ClusterObservation } from './observation.js'
 import { type FindingDraft, formatCommand, withVerification } from './phrases.js'
@@ -58,6 +59,11 @@ export class HealthEvaluator {
   }
 }
 
+function remedyFields(remedy: string | Advice): Pick<Finding, 'remedy' | 'actions'> {
+  const { text, actions } = advise`${remedy}`
+  return { remedy: text, actions }
+}
+
 function isBroken({ severity }: Finding): boolean {
   return severity === 'broken'
 }
@@ -83,7 +89,7 @@ function mergeProblems(
     const since = same.reduce((earliest, problem) => Math.min(earliest, sinceOf(problem)), Infinity)
     const { lapse } = same[0]!
     const text = lapse ? describeLapse(lapse, contexts, facts) : describeFinding(subject, facts)
-    return { kind, severity, contexts, nodes, since, ...text }
+    return { kind, severity, contexts, nodes, since, ...text, ...remedyFields(text.remedy) }
   })
   const broken = findings.filter(isBroken)
   // Omit a `degraded` finding if all its nodes already appear in a `broken` finding.
@@ -165,7 +171,8 @@ function describeComponentProblem(
   facts: ClusterObservation
 ): Omit<Finding, 'since'> {
   const { component, kind, severity, context, nodes, omitted, isClusterWide } = problem
-  const { title, meaning, remedy, command, commandNode } = problem.text ?? describeByKind(problem)
+  const { title, meaning, remedy, command, commandNode, isCommandOptional } =
+    problem.text ?? describeByKind(problem)
   const node = commandNode ?? (nodes.includes(facts.node) ? facts.node : nodes[0]!)
   const others = omitted ? `. ${omitted} more of this kind ${omitted === 1 ? 'is' : 'are'} not listed` : ''
   return {
@@ -176,7 +183,11 @@ function describeComponentProblem(
     nodes: isClusterWide ? [] : nodes,
     title: isClusterWide ? title : `${title} on ${formatList(nodes)}`,
     meaning: `${meaning}${others}`,
-    remedy: command ? `${remedy}: ${formatCommand(command, node, facts)}` : withVerification(remedy, facts)
+    ...remedyFields(
+      command
+        ? advise`${remedy}: ${onlyIf(isCommandOptional ? 'chosen' : undefined, formatCommand(command, node, facts))}`
+        : withVerification(remedy, facts)
+    )
   }
 }
 

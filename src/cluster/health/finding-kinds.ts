@@ -105,7 +105,7 @@ export const CLUSTER_FINDING_KINDS = {
     meaning:
       'A quarantine entry will never be purged automatically: its context is gone although no deletion of it is recorded, or its history cannot be identified or compared. It may hold the last copy of some data, or data that you meant to erase.',
     remedy:
-      'Restore the entry, or purge it if its context was deleted on purpose. See [Manage the quarantine](../how-to/manage-the-quarantine.md).'
+      'Export the events that no member has, unless they are meant to be erased, and then purge the entry. See [Manage the quarantine](../how-to/manage-the-quarantine.md).'
   },
   dataUnclaimed: {
     meaning:

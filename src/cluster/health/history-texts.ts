@@ -1,5 +1,6 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
+import { type Advice, advise, onlyIf, step } from './advice.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
 import type { ClusterObservation, ContextObservation, ForkObservation } from './observation.js'
 import {
@@ -55,7 +56,10 @@ export function describeFork(subject: FindingDraft, facts: ClusterObservation): 
   return {
     title: forkTitle(contexts, `${isProven ? 'has' : 'may have'} forked between ${node} and ${peer}`),
     meaning: `${cause}. ${describeHeads(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
-    remedy: `${opening} which history to keep (${FORKED_HISTORY}). ${choices.join('. ')}`
+    remedy: onlyIf(
+      'chosen',
+      advise`${opening} which history to keep (${FORKED_HISTORY}). ${choices[0]}. ${choices[1]}`
+    )
   }
 }
 
@@ -67,7 +71,7 @@ function forkTitle(contexts: readonly ContextObservation[], predicate: string): 
 }
 
 /** Describes the steps that make all members adopt the history of `winner`. */
-function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservation): string {
+function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservation): string | Advice {
   const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
   // An unreachable node on the winning side may have been wiped. The losing side would then have the only remaining replicas.
@@ -75,7 +79,7 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
   const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
   if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`
   if (!winner.hasQuorum)
-    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "${formatCommand(['continue-alone'], survivor.name, facts)}", then start the other nodes with empty directories and register them. In every context, only the data on ${survivor.name} survives`
+    return advise`${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "${formatCommand(['continue-alone'], survivor.name, facts)}", then start the other nodes with empty directories and register them. In every context, only the data on ${survivor.name} survives`
   const names = formatList(loser.nodes)
   const [its, it] = loser.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
   const stopped = winner.nodes.filter(node =>
@@ -90,8 +94,11 @@ function stepsToKeep(winner: ForkSide, loser: ForkSide, facts: ClusterObservatio
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
     `start ${names} with empty directories`
   ]
-  const commands = loser.nodes.map(node => `"${formatRegisterNodeCommand(node, survivor.name, facts)}"`)
-  return `${goal}: ${steps.join(', ')}, and register ${it} again with ${formatList(commands)}`
+  const commands = loser.nodes.map(node => advise`"${formatRegisterNodeCommand(node, survivor.name, facts)}"`)
+  return step(
+    `${goal}: ${steps.join(', ')}, and register ${it} again with ${formatList(commands.map(String))}`,
+    ...commands.flatMap(({ actions }) => actions)
+  )
 }
 
 function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextObservation): boolean {
@@ -105,7 +112,10 @@ export function describeRollback({ nodes, contexts }: FindingDraft, facts: Clust
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
     meaning: `The node was restored from an older copy, so it may also have lost its record of the votes that it cast. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
-    remedy: `Stop ${node}, move only its journal directory elsewhere, and restart the node. It will keep its events and rejoin as a new member`
+    remedy: step(
+      `Stop ${node}, move only its journal directory elsewhere, and restart the node. It will keep its events and rejoin as a new member`,
+      { kind: 'moveJournal', node }
+    )
   }
 }
 

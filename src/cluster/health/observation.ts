@@ -94,6 +94,8 @@ export interface MemberObservation {
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
+  /** Whether the replica has stopped, and can rejoin only without its journal. */
+  readonly hasStaleJournal?: boolean | undefined
   /** The offload watermark. Events before this token may have been moved from this member to a SECONDARY. */
   readonly offloadedBefore?: number | undefined
 }

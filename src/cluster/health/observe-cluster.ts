@@ -125,6 +125,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
       hasFailed: indexed
         .failingOn(member.node)
         .some(({ context, work }) => work === 'storage' && context === record.name),
+      hasStaleJournal: groupsOf(member.node)?.get(record.group)?.hasStaleJournal,
       offloadedBefore: groupsOf(member.node)?.get(record.group)?.droppedBefore,
       state: stateOf(member, record, leaderReport, indexed)
     }))

@@ -1,12 +1,15 @@
 import { formatAddress, formatList, shellQuote } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { DEFAULT_INTERNAL_PORT } from '../metadata/node-info.js'
+import { Advice, advise } from './advice.js'
 import type { FindingKind } from './finding-kinds.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
 import type { Finding } from './report.js'
 
 /** The operator-facing text of a finding. */
-export type FindingText = Pick<Finding, 'title' | 'meaning' | 'remedy'>
+export interface FindingText extends Pick<Finding, 'title' | 'meaning'> {
+  readonly remedy: string | Advice
+}
 
 /** A finding before its title, meaning and remedy have been written. */
 export interface FindingDraft extends Pick<Finding, 'severity' | 'contexts' | 'nodes'> {
@@ -30,11 +33,18 @@ export function outageTitle(contexts: readonly string[]): string {
 }
 
 /** Returns the command that makes the node `name` rejoin the cluster by contacting the member `through`. */
-export function formatRegisterNodeCommand(name: string, through: string, facts: ClusterObservation): string {
+export function formatRegisterNodeCommand(name: string, through: string, facts: ClusterObservation): Advice {
   const member = findNode(through, facts)
   const port = member?.grpcInternalPort ?? DEFAULT_INTERNAL_PORT
-  const host = `${shellQuote(member?.internalHostName ?? through)}${port === DEFAULT_INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `${formatCommand(['register-node'], name, facts)} -h ${host}`
+  const host = [
+    '-h',
+    member?.internalHostName ?? through,
+    ...(port === DEFAULT_INTERNAL_PORT ? [] : ['-p', `${port}`])
+  ]
+  const { text } = formatCommand(['register-node'], name, facts)
+  return new Advice([text, ...host.map(shellQuote)].join(' '), [
+    { kind: 'run', node: name, args: ['register-node', ...host] }
+  ])
 }
 
 export function findNode(
@@ -59,20 +69,20 @@ function nodeUrl(node: NodeObservation, facts: ClusterObservation): string {
 
 /**
  * Returns the `myelin` command with these arguments, addressed to `node` and quoted for a POSIX shell. In a finding, a command either ends
- * the remedy or stands in double quotes, so that nobody copies punctuation with it.
+ * the remedy or stands in double quotes, so that nobody copies punctuation with it. Embed it with `advise`.
  */
 export function formatCommand(
   args: readonly string[],
   node: string | undefined,
   facts: ClusterObservation
-): string {
+): Advice {
   const target = facts.nodes.find(({ name }) => name === node)
   const server = target === undefined ? [] : ['-S', nodeUrl(target, facts)]
-  return ['myelin', ...args, ...server].map(shellQuote).join(' ')
+  return new Advice(['myelin', ...args, ...server].map(shellQuote).join(' '), [{ kind: 'run', node, args }])
 }
 
 /** Like `formatCommand`, for a command that changes the cluster and must therefore go to a reachable member of `_admin`. */
-export function formatAdminCommand(args: readonly string[], facts: ClusterObservation): string {
+export function formatAdminCommand(args: readonly string[], facts: ClusterObservation): Advice {
   const { members = [] } = facts.contexts.find(({ context }) => context === ADMIN_CONTEXT) ?? {}
   const reachable = facts.nodes
     .filter(({ name, connected }) => connected && members.some(({ node }) => node === name))
@@ -85,6 +95,6 @@ export function formatAdminCommand(args: readonly string[], facts: ClusterObserv
 }
 
 /** Appends the command that verifies a remedy which the operator has to carry out by other means. */
-export function withVerification(remedy: string, facts: ClusterObservation): string {
-  return `${remedy}. Then check the status: ${formatCommand(['status'], facts.node, facts)}`
+export function withVerification(remedy: string | Advice, facts: ClusterObservation): Advice {
+  return advise`${remedy}. Then check the status: ${formatCommand(['status'], facts.node, facts)}`
 }

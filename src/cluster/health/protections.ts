@@ -6,6 +6,7 @@ import {
 } from '../metadata/context-properties.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import { isBackupRole } from '../metadata/records.js'
+import { advise, onlyIf } from './advice.js'
 import type { FindingKind } from './finding-kinds.js'
 import type { ClusterObservation, ContextObservation } from './observation.js'
 import { type FindingText, formatAdminCommand } from './phrases.js'
@@ -19,6 +20,9 @@ export interface Lapse extends FindingText {
   readonly context: string
   /** The arguments of the `myelin` command that ends the remedy. */
   readonly command: readonly string[]
+  /** Whether the command gives up the protection instead of restoring it. */
+  readonly isOptional?: boolean
+  readonly remedy: string
 }
 
 type Check = (context: ContextObservation) => Omit<Lapse, 'context'> | undefined
@@ -45,7 +49,7 @@ export function findLapses(facts: ClusterObservation): Lapse[] {
 
 /** Describes a lapse that these contexts share. Its command is that of the first one. */
 export function describeLapse(
-  { title, meaning, remedy, command }: Lapse,
+  { title, meaning, remedy, command, isOptional }: Lapse,
   contexts: readonly string[],
   facts: ClusterObservation
 ): FindingText {
@@ -53,7 +57,7 @@ export function describeLapse(
   return {
     title: `${title} in ${formatList(contexts)}`,
     meaning,
-    remedy: `${remedy}${others}: ${formatAdminCommand(command, facts)}`
+    remedy: advise`${remedy}${others}: ${onlyIf(isOptional ? 'chosen' : undefined, formatAdminCommand(command, facts))}`
   }
 }
 
@@ -187,6 +191,7 @@ function checkPlannedNodes(
     title: `${first.node} has not taken up its role ${first.role}`,
     meaning: 'The cluster template gives it that role, but the node has never joined',
     remedy: `Start ${first.node}, or see its log for why it cannot join. To do without it`,
+    isOptional: true,
     command: ['unregister-node', '-n', first.node]
   }
 }
@@ -199,6 +204,7 @@ function checkProperties(facts: ContextObservation): ReturnType<Check> {
     title: `The property ${found.key} has no effect`,
     meaning: found.reason,
     remedy: `${found.remedy}. To do without the property, unset it`,
+    isOptional: true,
     command: ['update-context', '-c', facts.context, '-prop', `${found.key}=`]
   }
 }
@@ -207,9 +213,10 @@ function acceptance(
   alternative: string,
   context: string,
   failures: number
-): Pick<Lapse, 'remedy' | 'command'> {
+): Pick<Lapse, 'remedy' | 'command' | 'isOptional'> {
   return {
     remedy: `${alternative}, or accept this risk`,
+    isOptional: true,
     command: ['update-context', '-c', context, '-prop', `${FAILURE_TOLERANCE_PROPERTY}=${failures}`]
   }
 }

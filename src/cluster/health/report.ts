@@ -1,3 +1,5 @@
+import type { RemedyAction } from '../rpc/remedy-action.js'
+
 /** The overall health: `works` if there are no findings, `degraded` if service is at risk, and `broken` if something is failing. */
 export type Severity = 'works' | 'degraded' | 'broken'
 
@@ -20,6 +22,8 @@ export interface Finding {
   readonly meaning: string
   /** What the operator should do. */
   readonly remedy: string
+  /** The commands in `remedy`, and those of its other steps that a program could take, in the order of the text. */
+  readonly actions: readonly RemedyAction[]
 }
 
 /** The health of the cluster, as seen from one node. */

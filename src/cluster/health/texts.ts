@@ -1,6 +1,8 @@
 import { formatList } from '../../kernel/index.js'
+import { REJOIN_ADVICE } from '../../storage/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ContextFailure } from '../rpc/protocol.js'
+import { type Advice, advise, onlyIf, step } from './advice.js'
 import { describeCorruption } from './corruption.js'
 import { describeFork, describeRollback, describeStateDivergence } from './history-texts.js'
 import type { ClusterObservation, ContextObservation, NodeObservation } from './observation.js'
@@ -25,7 +27,7 @@ const QUORUM_LOSS = 'see docs/how-to/recover-from-quorum-loss.md'
 /** Returns the title, meaning and remedy of a finding. Every remedy has a command: one that fixes the problem, or that verifies the fix. */
 export function describeFinding(subject: FindingDraft, facts: ClusterObservation): FindingText {
   const text = describeByKind(subject, facts)
-  return /myelin [a-z-]+ .*-S /.test(text.remedy)
+  return /myelin [a-z-]+ .*-S /.test(String(text.remedy))
     ? text
     : { ...text, remedy: withVerification(text.remedy, facts) }
 }
@@ -41,7 +43,7 @@ function describeByKind(subject: FindingDraft, facts: ClusterObservation): Findi
     return {
       title: `The scrub on ${name} is failing or overdue`,
       meaning: `Corruption on ${name} may go undetected: ${scrubProblem}`,
-      remedy: `Check the disks of ${name}, and see docs/how-to/repair-corruption.md. To scrub now: ${formatCommand(['scrub'], name, facts)}`
+      remedy: advise`Check the disks of ${name}, and see docs/how-to/repair-corruption.md. To scrub now: ${formatCommand(['scrub'], name, facts)}`
     }
   }
   if (subject.kind === 'dataQuarantined') return describeQuarantinedData(subject, facts)
@@ -83,11 +85,11 @@ function describeSplitBrain(facts: ClusterObservation): FindingText {
   // A node of the second cluster does not know the URLs of the original one.
   const keepBoth = disputedNodes.includes(node)
     ? `remove ${node} from the original cluster with the command that the status shows there${resume}`
-    : `remove ${disputedNodes[0]} from this one, and then check its own status for further steps: ${formatAdminCommand(['unregister-node', '-n', disputedNodes[0]!], facts)}`
+    : advise`remove ${disputedNodes[0]} from this one, and then check its own status for further steps: ${formatAdminCommand(['unregister-node', '-n', disputedNodes[0]!], facts)}`
   return {
     title: `Split brain: ${node} and ${others} are in different clusters`,
     meaning: `One cluster lists ${formatList(disputedNodes)} as ${disputedNodes.length === 1 ? 'a member' : 'members'}, although ${disputedNodes.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
-    remedy: `Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty directories to rejoin the cluster. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, ${keepBoth}`
+    remedy: advise`Stop ${formatList(disputedNodes)}, move the data directories aside, and restart with empty directories to rejoin the cluster. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, ${onlyIf('chosen', keepBoth)}`
   }
 }
 
@@ -112,13 +114,13 @@ function describeFailingWork(subject: FindingDraft, facts: ClusterObservation): 
   )
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
   const quarantine = firsts.some(({ reason }) => reason.includes('myelin quarantine'))
-    ? `. To list its quarantine: ${formatCommand(['quarantine', 'list'], nodes[0], facts)}`
+    ? advise`. To list its quarantine: ${formatCommand(['quarantine', 'list'], nodes[0], facts)}`
     : ''
   const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Fix the cause on ${nodes[0]}`))
   return {
     title: `${nodes[0]} cannot complete ${formatList(works)} in ${formatList([...new Set(contexts)])}`,
     meaning: `${firsts.map(({ context, reason }) => `Context ${context}: ${reason}. `).join('')}Other contexts are not affected`,
-    remedy: `${[...remedies].join('. ')}. The node keeps retrying${quarantine}`
+    remedy: advise`${step([...remedies].join('. '), ...failuresOf(subject, facts).map(({ remedyAction }) => remedyAction))}. The node keeps retrying${quarantine}`
   }
 }
 
@@ -129,7 +131,7 @@ function describeQuarantinedData(subject: FindingDraft, facts: ClusterObservatio
   return {
     title: `${node} keeps a quarantined copy of ${formatList([...new Set(subject.contexts)])}`,
     meaning: `On ${node}, ${reasons.join('; ')}. Such a copy is not erased until you decide with "myelin quarantine"`,
-    remedy: `Restore each entry as a new context to see what it holds. Purge it instead only if its context was deleted on purpose, or if you know that its data exists elsewhere (see docs/how-to/manage-the-quarantine.md). To list the entries: ${formatCommand(['quarantine', 'list'], node, facts)}`
+    remedy: advise`Export the events that no member has, or restore the entry as a new context, unless they are meant to be erased. Then purge it (see docs/how-to/manage-the-quarantine.md). To see which events those are: ${formatCommand(['quarantine', 'list'], node, facts)}`
   }
 }
 
@@ -140,7 +142,10 @@ function describeUnclaimedData(subject: FindingDraft, facts: ClusterObservation)
   return {
     title: `${node} has events of ${formatList([...new Set(subject.contexts)])} that the cluster does not know`,
     meaning: `In the event storage of ${node}, ${reasons.join('; ')}. The cluster's configuration is older than these files, so they may be the only copy of their events`,
-    remedy: `Recover the events (see docs/how-to/recover-a-data-directory.md). Otherwise stop ${node}, move each directory out of the event storage and keep it, and start the node again`
+    remedy: step(
+      `Recover the events (see docs/how-to/recover-a-data-directory.md). Otherwise stop ${node}, move each directory out of the event storage and keep it, and start the node again`,
+      ...failuresOf(subject, facts).map(({ remedyAction }) => remedyAction)
+    )
   }
 }
 
@@ -167,7 +172,7 @@ function describeLackingContexts({ contexts, nodes }: FindingDraft, facts: Clust
   return {
     title: `The backup node ${name} has no replica of ${formatList(contexts)}`,
     meaning: `If the primaries are lost, those events cannot be recovered from ${name}`,
-    remedy: `If ${name} is meant to store only some contexts, clear its role with "${clear}". Otherwise add it to ${contexts.length === 1 ? 'the context' : 'each context, starting with this one'}: ${add}`
+    remedy: advise`If ${name} is meant to store only some contexts, clear its role with "${onlyIf('chosen', clear)}". Otherwise add it to ${contexts.length === 1 ? 'the context' : 'each context, starting with this one'}: ${add}`
   }
 }
 
@@ -178,7 +183,7 @@ function describePendingStore(
   const stores = findContexts(contexts, facts).flatMap(
     ({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? []
   )
-  const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
+  const { reason, remedy, remedyAction } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
   const effect =
     severity === 'broken'
       ? `${formatBlockedOperations(contexts)} are blocked`
@@ -186,7 +191,7 @@ function describePendingStore(
   return {
     title: `${nodes[0]} ${remedy ? 'has rejected' : 'is verifying'} its preserved event store of ${formatList(contexts)}`,
     meaning: `${reason}. The files are unchanged, and ${effect}`,
-    remedy: remedy ?? 'Wait for the verification to finish'
+    remedy: step(remedy ?? 'Wait for the verification to finish', remedyAction)
   }
 }
 
@@ -219,19 +224,19 @@ function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservati
     : `The remaining replicas, on ${formatList(holders)}, do`
   return {
     why: `${lost}. ${remaining} not form a quorum. Without a leader the other replicas cannot be rebuilt, so waiting will not help`,
-    remedy: `Keep all data, and recover from the quorum loss on ${isOne ? holders[0] : 'the node with the most events'} ${recoveryCommand(contexts, facts)}`
+    remedy: advise`Keep all data, and recover from the quorum loss on ${isOne ? holders[0] : 'the node with the most events'} ${recoveryCommand(contexts, facts)}`
   }
 }
 
 /** Returns the command for quorum-loss recovery, which targets a node that still has a replica. The command must end the remedy text. */
-function recoveryCommand(contexts: readonly string[], facts: ClusterObservation): string {
+function recoveryCommand(contexts: readonly string[], facts: ClusterObservation): Advice {
   // A single context can be recovered only while `_admin` has a quorum.
   const admin = facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostQuorum(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
   const node = bestSurvivor(continued, facts, isAdminLost)
   const args = ['continue-alone', ...(isAdminLost ? [] : ['-c', contexts[0]!])]
-  return `(${QUORUM_LOSS}): ${formatCommand(args, node?.name ?? facts.node, facts)}`
+  return advise`(${QUORUM_LOSS}): ${formatCommand(args, node?.name ?? facts.node, facts)}`
 }
 
 /**
@@ -266,7 +271,7 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
         return closedReplicas(subject, facts)
       return {
         why: `${names} ${unreachable}, and the remaining primaries do not form a quorum`,
-        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, ${lastResort(subject, facts)}`
+        remedy: advise`${start(nodes)}${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, ${onlyIf('nodesLost', lastResort(subject, facts))}`
       }
     case 'backupMissing': {
       const context = contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT
@@ -284,14 +289,14 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
       if (!members.some(({ node, role }) => node === nodes[0] && role === 'ACTIVE_BACKUP'))
         return {
           why,
-          remedy: `Start ${names} again, or wait until the pending membership change has released it. To see what that is waiting for: ${formatAdminCommand(['contexts'], facts)}`
+          remedy: advise`${start(nodes)}, or wait until the pending membership change has released it. To see what that is waiting for: ${formatAdminCommand(['contexts'], facts)}`
         }
       const demote = isActiveEverywhere(nodes[0]!, facts)
         ? ['set-node-role']
         : ['add-node-to-context', '-c', context]
       return {
         why,
-        remedy: `Start ${names} again. Or change the role, and accept that appends are acknowledged before that backup has them: ${formatAdminCommand([...demote, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts)}`
+        remedy: advise`${start(nodes)}. Or change the role, and accept that appends are acknowledged before that backup has them: ${onlyIf('nodesLost', formatAdminCommand([...demote, '-n', nodes[0]!, '-r', 'PASSIVE_BACKUP'], facts))}`
       }
     }
     case 'disksFull':
@@ -307,8 +312,12 @@ function outageCause(subject: FindingDraft, facts: ClusterObservation) {
   }
 }
 
+function start(nodes: readonly string[], text = `Start ${formatList(nodes)} again`): Advice {
+  return step(text, ...nodes.map(node => ({ kind: 'startNode', node }) as const))
+}
+
 /** Returns what to do if the unreachable nodes never come back. Recovery needs a replica on another node, and every node has `_admin`. */
-function lastResort({ nodes, contexts }: FindingDraft, facts: ClusterObservation): string {
+function lastResort({ nodes, contexts }: FindingDraft, facts: ClusterObservation): string | Advice {
   const recoverable = findContexts(contexts, facts)
     .filter(
       ({ context, members }) =>
@@ -318,7 +327,7 @@ function lastResort({ nodes, contexts }: FindingDraft, facts: ClusterObservation
     .map(({ context }) => context)
   return recoverable.length === 0
     ? 'restore a backup, because no other node has these events (see docs/how-to/restore.md)'
-    : `recover from the quorum loss on a surviving node ${recoveryCommand(recoverable, facts)}`
+    : advise`recover from the quorum loss on a surviving node ${recoveryCommand(recoverable, facts)}`
 }
 
 /** Returns whether ACTIVE_BACKUP is a node's own role and its only one, so that changing the node's role overrides no other choice. */
@@ -336,10 +345,10 @@ function closedReplicas({ nodes, contexts }: FindingDraft, facts: ClusterObserva
   const fallback =
     bestSurvivor(findContexts(contexts, facts), facts, false) === undefined
       ? 'see docs/how-to/recover-a-data-directory.md'
-      : `recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
+      : advise`recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
   return {
     why: causes.join('. '),
-    remedy: `Bring ${formatList(nodes)} back into service. If that is not possible, ${fallback}`
+    remedy: advise`${start(nodes, `Bring ${formatList(nodes)} back into service`)}. If that is not possible, ${onlyIf('nodesLost', fallback)}`
   }
 }
 
@@ -394,8 +403,7 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
       return {
         title: `The replica ${where} is not following the leader`,
         meaning: risk,
-        remedy:
-          whyClosed(node, contexts, facts) ?? `Check the log and /actuator/health of ${node} for the cause`
+        remedy: unhealthyReplicaRemedy(node, contexts, facts)
       }
     case 'copyLate':
       return {
@@ -407,7 +415,7 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
       return {
         title: `The replica ${where} is still being built`,
         meaning: risk,
-        remedy: `Wait while the events are copied. To see the progress: ${formatAdminCommand(['contexts'], facts)}`
+        remedy: advise`Wait while the events are copied. To see the progress: ${formatAdminCommand(['contexts'], facts)}`
       }
     case 'disksFull':
       return {
@@ -419,9 +427,26 @@ function describeDegradation(subject: FindingDraft, facts: ClusterObservation): 
       return {
         title: `${node} is unreachable`,
         meaning: risk,
-        remedy: `Start ${node} again, or repair its network${hasBrokenFinding ? '' : `. If it is permanently lost, remove it: ${formatAdminCommand(['unregister-node', '-n', node], facts)}`}`
+        remedy: advise`${start([node])}, or repair its network${hasBrokenFinding ? '' : advise`. If it is permanently lost, remove it: ${onlyIf('nodesLost', formatAdminCommand(['unregister-node', '-n', node], facts))}`}`
       }
   }
+}
+
+function unhealthyReplicaRemedy(
+  node: string,
+  contexts: readonly string[],
+  facts: ClusterObservation
+): Advice {
+  const reason = whyClosed(node, contexts, facts)
+  const hasStaleJournal = findContexts(contexts, facts).some(({ members }) =>
+    members.some(member => member.node === node && member.hasStaleJournal)
+  )
+  const text =
+    reason ??
+    (hasStaleJournal
+      ? `The journal of ${node} is outdated or corrupt. ${REJOIN_ADVICE}`
+      : `Check the log and /actuator/health of ${node} for the cause`)
+  return step(text, text.includes(REJOIN_ADVICE) ? { kind: 'moveJournal', node } : undefined)
 }
 
 /** Adds the URL of an admin node to the `update-context` commands in a leader's reason, because the leader does not know that URL. */
@@ -457,6 +482,6 @@ function isSecondary(node: string, context: string, facts: ClusterObservation): 
   return members.some(member => member.node === node && member.role === 'SECONDARY')
 }
 
-function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}. An empty node knows no application tokens, so run this in its working directory, without MYELIN_TOKEN: ${formatRegisterNodeCommand(node, facts.node, facts)}`
+function emptyNodeRemedy(node: string, when: string, facts: ClusterObservation): Advice {
+  return advise`If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}. An empty node knows no application tokens, so run this in its working directory, without MYELIN_TOKEN: ${onlyIf('dataLost', formatRegisterNodeCommand(node, facts.node, facts))}`
 }

@@ -15,7 +15,12 @@ export interface LeaderView {
 export type MembershipStep =
   | { readonly kind: 'change'; readonly changes: readonly MemberChange[] }
   /** No change is possible yet. `for` describes what the reconciler is waiting for. `remedy` is set if only an operator can end the wait. */
-  | { readonly kind: 'wait'; readonly for: string; readonly remedy?: string }
+  | {
+      readonly kind: 'wait'
+      readonly for: string
+      readonly remedy?: string
+      readonly needsPrimaryBesides?: string
+    }
   /** The actual members match the desired members. */
   | { readonly kind: 'settled' }
 
@@ -83,7 +88,8 @@ export function nextStepKeepingMembers(
     return {
       kind: 'wait',
       for: describeProgress(primary, view),
-      remedy: `Make a node other than ${primary.node} a PRIMARY with "myelin add-node-to-context". You can remove it again once the change is complete`
+      remedy: `Make a node other than ${primary.node} a PRIMARY with "myelin add-node-to-context". You can remove it again once the change is complete`,
+      needsPrimaryBesides: primary.node
     }
   }
   if (step.kind !== 'settled' || needed.length === 0) return step

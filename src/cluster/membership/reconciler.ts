@@ -43,6 +43,7 @@ export interface StallCheckInput extends Omit<LeaderView, 'sinceMs'> {
   readonly waitsFor: string
   /** What an operator must do, if the wait cannot end otherwise. */
   readonly remedy?: string | undefined
+  readonly remedyAction?: ContextFailure['remedyAction']
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
   readonly lastCopyHolders: readonly Member[]
   /** A counter that increases while other members fetch the old events from the `needed` members. */
@@ -60,7 +61,8 @@ export interface ChangeProgress {
 }
 
 /** Why a membership change is stuck, and what to do about it. */
-type MembershipStallReason = Required<Pick<ContextFailure, 'reason' | 'remedy'>>
+type MembershipStallReason = Required<Pick<ContextFailure, 'reason' | 'remedy'>> &
+  Pick<ContextFailure, 'remedyAction'>
 
 const TRANSFER_FAILURES_TO_REPORT = 3
 /** Proposals are retried several times a second and also fail during elections, so only sustained failure is reported. */
@@ -146,6 +148,10 @@ export class MembershipReconciler {
       lastCopyHolders,
       waitsFor: step.kind === 'wait' ? step.for : otherwise,
       remedy: step.kind === 'wait' ? step.remedy : undefined,
+      remedyAction:
+        step.kind === 'wait' && step.needsPrimaryBesides !== undefined
+          ? { kind: 'addPrimary', context: context.name, otherThan: step.needsPrimaryBesides }
+          : undefined,
       oldEventsFetched: this.options.oldEventsFetched(context),
       proposalFailure: change.proposalFailure
     })
@@ -239,8 +245,13 @@ export function trackProgress(
 
 /** Returns why the change is stuck and what to do, or undefined if it is not stuck. `idleMs` is the time since it last made progress. */
 export function detectStall(facts: StallCheckInput, idleMs: number): MembershipStallReason | undefined {
-  const { peers, lastCopyHolders, proposalFailure, waitsFor, remedy } = facts
-  if (remedy !== undefined) return { reason: `the membership change is waiting for ${waitsFor}`, remedy }
+  const { peers, lastCopyHolders, proposalFailure, waitsFor, remedy, remedyAction } = facts
+  if (remedy !== undefined)
+    return {
+      reason: `the membership change is waiting for ${waitsFor}`,
+      remedy,
+      ...(remedyAction && { remedyAction })
+    }
   for (const { node, state, transferFailures } of peers) {
     if (state === 'replicate' || (transferFailures?.count ?? 0) < TRANSFER_FAILURES_TO_REPORT) continue
     return {

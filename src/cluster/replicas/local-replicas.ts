@@ -111,7 +111,14 @@ export class LocalReplicas {
       .map(({ name, directory }) => ({
         context: name,
         work: 'unclaimed',
-        reason: `the directory ${directory} belongs to no context`
+        reason: `the directory ${directory} belongs to no context`,
+        remedyAction: {
+          kind: 'moveDirectory',
+          node: this.options.node,
+          path: directory,
+          whileStopped: true,
+          onlyIf: 'chosen'
+        }
       }))
   }
 

@@ -1,5 +1,6 @@
 import { BOOTSTRAP_TERM, type GroupStatus, type PinnedLeader } from '../../consensus/index.js'
 import { DelayedTask, type Timer } from '../../kernel/index.js'
+import { REJOIN_ADVICE } from '../../storage/index.js'
 import type { ClusterDeps } from '../metadata/cluster-deps.js'
 import { scheduleContextScan } from '../metadata/context-scan.js'
 import type { FirstElectionState } from '../metadata/first-quorum.js'
@@ -411,6 +412,7 @@ function createGroupReport(
     role: membership.members.find(({ id }) => id === self)?.role,
     ...(status.lastTerm <= BOOTSTRAP_TERM && { isNew: true }),
     ...(consensus.isStuck(group) && { isStuck: true }),
+    ...(status.failure?.includes(REJOIN_ADVICE) && { hasStaleJournal: true }),
     fork,
     stateDiffersAt,
     waitsFor: waitsFor(group),

@@ -5,6 +5,7 @@ import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TokenRange, TransactionHeader } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import type { ContextRecovery, NodeDescription } from '../metadata/records.js'
+import type { RemedyAction } from './remedy-action.js'
 
 /** A longer timeout, for calls in which the remote node may have to wait for a leader. */
 const WAITS_FOR_LEADER = { timeoutMs: 15_000 }
@@ -27,6 +28,11 @@ export const ClusterRpc = {
   /** The timeout is long, because the call may queue behind another one and then read a 2 GiB segment from a slow disk. */
   attest: defineRpc<AttestRequest, AttestResponse>('/myelin.Cluster/Attest', {
     timeoutMs: 10 * 60_000,
+    inAnyCluster: true
+  }),
+  /** The timeout is long, because the remote node may have to scan a whole segment to find the first transaction. */
+  compare: defineRpc<CompareRequest, CompareResponse>('/myelin.Cluster/Compare', {
+    timeoutMs: 60_000,
     inAnyCluster: true
   }),
   replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', WAITS_FOR_LEADER),
@@ -123,6 +129,33 @@ export type AttestResponse =
   /** The node cannot attest. `isPlaceholder` means that the node has only a placeholder for an event that the caller has in full. */
   | { readonly refusal: string; readonly isPlaceholder?: boolean }
 
+/** Asks which events of the caller's quarantined transactions a node has, in the context that now has this name. */
+export interface CompareRequest {
+  readonly cluster: string
+  readonly name: string
+  /** The half-open token range of the transactions. */
+  readonly from: number
+  readonly to: number
+  /** The `transactionKey` of each. */
+  readonly transactions: readonly string[]
+}
+
+export type CompareResponse =
+  | {
+      readonly node: string
+      /** The members of the context that store events. Empty if there is no such context. */
+      readonly members: readonly string[]
+      /** All tokens of the node's replica. */
+      readonly tokens: TokenRange
+      /** The caller's events that the node has just read intact. */
+      readonly held: readonly TokenRange[]
+      /** The requested tokens that are corrupt or offloaded in the node's replica. */
+      readonly gaps: readonly TokenRange[]
+      /** Whether the replica ends within the range, and no leader has confirmed that it is up to date. */
+      readonly mayBeBehind: boolean
+    }
+  | { readonly refusal: string }
+
 /** A task that keeps failing for one context on a node. */
 export interface ContextFailure {
   readonly context: string
@@ -135,6 +168,7 @@ export interface ContextFailure {
   readonly work?: 'storage' | 'open' | 'quarantine' | 'unclaimed' | 'members' | 'retention' | 'transformation'
   /** What the operator should do. The default is to fix the cause on the reporting node. */
   readonly remedy?: string
+  readonly remedyAction?: RemedyAction | undefined
 }
 
 /** Summarises a node's replica of a context, for choosing a survivor after quorum loss. */
@@ -206,6 +240,7 @@ export interface UnverifiedStore {
   readonly reason: string
   /** What the operator should do. Set only if the store was rejected. */
   readonly remedy?: string
+  readonly remedyAction?: RemedyAction | undefined
 }
 
 /** The state of one Raft group on the reporting node. */
@@ -222,6 +257,8 @@ export interface GroupReport {
   readonly isNew?: true | undefined
   /** Set if the replica has stopped following the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
+  /** Set if the replica has stopped, and can rejoin only without its journal. */
+  readonly hasStaleJournal?: true | undefined
   readonly fork?: Fork | undefined
   /** The log index at which the applied state was found to diverge from the leader's. */
   readonly stateDiffersAt?: number | undefined
@@ -335,7 +372,10 @@ export interface ProblemReport extends Pick<Problem, 'severity' | 'context' | 'i
   /** A newer release may send a kind that this release does not know. */
   readonly kind: string
   /** Absent if the node has too many problems to describe them all. */
-  readonly text?: Pick<Problem, 'title' | 'meaning' | 'remedy' | 'command' | 'commandNode'>
+  readonly text?: Pick<
+    Problem,
+    'title' | 'meaning' | 'remedy' | 'command' | 'commandNode' | 'isCommandOptional'
+  >
   /** The number of further problems with the same component, kind and context that the report leaves out. */
   readonly omitted?: number
 }

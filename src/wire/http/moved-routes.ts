@@ -2,7 +2,8 @@ import { BadRequest, type HttpRoute } from './http-routes.js'
 
 /** The paths that release 0.5 serves below `/v1` instead. Each may be a route's pattern, or the path and query of a request. */
 const MOVED = [
-  /^\/internal\/(backups|encryption|erasures|persistent-streams|processors|quarantine|recoveries|repair|scheduled-events|scrub)([/?]|$)/,
+  /^\/internal\/(backups|encryption|erasures|persistent-streams|processors|recoveries|repair|scheduled-events|scrub)([/?]|$)/,
+  /^\/internal\/quarantine(\/[^/]+(\/restore)?)?(\?|$)/,
   /^\/internal\/(cluster|context|replicationgroups)\/[^/]+\/(check|dcb|role|transfer-leadership)(\?|$)/
 ]
 

@@ -41,14 +41,19 @@ t.test(
     for (const [name, situation] of Object.entries(SITUATIONS)) {
       const { kind = name } = situation
       const { findings } = new HealthEvaluator().evaluate(observe(situation, addressOf), 0)
-      const { meaning, remedy } = findings.find(finding => finding.kind === kind)!
+      const { meaning, remedy, actions } = findings.find(finding => finding.kind === kind)!
       const reached: string[] = []
+      const runs = actions.filter(action => action.kind === 'run')
+      const inRemedy: object[] = []
       for (const line of commandsIn(`${meaning}. ${remedy}`)) {
         const argv = execFileSync('sh', ['-c', `myelin() { printf '%s\\n' "$@"; }; ${line}`], {
           encoding: 'utf8'
         })
           .trimEnd()
           .split('\n')
+        const server = argv.indexOf('-S')
+        if (commandsIn(remedy).includes(line))
+          inRemedy.push({ node: argv[server + 1]!.split('/')[3], args: argv.toSpliced(server, 2) })
         const token = `${name}-${reached.length}`
         const asksFirst = ['repair', 'continue-alone'].includes(argv[0]!) ? ['--yes'] : []
         await runCommandLine([...argv, ...asksFirst, '-t', token], environment)
@@ -57,6 +62,17 @@ t.test(
         )
       }
       t.same(reached, situation.commands, name)
+      t.strictSame(
+        runs.map(({ node, args }) => ({ node, args })),
+        inRemedy,
+        `${name}: the actions are the commands of the remedy`
+      )
+      for (const { args, onlyIf } of runs)
+        if (
+          kind !== 'copiesLost' &&
+          /continue-alone|unregister-node|delete-|--accept-loss/.test(args.join(' '))
+        )
+          t.ok(onlyIf, `${name}: ${args[0]} has a condition`)
     }
   }
 )

@@ -172,7 +172,11 @@ export class PreservedStoreVerifier {
       ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage and keep it, and create the context again. It will then start from another node's store`
       : `Move ${check.store?.directory} out of the event storage, but do not delete it. The node will then fetch all events from the leader`
     check.state = 'refused'
-    check.report = { ...check.report, reason, remedy }
+    const { node } = this.options
+    const path = check.report.isFirst ? undefined : check.store?.directory
+    const remedyAction =
+      path === undefined ? undefined : ({ kind: 'moveDirectory', node, path, whileStopped: false } as const)
+    check.report = { ...check.report, reason, remedy, remedyAction }
     this.options.log.error(
       { context: name, reason, remedy },
       'rejected the preserved event store; its files are unchanged'

@@ -1,10 +1,21 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { QuarantineRestoreResult, QuarantineStatus } from '../../../api/index.js'
+import {
+  countAtRisk,
+  describeComparison,
+  describeLoss,
+  isRedundant,
+  lossMaxOf,
+  type QuarantineExportHeader,
+  type QuarantinePurgeResult,
+  type QuarantineRestoreResult,
+  type QuarantineStatus
+} from '../../../api/index.js'
 import {
   type DetachedEvents,
   type DetachedRange,
   type DetachedReplica,
   type Note,
+  pluginsOfCheckpoint,
   renameCheckpoint,
   UNIQUE_DATA
 } from '../../../eventstore/index.js'
@@ -12,15 +23,23 @@ import { batched, DelayedTask, formatAddress, Mutex, reasonOf } from '../../../k
 import type { PeerAddress } from '../../../peers/index.js'
 import { type DeletionEvidence, StorageCorruptionError } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import type { ContextIdentity } from '../../metadata/deletions.js'
 import { checkName } from '../../metadata/names.js'
 import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
+import { ComparisonCache } from './comparison-cache.js'
+import { type EntryComparisonOptions, includes, rangesAtRisk } from './entry-comparison.js'
+import { type EntryEvent, readEntryEvents } from './entry-events.js'
 import { fullHistoryMembers } from './replica-attester.js'
 
-export interface QuarantineManagerOptions extends ClusterDeps {
+export interface QuarantineManagerOptions extends EntryComparisonOptions {
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
   readonly attest: (node: string | PeerAddress, request: AttestRequest) => Promise<AttestResponse>
+}
+
+/** The events of an entry that no member is known to have. */
+export interface QuarantineExport extends QuarantineExportHeader {
+  /** The batches may be empty. Throws AXONIQ-1900 if the entry changes meanwhile. */
+  readonly batches: AsyncIterable<readonly EntryEvent[]>
 }
 
 interface EntryState {
@@ -58,11 +77,13 @@ export class QuarantineManager {
   /** Returns the current entries. Concurrent callers share the result, because it may require reading a file of each entry. */
   readonly list = batched<void, QuarantineStatus[]>(new Mutex(), () => this.#describeEntries())
   readonly #nextPoll: DelayedTask
+  readonly #comparisons: ComparisonCache
   /** The contexts whose replaced store could not be moved. Only the first failure is a warning, because every poll retries. */
   readonly #unmoved = new Set<string>()
 
   constructor(private readonly options: QuarantineManagerOptions) {
     this.#nextPoll = new DelayedTask(options.clock, () => void this.#poll())
+    this.#comparisons = new ComparisonCache(options)
   }
 
   /** The number and total size of the entries, as of the last poll. */
@@ -89,6 +110,7 @@ export class QuarantineManager {
 
   stop(): void {
     this.#nextPoll.stop()
+    this.#comparisons.clear()
   }
 
   async #describeEntries(): Promise<QuarantineStatus[]> {
@@ -105,9 +127,94 @@ export class QuarantineManager {
     return statuses
   }
 
-  /** Destroys an entry on an operator's command. Rejects with AXONIQ-1302 if it is unknown, or AXONIQ-1900 while it is in use. */
-  async purge(id: string): Promise<void> {
-    await this.#purge(await this.#find(id), { kind: 'ordered' })
+  /** Like `list`, but also compares the entries with the members, for up to five seconds. `id` selects a single entry. */
+  async listCompared(id?: string): Promise<QuarantineStatus[]> {
+    const statuses = (await this.list()).filter(status => id === undefined || status.id === id)
+    return Promise.all(
+      statuses.map(async status => {
+        const state = this.#entries.get(status.id)
+        const comparison = state && (await this.#compare(state, { isFresh: id !== undefined }))
+        return { ...status, ...(comparison && { comparison }) }
+      })
+    )
+  }
+
+  /**
+   * Reads the events of an entry that no member is known to have. `authorize` gets the entry's context, and may throw. Rejects with
+   * AXONIQ-1302 if the entry is unknown, and with AXONIQ-1900 until it has been compared.
+   */
+  async export(id: string, authorize = (_context: string) => {}): Promise<QuarantineExport> {
+    const { eventStore, log } = this.options
+    const { entry } = await this.#find(id)
+    authorize(entry.context)
+    const comparison = await this.#comparisons.get(entry, { isFresh: true })
+    if (comparison === undefined)
+      throw new ServerError(
+        'AXONIQ-1900',
+        `Quarantine entry ${id} is still being compared with the members. Try again once "myelin quarantine list" shows the result`
+      )
+    const { detachedReader: reader } = eventStore
+    const manifest = await reader.findManifest(entry).catch(() => undefined)
+    const { records = [] } = (manifest && pluginsOfCheckpoint(manifest.checkpoint)) ?? {}
+    const ranges = rangesAtRisk(comparison)
+    let eventsLeft = countAtRisk(comparison)
+    log.info({ id, context: entry.context, events: eventsLeft }, 'exporting a quarantine entry')
+    async function* batches() {
+      for await (const events of readEntryEvents(reader, entry, { ranges })) {
+        const selected = events.filter(({ token }) => includes(ranges, token))
+        eventsLeft -= selected.length
+        yield selected
+      }
+      if (eventsLeft > 0)
+        throw new ServerError(
+          'AXONIQ-1900',
+          `Quarantine entry ${id} has changed during the export. Try again`
+        )
+    }
+    return { comparison, plugins: records.map(({ name }) => name), batches: batches() }
+  }
+
+  /**
+   * Destroys an entry on an operator's command. `lossMax` is the number of events that the operator accepts to lose, because no member is
+   * known to have them. Unlike 0, `nothing` also rules out corrupt data. Rejects with AXONIQ-2311 if more is at stake, with AXONIQ-1302
+   * if the entry is unknown, and with AXONIQ-1900 while it is in use.
+   */
+  async purge(
+    id: string,
+    lossMax: number | 'nothing' = Number.MAX_SAFE_INTEGER
+  ): Promise<QuarantinePurgeResult> {
+    const { eventStore, log } = this.options
+    const state = await this.#find(id)
+    return this.#locked(state, async () => {
+      const comparison = await this.#compare(state, { isFresh: true })
+      if (lossMax === 'nothing' ? !isRedundant(comparison) : lossMaxOf(comparison) > lossMax)
+        throw new ServerError(
+          'AXONIQ-2311',
+          `Purging ${id} would destroy ${describeLoss(comparison)}, which is more than the request accepts. Nothing was changed: ${describeComparison(comparison)}`
+        )
+      const evidence = { kind: 'ordered' } as const
+      await eventStore.detached.purge(state.entry, evidence)
+      const { unique, unknown } = comparison ?? {}
+      log[isRedundant(comparison) ? 'info' : 'warn'](
+        {
+          id,
+          context: state.entry.context,
+          evidence,
+          uniqueEvents: unique?.events,
+          unknownEvents: unknown?.events
+        },
+        'quarantine entry purged'
+      )
+      return { id, ...(comparison && { comparison }) }
+    })
+  }
+
+  /** Resolves with undefined if the comparison has not finished. An operator must be able to list and purge even an unreadable entry. */
+  #compare({ entry }: EntryState, options: { readonly isFresh: boolean }) {
+    return this.#comparisons.get(entry, options).catch((error: unknown) => {
+      this.options.log.warn({ id: entry.id, reason: reasonOf(error) }, 'failed to compare a quarantine entry')
+      return undefined
+    })
   }
 
   /**
@@ -200,7 +307,7 @@ export class QuarantineManager {
     const { detached, detachedReader } = this.options.eventStore
     const entries = await detached.listQuarantined()
     const ids = new Set(entries.map(({ id }) => id))
-    for (const id of this.#entries.keys()) if (!ids.has(id)) this.#entries.delete(id)
+    for (const id of this.#entries.keys()) if (!ids.has(id)) this.#forget(id)
     for (const entry of entries) {
       const existing = this.#entries.get(entry.id)
       if (existing?.isLocked || (entry.isComplete && isDeepStrictEqual(existing?.entry, entry))) continue
@@ -211,6 +318,11 @@ export class QuarantineManager {
       if (this.#entries.get(entry.id) === existing)
         this.#entries.set(entry.id, { entry, bytes, keptBecause, attempts: 0, dueMs: -Infinity })
     }
+  }
+
+  #forget(id: string): void {
+    this.#entries.delete(id)
+    this.#comparisons.delete(id)
   }
 
   async #eventsOf(state: EntryState): Promise<DetachedEvents> {
@@ -374,7 +486,7 @@ export class QuarantineManager {
     state.isLocked = true
     try {
       const result = await change()
-      this.#entries.delete(id)
+      this.#forget(id)
       return result
     } finally {
       state.isLocked = false

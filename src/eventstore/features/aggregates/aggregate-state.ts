@@ -68,7 +68,7 @@ export function restoreAppendEntry({ count, events }: TransactionRecord): Restor
   return { kind: AggregateEntry.append, body: Buffer.concat([head, events]) }
 }
 
-function readEventCount(entry: Buffer): number {
+export function readEventCount(entry: Buffer): number {
   return entry.readUInt32BE(ENTRY_HEADER_BYTES)
 }
 

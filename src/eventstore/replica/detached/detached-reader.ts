@@ -1,6 +1,8 @@
 import { basename } from 'node:path'
+import type { CommittedEntry } from '../../../consensus/index.js'
 import {
   findUncheckpointedTransactions,
+  type IntactRun,
   isStubFile,
   LocalRecordSource,
   openIfExists,
@@ -8,6 +10,7 @@ import {
   type RecordSource,
   readIntactEvents,
   type SegmentSummary,
+  salvageEvents,
   type TokenRange,
   type TransactionHeader,
   VirtualSegments
@@ -63,6 +66,33 @@ export class DetachedReader {
   /** Reads the manifest of a replica's state. Throws a StorageCorruptionError if it is missing or corrupt. */
   manifest({ directory }: DetachedReplica): Promise<PreservedManifest> {
     return new PreservedState({ ...this.options, directory }).manifest()
+  }
+
+  /** Like `manifest`, but returns undefined for a replica that was detached without its state. */
+  async findManifest(replica: DetachedReplica): Promise<PreservedManifest | undefined> {
+    const state = new PreservedState({ ...this.options, directory: replica.directory })
+    return (await state.isComplete()) ? state.manifest() : undefined
+  }
+
+  /** Yields the log entries after a replica's checkpoint. Throws a StorageCorruptionError if they are missing or corrupt. */
+  logEntries({ directory }: DetachedReplica): AsyncGenerator<CommittedEntry[]> {
+    return new PreservedState({ ...this.options, directory }).entries()
+  }
+
+  /** Yields every event that can still be read from the files whose token range `isWanted`. See `salvageEvents`. */
+  async *salvage(
+    { directory }: DetachedReplica,
+    isWanted: (range: TokenRange) => boolean,
+    onCorruption: () => void
+  ): AsyncGenerator<IntactRun> {
+    const { fs, suffix, detached } = this.options
+    const source = LocalRecordSource.inDirectory(fs, directory, [suffix])
+    const paths = await detached.eventFiles(directory)
+    const firstTokens = paths.map(path => parseSegmentFileName(basename(path), suffix)!)
+    for (const [i, from] of firstTokens.entries()) {
+      const range = [from, firstTokens[i + 1] ?? Number.POSITIVE_INFINITY] as const
+      if (isWanted(range)) yield* salvageEvents(source, range, onCorruption)
+    }
   }
 
   /** Verifies a replica's keys and log. Throws a StorageCorruptionError if they are corrupt. */

@@ -1,18 +1,12 @@
 import { basename, join } from 'node:path'
 import { type FileSystem, openIfExists } from '../../file-system.js'
-import { RECORD_HEADER_BYTES } from '../format/record-header.js'
 import { decodeTrailer, TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeShifts, ShiftTableWriter, verifyOrCorrectSection } from '../format/shift-table.js'
 import { parseSegmentFileName, type Segment } from '../segment.js'
 import type { RecordSource, SegmentSummary, TokenRange } from '../types.js'
 import { readUnverified } from './corruption-scan.js'
-import {
-  isIntactRecord,
-  mergeFrames,
-  ReadAheadBuffer,
-  type RecordBoundary,
-  walkRecords
-} from './record-walk.js'
+import { ReadAheadBuffer, type RecordBoundary, walkRecords } from './record-walk.js'
+import { type IntactRun, intactRunsOf } from './salvage.js'
 
 type SegmentFileInfo = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
@@ -125,7 +119,7 @@ export class LocalRecordSource implements RecordSource {
 export async function* readIntactEvents(
   source: RecordSource,
   [from, to]: TokenRange
-): AsyncGenerator<{ readonly firstToken: number; readonly count: number; readonly events: Buffer }> {
+): AsyncGenerator<IntactRun> {
   const limit = { position: Number.POSITIVE_INFINITY, token: to }
   // Each iteration reads one file of the source.
   for (let token = from, before = -1; before < token && token < to; ) {
@@ -135,15 +129,7 @@ export async function* readIntactEvents(
     for await (const { start, end, header } of walkRecords(window, { position: 0, token }, limit)) {
       if (header === undefined) continue
       token = end.token
-      const record = await window.at(start.position, header.length)
-      const corrupt = isIntactRecord(record, header) ? [] : mergeFrames([record], header).corrupt
-      let run = { index: 0, offset: RECORD_HEADER_BYTES }
-      for (const next of [...corrupt, { index: header.count, count: 0, offset: header.length, end: 0 }]) {
-        const events = record.subarray(run.offset, next.offset)
-        if (next.index > run.index)
-          yield { firstToken: start.token + run.index, count: next.index - run.index, events }
-        run = { index: next.index + next.count, offset: next.end }
-      }
+      yield* intactRunsOf(await window.at(start.position, header.length), header)
     }
   }
 }

@@ -141,6 +141,7 @@ t.test('an operator maintains the storage of a cluster', withBrowser(), async t 
     const listed = await fetch(`${second.url}/internal/quarantine`)
     const [, { id, directory }] = (await listed.json()) as [unknown, { id: string; directory: string }]
     await tab.button('Purge').click()
+    await tab.shows(/the members have all of its events.*This destroys no event that the members lack/)
     t.ok(await tab.button('Purge entry').isDisabled())
     await page.getByLabel('to confirm').fill(id)
     await tab.submit('Purge entry')

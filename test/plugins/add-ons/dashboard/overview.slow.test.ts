@@ -32,7 +32,7 @@ t.test('the overview', withBrowser(), async t => {
     const finding = { kind: 'diskSpaceLow', title: 'Disk space is low', meaning: 'It is', remedy, since: 0 }
     administration.health = () => ({
       severity: 'degraded',
-      findings: [{ ...finding, severity: 'degraded', contexts: [], nodes: ['node-1'] }]
+      findings: [{ ...finding, severity: 'degraded', contexts: [], nodes: ['node-1'], actions: [] }]
     })
     await page.goto(url)
     await tab.shows(/not in a cluster yet.*Disk space is low/)

@@ -1,4 +1,14 @@
-import type { QuarantineRestoreResult, QuarantineStatus } from '../../../../../src/api/index.js'
+import type {
+  QuarantinePurgeResult,
+  QuarantineRestoreResult,
+  QuarantineStatus
+} from '../../../../../src/api/index.js'
+import {
+  describeComparison,
+  describeLoss,
+  isRedundant,
+  lossMaxOf
+} from '../../../../../src/api/quarantine-texts.js'
 import type { NodeReport, State } from '../../state.js'
 import { DialogButton, showResult } from '../components/dialog.js'
 import { Field, type FormValues } from '../components/form.js'
@@ -37,6 +47,7 @@ export function Quarantine({ reports, state }: { reports: readonly NodeReport[];
               { title: 'Tokens', kind: 'numeric', cell: tokensOf },
               { title: 'Size', value: row => row.bytes, format: formatBytes },
               { title: 'Retained because', cell: row => row.keptBecause },
+              { title: 'Compared with the members', cell: row => describeComparison(row.comparison) },
               { title: 'Actions', kind: 'actions', cell: row => <EntryActions entry={row} /> }
             ]}
           />
@@ -63,13 +74,19 @@ function tokensOf({ firstToken, lastToken }: QuarantineStatus): string {
   return lastToken === undefined ? NO_VALUE : `${formatNumber(firstToken)} to ${formatNumber(lastToken)}`
 }
 
-function EntryActions({ entry: { id, context, keptBecause } }: { entry: QuarantineStatus }) {
+function EntryActions({ entry: { id, context, keptBecause, comparison } }: { entry: QuarantineStatus }) {
   const path = url`internal/quarantine/${id}`
   const restore = async ({ as }: FormValues): Promise<undefined> => {
     const result: QuarantineRestoreResult = JSON.parse(
       await sendMutation('POST', `${path}/restore`, { as }, LONG_CALL_TIMEOUT_MS)
     )
     showResult(`Restored ${id}`, <NextStep {...result} />)
+  }
+  const purge = async () => {
+    const result: QuarantinePurgeResult = JSON.parse(
+      await sendMutation('DELETE', `${path}?lossMax=${lossMaxOf(comparison)}`)
+    )
+    return `Purged ${id}, which destroyed ${describeLoss(result.comparison)}`
   }
   return (
     <>
@@ -86,17 +103,16 @@ function EntryActions({ entry: { id, context, keptBecause } }: { entry: Quaranti
           defaultValue={`${context}-restored`}
         />
       </DialogButton>
-      <DialogButton
-        label="Purge"
-        title={`Purge ${id}`}
-        submit="Purge entry"
-        confirm={id}
-        run={() => sendMutation('DELETE', path).then(() => `Purged ${id}`)}
-      >
+      <DialogButton label="Purge" title={`Purge ${id}`} submit="Purge entry" confirm={id} run={purge}>
         <p>
-          This cannot be undone, and may destroy the last copy of some events. The node has retained the entry
+          This destroys {describeLoss(comparison)}, and cannot be undone. The node has retained the entry
           because {keptBecause}.
         </p>
+        {!isRedundant(comparison) && (
+          <p>
+            To save the events first, run <code>myelin quarantine export {id}</code> against this node.
+          </p>
+        )}
       </DialogButton>
     </>
   )
