@@ -29,6 +29,14 @@ t.test('nodes that change their role in all contexts lose no event, and the clus
   )
 })
 
+t.test('an operator who exports before purging loses no event that a recovery has abandoned', async t => {
+  const seeds = String(SEEDS / 10)
+  t.match(
+    await simulate('--level', 'cluster', '--seeds', seeds, '--with', 'lostPrimary,contexts', '--quiet'),
+    /^\d+ runs, .*; 0 failed\n$/
+  )
+})
+
 t.test('a seed always produces the same trace, regardless of what ran before it', async t => {
   const traceOfLast = async (first: number, seeds: number) => {
     const output = await simulate(

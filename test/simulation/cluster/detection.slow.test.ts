@@ -17,6 +17,7 @@ for (const known of KNOWN_FAILURES.filter(({ seed }) => seed !== undefined)) {
 // among those that many seeds catch, so that it stays short when a change shifts the traces.
 const SAMPLE = [
   'backup-without-barrier',
+  'comparison-by-token',
   'no-clock-quorum',
   'no-repair-from-members',
   'unsynced-segments',

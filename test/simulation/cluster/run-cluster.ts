@@ -59,6 +59,7 @@ async function play(world: ClusterWorld): Promise<void> {
   if (stopPluginOperator !== undefined) await stopPluginOperator()
   await Promise.all([stopWorkload(), backups.stop()])
   await new FinalAudit(world, () => operator.remedies.follow(isAboutQuarantine)).run()
+  await operator.emptyQuarantines()
   world.stamps.check()
   if (world.has('plugins')) world.note(`${world.stamps.checked} events had the right stamp`)
   if (world.has('backups') && world.has('restores')) await rehearseRestore(operator)

@@ -76,6 +76,7 @@ const VARIANTS = {
 
 /** Triggers that are enabled only on request. */
 const OPTIONAL = {
+  lostPrimary: "a context's only primary is lost, and its backups have different numbers of events",
   scheduleKeys: 'clients replace and cancel scheduled events by key, just as they are published',
   nodeRoles: 'nodes get a role in all present and future contexts, and lose it again',
   plugins: 'a plugin with a slow interceptor is activated, reconfigured and paused, while one node lacks it'

@@ -52,8 +52,10 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
     await console.send('scrub', async () => server!.cluster.repair.scrub(), server)
 
   const advisedNode = () => {
-    const remedies = source.serving!.administration.health().findings.map(({ remedy }) => remedy)
-    return /--from with its path to "myelin repair -c \S+ -S http:\/\/(\w+):/.exec(remedies.join())?.[1]
+    const actions = source.serving!.administration.health().findings.flatMap(({ actions }) => actions)
+    return actions
+      .filter(action => action.kind === 'run')
+      .find(({ missingOption }) => missingOption === '--from')?.node
   }
   const endMs = world.clock.now + ADVICE_MS_MAX
   while (!isRepaired() && advisedNode() === undefined) {

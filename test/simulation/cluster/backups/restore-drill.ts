@@ -1,5 +1,6 @@
 import { restoreIntoCluster } from '../../../../plugins/add-ons/backup/restore-into-cluster.js'
 import { reasonOf } from '../../../../src/kernel/index.js'
+import { StorageCorruptionError } from '../../../../src/storage/index.js'
 import { openDirectory } from '../../../plugins/add-ons/backup/directory-backups.js'
 import { mounted } from '../../../support/mounted-file-system.js'
 import { between, pick } from '../../world/randoms.js'
@@ -87,7 +88,7 @@ async function restore({ machine, folder, context }: Source, { machine: target }
     names: new Map([[context.name, RESTORED]]),
     target: { directories: NODE_DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin: 0 }
   }).catch((error: unknown) => {
-    const isRefused = !context.isIntact && reasonOf(error).includes('is corrupt')
+    const isRefused = !context.isIntact && error instanceof StorageCorruptionError
     demand(isRefused, 'restorable backup', () => `${what} cannot be restored: ${reasonOf(error)}`)
   })
   demand(context.isIntact || !stores, 'restorable backup', () => `${what} is corrupt but was restored`)

@@ -8,6 +8,7 @@ import { OUTCOME_MUTANTS } from './outcomes.js'
 import { PARKING_MUTANTS } from './parking.js'
 import type { Patch } from './patch-hook.js'
 import { PLUGIN_MUTANTS } from './plugins.js'
+import { QUARANTINE_MUTANTS } from './quarantine.js'
 import { READ_CACHE_MUTANTS } from './read-cache.js'
 import { RECEIPT_MUTANTS } from './receipts.js'
 
@@ -24,6 +25,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...DELETION_RECORD_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...PARKING_MUTANTS,
+  ...QUARANTINE_MUTANTS,
   ...READ_CACHE_MUTANTS,
   {
     name: 'founder-removed-early',

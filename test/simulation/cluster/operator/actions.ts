@@ -16,6 +16,7 @@ import { watchCompaction } from '../oracle/erasure.js'
 import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
+const INVALID_VALUE = 'AXONIQ-2311'
 const MASKED_CHECKS_MAX = 3
 const APPLYING_WAITS_MAX = 16
 /** Minimum retention time. It is longer than the clock of a single node is ever wrong. */
@@ -131,13 +132,15 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   await world.sleep(between(random, 0, 3000))
   const create = ({ administration }: Server) =>
     administration.createContext({ context: name, roles, dcbContext: history.isDcb })
+  let isRetry = false
   await console.retry(`create ${name} again`, async () => {
-    const [, holder] =
-      new RegExp(`of ${name} is on .* create the context with (\\w+).* as a PRIMARY`).exec(
-        console.lastError
-      ) ?? []
-    if (holder !== undefined)
-      roles = [...roles.filter(({ node }) => node !== holder), { node: holder, role: 'PRIMARY' }]
+    // The context must include a node that has the newest store, which may be any of them.
+    if (isRetry && console.lastErrorCode === INVALID_VALUE)
+      roles = (await console.currentMetadata()).nodes.map(
+        ({ name: node }) =>
+          roles.find(one => one.node === node && one.role !== 'MESSAGING_ONLY') ?? { node, role: 'PRIMARY' }
+      )
+    isRetry = true
     return (
       (await console.sendUntilCertain(`create ${name} again on ${JSON.stringify(roles)}`, create)).find(
         name

@@ -19,8 +19,9 @@ export type Outcome = 'done' | 'rejected' | 'unknown'
 
 /** Sends the operator's commands to the cluster. */
 export class Console {
-  /** The error message of the last command that failed. */
+  /** The error message of the last command that failed. It is only for reporting a violation: the operator goes by the code. */
   lastError = ''
+  lastErrorCode: string | undefined
   /** Called when a command keeps failing even though the faults have stopped. */
   whenStuck: () => Promise<void> = async () => {}
 
@@ -45,6 +46,7 @@ export class Console {
       return 'done'
     }
     this.lastError = reasonOf(result.error ?? 'no response')
+    this.lastErrorCode = result.error instanceof ServerError ? result.error.code : undefined
     world.note(`operator: failed: ${description}: ${this.lastError}`)
     return result.error instanceof ServerError && result.error.code !== OUTCOME_UNKNOWN
       ? 'rejected'
@@ -80,9 +82,10 @@ export class Console {
     const startMs = world.clock.now
     while (!(await attempt())) {
       const waitedMs = world.clock.now - startMs
-      world.isCalm ||= waitedMs > RETRY_TIMEOUT_MS
       demand(waitedMs < 3 * RETRY_TIMEOUT_MS, 'liveness', () => `the operator failed to ${description}`)
       if (waitedMs > RETRY_TIMEOUT_MS) await this.whenStuck()
+      // Only now, so that the time in which the faults were still active does not count as calm.
+      world.isCalm ||= waitedMs > RETRY_TIMEOUT_MS
       await world.sleep(RETRY_MS)
     }
     world.isCalm = isCalm

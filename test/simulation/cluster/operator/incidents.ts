@@ -5,6 +5,7 @@ import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import { repairFromBackup } from '../backups/repair-from-backup.js'
 import { EntityClient } from '../clients/entity-client.js'
+import { CONTEXT_NAMES } from '../clients/routing.js'
 import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import { INJECTED_ERROR, type Machine } from '../machines/machine.js'
 import { secretsIn } from '../oracle/event-parser.js'
@@ -31,7 +32,8 @@ export const INCIDENTS: readonly [Trigger, Incident][] = [
   ['staleFile', staleFile],
   ['repairFromBackup', repairFromBackup],
   ['failingPreserve', failingPreserve],
-  ['quorumLoss', quorumLoss]
+  ['quorumLoss', quorumLoss],
+  ['lostPrimary', lostPrimary]
 ]
 
 function replacingDisks(replacement: (machine: Machine) => Disks, { keepsEvents = false } = {}): Incident {
@@ -282,6 +284,39 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
     return world.ledger.historyOf(context).events.some(isLost)
   }
   if (metadata.contexts.some(isCorruptOnAll)) return
+  await destroy(operator, victims, members)
+}
+
+/**
+ * Destroys the only primary of a context while one of its two backups is down. If the context continues from that backup, the other one
+ * quarantines the last copy of acknowledged events.
+ */
+async function lostPrimary(operator: Operator, metadata: ClusterMetadata): Promise<void> {
+  const { world, random, console } = operator
+  const isOnThreePrimaries = (context: ContextRecord) =>
+    metadata.membersOf(context).filter(({ role }) => role === 'PRIMARY').length === 3
+  const context = metadata.find(pick(random, CONTEXT_NAMES))
+  const isPlain =
+    metadata.nodes.length === 3 && [metadata.admin, ...metadata.contexts].every(isOnThreePrimaries)
+  if (context === undefined || !isPlain || world.flipped.size > 0 || world.has('tiering')) return
+  const members = metadata.membersOf(context).map(({ node }) => world.machine(node))
+  const [lagging, witness, primary] = members as [Machine, Machine, Machine]
+  for (const { name: node } of [lagging, witness])
+    await console.sendUntilCertain(`make ${node} PASSIVE_BACKUP of ${context.name}`, ({ administration }) =>
+      administration.setMember(context.replicationGroup, { node, role: 'PASSIVE_BACKUP' })
+    )
+  await operator.restoreHealth()
+  await stop(lagging)
+  await world.sleep(between(random, 2000, 6000))
+  // After a power loss, the witness has events in its log that are not in its files.
+  if (random.chance(0.5)) witness.losePower()
+  for (const machine of [lagging, witness]) machine.start()
+  await destroy(operator, [primary], members)
+}
+
+/** Destroys some of the members for good, and lets the operator recover from that. */
+async function destroy(operator: Operator, victims: Machine[], members: Machine[]): Promise<void> {
+  const { world } = operator
   operator.remedies.mayHaveLostQuorum = true
   for (const machine of victims) {
     machine.losePower()

@@ -8,6 +8,7 @@ import type { Trigger } from '../triggers.js'
 import { ACTIONS, startDeletion } from './actions.js'
 import { Console } from './console.js'
 import { INCIDENTS } from './incidents.js'
+import { reviewQuarantine } from './quarantine-review.js'
 import { RemedyFollower } from './remedy-follower.js'
 
 const EMPHASIS = 4
@@ -101,6 +102,11 @@ export class Operator {
       await this.remedies.follow()
       healthySinceMs = world.clock.now
     }
+  }
+
+  /** Exports and purges whatever is left in the quarantines, as an operator who wants the disk space back does. */
+  async emptyQuarantines(): Promise<void> {
+    for (const server of this.world.servers) await reviewQuarantine(this.console, server)
   }
 
   async #survive(trigger: Trigger, incident: (typeof INCIDENTS)[number][1]): Promise<void> {

@@ -1,6 +1,5 @@
 import { posix } from 'node:path'
-import { ADMIN_CONTEXT, type Finding } from '../../../../src/cluster/index.js'
-import { QUARANTINE_DIRECTORY } from '../../../../src/eventstore/replica/detached/detached-replicas.js'
+import { ADMIN_CONTEXT, type Finding, type RemedyAction } from '../../../../src/cluster/index.js'
 import { faultsIn } from '../../../support/findings.js'
 import { pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
@@ -8,6 +7,9 @@ import { Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
 import type { Server } from '../machines/server.js'
 import type { Console } from './console.js'
+import { reviewQuarantine } from './quarantine-review.js'
+
+type Action<Kind> = Extract<RemedyAction, { kind: Kind }>
 
 /** How long a finding must persist before the operator acts on it. Destructive remedies wait for the longer delay below. */
 const ACTION_DELAY_MS = 3000
@@ -17,13 +19,13 @@ const RECOVERY_DELAY_MS = 10_000
  * Whether a finding concerns the quarantine. A compaction reports that it is waiting for the quarantine only after a long time, so such a
  * finding can appear after the status was healthy.
  */
-export function isAboutQuarantine({ meaning }: Finding): boolean {
-  return meaning.includes('myelin quarantine')
+export function isAboutQuarantine({ actions }: Finding): boolean {
+  return actions.some(action => action.kind === 'run' && action.args[0] === 'quarantine')
 }
 
 /**
- * Reads the status of the nodes and follows its remedies. Like a human operator, it goes by the text and commands of a remedy rather than
- * by the kind of finding.
+ * Reads the status of the nodes and follows its remedies. It decides by what a real operator has: the actions of a finding, the results
+ * of commands, and the state of the machines themselves. It consults the ledger and the oracle only to record and to check.
  */
 export class RemedyFollower {
   /** Whether a fault has destroyed so many nodes that a quorum may be permanently lost. */
@@ -41,8 +43,9 @@ export class RemedyFollower {
     const findings = this.#members().flatMap(({ administration }) => faultsIn(administration.health()))
     const nowMs = world.clock.now
     if (!world.isCalm) this.#troubledAtMs = nowMs
-    this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
-    const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
+    const keyOf = ({ kind, nodes, actions }: Finding) => JSON.stringify([kind, nodes, actions])
+    this.#sinceMs = new Map(findings.map(keyOf).map(key => [key, this.#sinceMs.get(key) ?? nowMs]))
+    const ageOf = (finding: Finding) => nowMs - this.#sinceMs.get(keyOf(finding))!
     const lasting = findings.filter(finding => isRelevant(finding) && ageOf(finding) >= ACTION_DELAY_MS)
     if (lasting.length === 0) return
     const finding = pick(this.console.random, lasting)
@@ -58,72 +61,82 @@ export class RemedyFollower {
     )
   }
 
-  async #follow(finding: Finding, ageMs: number): Promise<unknown> {
-    const { remedy, nodes } = finding
-    const { console } = this
-    const { world } = console
-    const named = nodes.map(node => world.machine(node))
-    if (/^(Start .* again|Bring .* back into service)/.test(remedy) && !named.every(({ isLost }) => isLost))
-      return
-    const [, newcomer, through] = /register-node -S http:\/\/(\w+):\d+ -h (\w+)/.exec(remedy) ?? []
-    if (newcomer !== undefined) return console.register(world.machine(newcomer), through!)
-    const [, gone] = /unregister-node -n (\w+)/.exec(remedy) ?? []
-    if (gone !== undefined) return console.unregister(gone)
-    const [, group, node, role] = /add-node-to-context -c (\S+) -n (\w+) -r (\w+)/.exec(remedy) ?? []
-    if (group !== undefined) {
-      if (/If the repair keeps failing.*delete-node-from-context/.test(remedy)) {
-        if (!this.#isCertain(ageMs)) return
-        await console.send(`remove ${node} from ${group}`, ({ administration }) =>
-          administration.removeMember(group, node!)
-        )
-      }
-      return console.send(`make ${node} ${role} of ${group}`, ({ administration }) =>
-        administration.setMember(group, { node: node!, role: role! })
-      )
+  /** Takes the actions whose conditions hold. */
+  async #follow(finding: Finding, ageMs: number): Promise<void> {
+    const { world } = this.console
+    const machine = finding.nodes[0] === undefined ? undefined : world.machine(finding.nodes[0])
+    const actions = finding.actions.filter(action => this.#isDue(action, finding, ageMs))
+    for (const action of actions) {
+      if (action.kind === 'run') await this.#run(action, finding, ageMs)
+      else if (action.kind === 'addPrimary') await this.#addPrimary(action)
+      else if (action.kind === 'moveJournal') await this.#moveJournalAway(action, finding)
+      else if (action.kind === 'moveDirectory') await this.#moveDirectory(action)
     }
-    const [, replaced] = /Make a node other than (\w+) a PRIMARY/.exec(remedy) ?? []
-    if (replaced !== undefined) return this.#addPrimary(finding, replaced)
-    const [, active] = /set-node-role -n (\w+) -r PASSIVE_BACKUP/.exec(remedy) ?? []
-    if (active !== undefined)
-      return console.send(`give ${active} the role PASSIVE_BACKUP`, ({ administration }) =>
-        administration.setNodeRole({ node: active, role: 'PASSIVE_BACKUP' })
-      )
-    const [, context, survivor] = /continue-alone(?: -c (\S+))? -S http:\/\/(\w+):/.exec(remedy) ?? []
-    if (survivor !== undefined && this.#isCertain(ageMs)) {
-      demand(
-        this.mayHaveLostQuorum,
-        'correct remedies',
-        () => `no quorum was lost, but the status recommends: ${remedy}`
-      )
-      return this.#continueAlone(world.machine(survivor), context)
-    }
-    const [, corrupt, holder] =
-      /--from with its path to "myelin repair -c (\S+) -S http:\/\/(\w+):/.exec(remedy) ?? []
-    if (holder !== undefined) return this.#repairFromOldDisk(world.machine(holder), corrupt!)
-    const [, rolledBack] = /^Stop (\w+), move only its journal directory elsewhere/.exec(remedy) ?? []
-    if (rolledBack !== undefined) {
-      const machine = world.machine(rolledBack)
-      demand(
-        machine.mayExit,
-        'correct remedies',
-        () => `no disk was rolled back, but the status recommends: ${remedy}`
-      )
-      return this.#moveJournalAway(machine, 'the status recommends it')
-    }
-    const [, refused] = /^Move (\S+) out of the event storage/.exec(remedy) ?? []
-    if (refused !== undefined) return this.#moveOut(named[0]!, refused)
-    if (/move each directory out of the event storage/.test(remedy))
-      return this.#moveUnclaimed(named[0]!, finding)
-    if (isAboutQuarantine(finding)) return this.#purgeQuarantine(named[0]!, finding)
-    if (finding.kind === 'replicaUnhealthy') return this.#readLog(named[0]!)
+    // A node that has been removed from its cluster says so in its own status, and recommends `myelin register-node`.
+    if (finding.kind === 'replicaUnhealthy' && machine?.serving?.administration.isInitialised === false)
+      await this.console.register(machine, world.mostUpToDate!.name)
   }
 
-  /** Makes a node other than `replaced` a primary of one of the finding's contexts. */
-  async #addPrimary({ contexts }: Finding, replaced: string): Promise<void> {
+  #isDue(action: RemedyAction, { nodes }: Finding, ageMs: number): boolean {
+    const { world } = this.console
+    switch (action.onlyIf) {
+      case 'nodesLost':
+        return nodes.every(node => world.machine(node).isLost)
+      case 'repairFails':
+        return this.#isCertain(ageMs)
+      // This operator never gives up data or a protection. A directory that is moved is kept.
+      case 'chosen':
+        return action.kind === 'moveDirectory' && world.isCalm
+      case 'noSource':
+        return false
+      default:
+        return true
+    }
+  }
+
+  /** Runs a `myelin` command. Those that only show something are skipped, because the operator reads the status anyway. */
+  async #run(
+    { node, args, missingOption }: Action<'run'>,
+    finding: Finding,
+    ageMs: number
+  ): Promise<unknown> {
+    const { console } = this
+    const { world } = console
+    const machine = world.machine(node!)
+    const option = (flag: string) => (args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined)
+    const [context, member, role] = [option('-c'), option('-n')!, option('-r')!]
+    const send = (command: (server: Server) => Promise<unknown>) => console.send(args.join(' '), command)
+    switch (args[0]) {
+      case 'register-node':
+        return console.register(machine, option('-h')!)
+      case 'unregister-node':
+        return console.unregister(member)
+      case 'add-node-to-context':
+        return send(({ administration }) => administration.setMember(context!, { node: member, role }))
+      case 'delete-node-from-context':
+        return send(({ administration }) => administration.removeMember(context!, member))
+      case 'set-node-role':
+        return send(({ administration }) => administration.setNodeRole({ node: member, role }))
+      case 'continue-alone':
+        if (!this.#isCertain(ageMs)) return
+        demand(
+          this.mayHaveLostQuorum,
+          'correct remedies',
+          () => `no quorum was lost, but the status recommends: ${finding.remedy}`
+        )
+        return this.#continueAlone(machine, context)
+      case 'repair':
+        return missingOption !== undefined && this.#repairFromOldDisk(machine, context!)
+      case 'quarantine':
+        return world.isCalm && machine.serving && reviewQuarantine(console, machine.serving, finding.contexts)
+    }
+  }
+
+  async #addPrimary({ context, otherThan }: Action<'addPrimary'>): Promise<void> {
     const { console } = this
     const metadata = await console.currentMetadata()
-    const group = metadata.find(pick(console.random, contexts))?.replicationGroup
-    const others = metadata.nodes.filter(({ name }) => name !== replaced)
+    const group = metadata.find(context)?.replicationGroup
+    const others = metadata.nodes.filter(({ name }) => name !== otherThan)
     if (group === undefined || others.length === 0) return
     const node = pick(console.random, others).name
     await console.send(`make ${node} PRIMARY of ${group}`, ({ administration }) =>
@@ -144,18 +157,16 @@ export class RemedyFollower {
   async #repairFromOldDisk({ serving: server, disks, world }: Machine, context: string): Promise<void> {
     const record = server?.metadata.find(context)
     if (record === undefined) return
-    const quarantined = `${EVENTS_DIRECTORY}/${QUARANTINE_DIRECTORY}/${record.directory}.member-`
-    const sources = [
-      ...this.#setAside.map(({ events }) => ({
-        events,
-        directory: `${EVENTS_DIRECTORY}/${record.directory}`
-      })),
-      ...world.machines.flatMap(({ disks: { events } }) =>
-        events.paths
-          .filter(path => path.startsWith(quarantined) && path.endsWith('.events'))
-          .map(path => ({ events, directory: posix.dirname(path) }))
-      )
-    ]
+    const sources = this.#setAside.map(({ events }) => ({
+      events,
+      directory: `${EVENTS_DIRECTORY}/${record.directory}`
+    }))
+    for (const other of world.servers) {
+      const listed = await world.request(other, () => other.cluster.quarantine.list())
+      for (const entry of listed.isOk ? listed.value : [])
+        if (entry.context === context && entry.bytes > 0)
+          sources.push({ events: other.machine.disks.events, directory: entry.directory })
+    }
     if (sources.length === 0) return
     const { events, directory } = pick(this.console.random, sources)
     const paths = events.paths.filter(path => path.startsWith(`${directory}/`))
@@ -169,74 +180,31 @@ export class RemedyFollower {
     for (const path of paths) disks.control.put(copyOf(path), undefined)
   }
 
-  /**
-   * Purges the quarantine entries that are never removed automatically. As the manual advises, the operator does so only if the members
-   * have every event that the context must serve.
-   */
-  async #purgeQuarantine({ serving: server }: Machine, { meaning }: Finding): Promise<void> {
+  async #moveDirectory({ node, path, whileStopped }: Action<'moveDirectory'>): Promise<void> {
     const { world } = this.console
-    if (server === undefined || !world.isCalm) return
-    const { quarantine } = server.cluster
-    const purge = async () => {
-      for (const { id, context, directory, keptBecause } of await quarantine.list()) {
-        // The files of a deposed leader can end with appends that were never committed.
-        const isUnverifiable = /is corrupt|quorum-loss recovery|has a different event/.test(keptBecause)
-        if (!meaning.includes(`entry ${id} `) && !isUnverifiable) continue
-        const ids = world.durability.readableOn(server.machine.disks.events, directory)
-        const events = [...ids].map(id => world.ledger.events[id]!)
-        const own = this.#eventsOfSoleMember(server, context)
-        const needed = events.filter(event => event.mustBeReadable && !own.has(event.id))
-        if (!world.durability.isSafeWithout(server.machine, needed)) continue
-        for (const event of events) event.isDestroyed ||= event.isAbandoned
-        await quarantine.purge(id)
-      }
-    }
-    await this.console.send('purge the quarantine entries that no member can verify', purge, server)
-  }
-
-  /** Returns the ids of the events in a node's replica if the context has no other member that could vouch for them, and otherwise none. */
-  #eventsOfSoleMember({ name, metadata, machine }: Server, context: string): ReadonlySet<number> {
-    const record = metadata.find(context)
-    const members = record && metadata.membersOf(record).filter(({ role }) => role !== 'MESSAGING_ONLY')
-    // The primaries offload their old events to the secondaries.
-    const secondaries = members?.filter(({ role }) => role === 'SECONDARY')
-    if (![members, secondaries].some(all => all?.length === 1 && all[0]!.node === name)) return new Set()
-    return machine.world.durability.readableOn(
-      machine.disks.events,
-      `${EVENTS_DIRECTORY}/${record!.directory}`
-    )
-  }
-
-  async #moveOut({ serving: server, disks: { events } }: Machine, directory: string): Promise<void> {
+    const machine = world.machine(node)
+    const { serving: server, disks } = machine
     if (server === undefined) return
     const move = async () => {
-      await events.rename(directory, `/kept-${this.console.world.randomId()}`)
-      for (const parent of ['/', EVENTS_DIRECTORY]) await events.syncDirectory(parent)
+      await disks.events.rename(posix.resolve(EVENTS_DIRECTORY, path), `/kept-${world.randomId()}`)
+      for (const parent of ['/', EVENTS_DIRECTORY]) await disks.events.syncDirectory(parent)
     }
-    await this.console.send(`move ${directory} out of the event storage`, move, server)
-  }
-
-  async #moveUnclaimed(machine: Machine, { meaning }: Finding): Promise<void> {
-    if (!this.console.world.isCalm) return
-    for (const [, directory] of meaning.matchAll(/the directory (\S+) belongs to no context/g))
-      await this.#moveOut(machine, `${EVENTS_DIRECTORY}/${directory}`)
+    await this.console.send(`move ${path} out of the event storage`, move, server)
+    if (!whileStopped) return
     machine.isHeldDown = true
     await machine.shutDown()
     machine.start()
   }
 
-  /** Handles a stopped replica as the manual advises: if its journal is outdated or corrupt, moves the whole journal aside. */
-  async #readLog(machine: Machine): Promise<unknown> {
-    // The node's log says that it was removed from its cluster, and recommends `myelin register-node`.
-    if (machine.serving?.administration.isInitialised === false)
-      return this.console.register(machine, this.console.world.mostUpToDate!.name)
-    const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
-    if (!machine.mayExit || failures.length === 0) return
-    return this.#moveJournalAway(machine, failures[0]!)
-  }
-
-  async #moveJournalAway(machine: Machine, reason: string): Promise<void> {
-    this.console.world.note(`operator: moving the journal of ${machine.name} aside, because ${reason}`)
+  async #moveJournalAway({ node }: Action<'moveJournal'>, { remedy }: Finding): Promise<void> {
+    const { world } = this.console
+    const machine = world.machine(node)
+    demand(
+      machine.mayExit,
+      'correct remedies',
+      () => `no disk was rolled back, but the status recommends: ${remedy}`
+    )
+    world.note(`operator: moving the journal of ${node} aside`)
     machine.isHeldDown = true
     await machine.shutDown()
     machine.mount(machine.disks.withoutJournal(), { keepsOld: true })
@@ -274,7 +242,9 @@ export class RemedyFollower {
       for (const record of records) world.ledger.historyOf(record).epoch++
     }
     const outcome = await console.send(`continue-alone for ${context ?? ADMIN_CONTEXT}`, recover, server)
-    if (outcome === 'rejected' && context !== undefined && console.lastError.includes('omit -c')) {
+    const previewAll = () => server.cluster.quorumRecovery.preview({})
+    // The whole cluster can be recovered only if `_admin` has lost its quorum too.
+    if (outcome === 'rejected' && context !== undefined && (await world.request(server, previewAll)).isOk) {
       demand(
         !world.has('literalAdvice'),
         'correct remedies',

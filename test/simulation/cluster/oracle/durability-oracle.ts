@@ -4,7 +4,7 @@ import { InvariantViolation } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { type Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
-import { intactFrames } from './event-parser.js'
+import { idIn, intactFrames } from './event-parser.js'
 import type { EventRecord } from './history.js'
 
 /** Upper bound on the size of an event that the clients send. */
@@ -22,11 +22,14 @@ interface ParsedFile {
 /**
  * The durability oracle. On every unlink, truncate, rename, overwrite and power loss, it checks that each acknowledged event still has an
  * intact, durable copy in some file, unless an operator's command or a policy allows its deletion. File names and locations are irrelevant.
+ * A purge of a quarantine entry is no such command: it may destroy a last copy only if the operator's export has that event.
  *
  * It also checks that no event file holds a refused event, be it in a running, deleted, preserved or quarantined store. Logs may hold one.
  */
 export class DurabilityOracle {
   readonly #disks = new Set<Disks>()
+  /** The ids of the events that the operator has exported, by node and directory of the quarantine entry. */
+  readonly #exports = new Map<string, ReadonlySet<number>>()
   readonly #parsed = new WeakMap<FaultyFile, ParsedFile>()
 
   constructor(private readonly world: ClusterWorld) {}
@@ -50,6 +53,17 @@ export class DurabilityOracle {
       this.world.note(`the fault destroyed the last copy of ${event}`)
       event.isDestroyed = true
     }
+  }
+
+  /**
+   * Records what the operator has exported from a quarantine entry. The export counts as a copy only for events that the context has
+   * abandoned, or whose last copy the purge of this entry destroys. Otherwise an export that is too large would hide later losses.
+   */
+  keepExport(node: string, directory: string, events: readonly Buffer[]): void {
+    const ids = new Set(events.flatMap(event => idIn(event) ?? []))
+    this.#exports.set(`${node}:${directory}/`, ids)
+    for (const id of ids)
+      this.world.ledger.events[id]!.isExported ||= this.world.ledger.events[id]!.isAbandoned
   }
 
   checkAll(cause: string): void {
@@ -98,6 +112,9 @@ export class DurabilityOracle {
       frames.map(({ id }) => id)
     )
     if (operation !== 'write' && events.length > 0) this.world.note(`  ${node}: ${operation} ${path}`)
+    for (const [directory, ids] of this.#exports)
+      if (`${node}:${path}`.startsWith(directory))
+        for (const event of this.#withoutCopy(events)) event.isExported = ids.has(event.id)
     this.#check(events, `${operation} of ${path} on ${node}`)
   }
 

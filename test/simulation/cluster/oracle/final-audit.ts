@@ -95,8 +95,8 @@ export class FinalAudit {
         .map(context => context.name)
       const entries = (await machine.serving?.cluster.quarantine.list().catch(() => [])) ?? []
       const retained = entries.filter(
-        ({ context, keptBecause }) =>
-          formerContexts.includes(context) && keptBecause.includes('is corrupt, so')
+        ({ context, bytes, lastToken }) =>
+          formerContexts.includes(context) && bytes > 0 && lastToken === undefined
       )
       const isRetained = ({ history }: EventRecord, location: string) =>
         existing.has(history) && retained.some(({ directory }) => location.startsWith(`${directory}/`))

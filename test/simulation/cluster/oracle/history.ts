@@ -15,6 +15,8 @@ export class EventRecord {
   stamp: string | undefined
   /** Whether a fault has destroyed its last copy. */
   isDestroyed = false
+  /** Whether an operator has exported it from a quarantine entry, so that the cluster no longer has to retain a copy. */
+  isExported = false
   /** Whether the context may lack the event after quorum-loss recovery or a quorum rollback. Its copies must still be retained. */
   isAbandoned = false
   /** How far its transformation has progressed, according to the responses that the operator received. */
@@ -42,7 +44,7 @@ export class EventRecord {
 
   get needsCopy(): boolean {
     // The journal stores scheduled events in a different form, which the oracle's parser does not recognize.
-    return this.entity !== '' && this.#mustExist
+    return this.entity !== '' && this.#mustExist && !this.isExported
   }
 
   get mustBeReadable(): boolean {
