@@ -255,7 +255,8 @@ export class Cluster {
       replicaSummaries,
       changes,
       reports,
-      notJoined: () => this.notJoined
+      notJoined: () => this.notJoined,
+      disk: () => this.options.describe().disk
     })
     this.service = { methods: [service, this.retention, this.repair].flatMap(({ methods }) => methods) }
     this.#running = [

@@ -21,6 +21,7 @@ export interface ClusterServiceOptions extends JoinHandlerOptions {
   readonly reports: NodeReports
   readonly replicaSummaries: () => readonly ReplicaSummary[]
   readonly notJoined: () => string | undefined
+  readonly disk: () => number
   readonly http?: HttpEndpoint | undefined
 }
 
@@ -55,7 +56,8 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
         reports.receive(node, report)
         if (!admin.isOpen) return {}
         const isMember = admin.ownId !== undefined && !admin.isJournalLost
-        return isMember ? { isMember } : { isMember, notJoined: options.notJoined(), http: options.http }
+        if (isMember) return { isMember }
+        return { isMember, notJoined: options.notJoined(), http: options.http, disk: options.disk() }
       })
     ]
   }

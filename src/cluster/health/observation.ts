@@ -32,6 +32,8 @@ export interface SplitBrainObservation extends SplitBrainReport {
 export interface NodeObservation extends NodeInfo {
   /** Whether the node has lost its data: it is running, but reports that it is not in a cluster. */
   readonly isEmpty: boolean
+  /** Whether that is only because the response to its registration was lost. */
+  readonly hasMissedRegistration?: boolean
   /** Why such a node has not joined again, if it is trying to. */
   readonly notJoined?: string | undefined
   /** What happened when the observing node last dialled it, if it is not connected. */

@@ -47,6 +47,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
+      hasMissedRegistration: reports.hasMissedRegistration(info.name),
       notJoined: reports.whyNotJoined(info.name),
       whyUnreachable: info.connected ? undefined : sources.link.whyUnreachable?.(info.name),
       isUnheard: info.connected && reports.isUnheard(info.name),

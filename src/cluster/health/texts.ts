@@ -208,6 +208,12 @@ function describeOutage(subject: FindingDraft, facts: ClusterObservation): Findi
 }
 
 function lostReplicas({ contexts, nodes }: FindingDraft, facts: ClusterObservation) {
+  const unfinished = nodes.find(node => findNode(node, facts)?.hasMissedRegistration)
+  if (unfinished !== undefined)
+    return {
+      why: `${unfinished} has been registered, but has not learned of that. No data is lost`,
+      remedy: advise`Register it again. Run this in its working directory, without MYELIN_TOKEN: ${formatRegisterNodeCommand(unfinished, facts.node, facts)}`
+    }
   const members = findContexts(contexts, facts).flatMap(({ members }) => members)
   const replicas = members.filter(
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'

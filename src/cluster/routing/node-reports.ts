@@ -263,6 +263,12 @@ export class NodeReports {
     return this.#empty.has(node)
   }
 
+  /** Returns whether an empty node still has the disk with which it was registered. It has then lost nothing but the response. */
+  hasMissedRegistration(node: string): boolean {
+    const { disk } = this.#empty.get(node) ?? {}
+    return this.options.metadata().nodes.some(record => record.name === node && record.disk === disk)
+  }
+
   /** Returns whether a connected node supports only older feature versions of `_admin` than `version`, by default this node's. */
   isOlder(node: string, version = this.options.admin.featureVersionMax): boolean {
     const report = this.#latest.get(node)

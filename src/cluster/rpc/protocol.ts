@@ -433,4 +433,6 @@ export interface NodeReportResponse {
   /** Why the receiver has not joined, if it is trying to. A node that is not a member sends no reports, so it says this and `http` here. */
   readonly notJoined?: string | undefined
   readonly http?: HttpEndpoint | undefined
+  /** The disk identity of a receiver that is not a member. Absent in release 0.5. */
+  readonly disk?: number | undefined
 }

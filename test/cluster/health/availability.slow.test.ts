@@ -201,3 +201,20 @@ t.test('nor by a new member that has not heard who the primaries are', async t =
   nodes.crash('a')
   t.same((await untilFinding(b, 'noMajority')).nodes, ['a'])
 })
+
+t.test('nor for a node that has missed the response to its registration', async t => {
+  const nodes = createNodes(t)
+  const [a] = (await nodes.form('a')) as [MemoryNode]
+  const b = await nodes.start('b')
+  const lostResponse = t.capture(b.cluster.admin, 'join', () =>
+    Promise.reject(new Error('the connection broke'))
+  )
+  await t.rejects(join(b, a, []))
+  lostResponse.restore()
+  const roles = ['a', 'b'].map(node => ({ node, role: 'PRIMARY' }))
+  await a.administration.createContext({ context: 'orders', roles })
+  const { actions } = await untilFinding(a, 'copiesLost', /has been registered/, 'orders')
+  t.match(actions[0], { kind: 'run', node: 'b', args: ['register-node'] })
+  await join(b, a, [])
+  await nodes.append('orders')
+})
