@@ -119,7 +119,15 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   const context = metadata.find(name)
   if (context === undefined) return
   const history = world.ledger.historyOf(context)
-  let roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
+  const desired = metadata.membersOf(context)
+  // The guide says to include the former SECONDARY. That goes for one whose removal is still waiting for others to fetch its events, too.
+  const departing = world.servers
+    .flatMap(({ consensus }) => consensus.membershipOf(context.group)?.members ?? [])
+    .filter(({ node, role }) => role === 'SECONDARY' && !desired.some(member => member.node === node))
+    .filter(({ node }) => context.settled < metadata.groupOf(context).revision && isStaying(metadata, node))
+  let roles = [
+    ...new Map([...desired, ...departing].map(({ node, role }) => [node, { node, role }])).values()
+  ]
   history.hasOrphanedReplicas = true
   provokeAppends(console, name)
   const after = await console.sendUntilCertain(`delete ${name} and preserve it`, ({ administration }) =>
@@ -147,6 +155,10 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
       ) !== undefined
     )
   })
+}
+
+function isStaying({ nodes }: ClusterMetadata, node: string): boolean {
+  return nodes.some(({ name, leaving }) => name === node && leaving === undefined)
 }
 
 /** In runs `--with powerLoss`, cuts the power while the nodes clean up after a deletion, a window that random faults rarely hit. */
