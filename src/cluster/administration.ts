@@ -452,20 +452,17 @@ export class ClusterAdministration {
   }
 
   /**
-   * Throws AXONIQ-2107 if a running node that is being unregistered is still a member of one of these contexts. It would take its preserved
-   * store out of the cluster, and the context could be recreated without those events. A node that is down has been given up.
+   * Throws AXONIQ-2107 if a node that is being unregistered is still a member of one of these contexts. It would take its preserved store
+   * out of the cluster, and the context could be recreated without those events. That includes a silent node, which may only be paused.
    */
   #requireHandedOver(field: 'name' | 'replicationGroup', value: string): void {
     const { contexts, nodes } = this.#cluster.admin.metadata
-    const running = [this.node, ...this.#cluster.connected()]
     for (const { name, contextId, settled } of contexts.filter(context => context[field] === value)) {
-      const holder = nodes.find(
-        node => running.includes(node.name) && settled < (node.leaving?.[contextId] ?? 0)
-      )
+      const holder = nodes.find(node => settled < (node.leaving?.[contextId] ?? 0))
       if (holder !== undefined)
         throw new ServerError(
           'AXONIQ-2107',
-          `${holder.name} is being unregistered, and may still have the only copy of events of ${name}. Nothing was changed: try again when "myelin contexts" shows no pending change`
+          `${holder.name} is being unregistered, and may still have the only copy of events of ${name}. Nothing was changed: try again when "myelin contexts" shows no pending change. If ${holder.name} is permanently lost, first follow the remedy in "myelin status"`
         )
     }
   }

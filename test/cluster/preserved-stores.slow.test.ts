@@ -51,6 +51,11 @@ t.test('a context is not preserved while a node that is leaving the cluster has 
   await t.rejects(administration.deleteContext('orders', KEEP), refusal)
   await t.rejects(administration.deleteGroup('orders', KEEP), refusal)
 
+  await until('b no longer votes in _admin', () => a!.consensus.membershipOf(0)!.conf.voters.length === 1)
+  const disk = nodes.crash('b')
+  await t.rejects(administration.deleteContext('orders', KEEP), refusal, 'nor while it is briefly away')
+  await nodes.start('b', disk)
+
   nodes.network.streamFilter = () => true
   await until('b has left', () => a!.cluster.admin.metadata.nodes.length === 1)
   await t.resolves(eventually(() => administration.deleteContext('orders', KEEP)))
