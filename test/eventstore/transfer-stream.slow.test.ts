@@ -34,10 +34,10 @@ async function stream(
 ): Promise<{ pair: StreamPair; sent: TransferResult; received: TransferResult }> {
   const pair = new StreamPair(options)
   const header = { group: GROUP, from: 1, to: 2, term: 5 }
-  const transfers = new TransferManager({ clock: new ManualClock(), log: silentLogger })
+  const newManager = () => new TransferManager({ clock: new ManualClock(), log: silentLogger })
   const source = (await from.transfer.openSource()) as StateSource
-  const sending = transfers.send({ header, source, open: () => pair.a })
-  const receiving = transfers.receive({
+  const sending = newManager().send({ header, source, open: () => pair.a })
+  const receiving = newManager().receive({
     header,
     stream: pair.b,
     accept: async () => (await to.transfer.openSink()) as StateSink,

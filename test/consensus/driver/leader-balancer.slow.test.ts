@@ -152,6 +152,8 @@ t.test('a group is not moved while a new member is catching up', async t => {
   const cluster = await ledBy('aa')
   await cluster.a.consensus.pinLeader(GROUP + 1)
   const member = { id: 4, node: 'd', role: 'PRIMARY', priority: 0 } as const
+  // The leader waits for a node that it can connect to, even if that node does not run the group yet.
+  await cluster.addBareNode('d')
   const change = cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'add', member }])
   await cluster.advance(10_000)
   t.same(leadsOf(cluster), [2, 0, 0])
