@@ -129,7 +129,10 @@ t.test('clients leave a node that cannot serve them', { timeout: 600_000 }, asyn
 
       const other = nodes.find(node => node !== victim && node !== leader)!
       const isKnown = partition === 'loses only the leader' || partition === 'cannot be dialled'
-      const own = isKnown ? /is cut off from the leader of default/ : new RegExp(`${victim.name} is cut off`)
+      // The same node may also lead `_admin`.
+      const own = isKnown
+        ? /is cut off from the leader of (_admin and )?default/
+        : new RegExp(`${victim.name} is cut off`)
       // The nodes learn of each other's state by polling.
       await until('the status of the victim says so', async () => own.test(await statusOf(victim)))
       await until('the other side says so', async () => /Applications on/.test(await statusOf(other)))
