@@ -12,7 +12,7 @@ import { toReceived } from '../messages.js'
 import type { ReceivedMessage } from '../types.js'
 import { toErrorMessage } from './replies.js'
 
-/** Bounds the responses that wait for the stream that replaces an earlier one. */
+/** Maximum size of the updates that are buffered while the client reconnects to another node. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024
 /** Estimated memory of a held response without its payload. */
 const RESPONSE_BYTES = 256

@@ -32,7 +32,7 @@ export interface SplitBrainObservation extends SplitBrainReport {
 export interface NodeObservation extends NodeInfo {
   /** Whether the node has lost its data: it is running, but reports that it is not in a cluster. */
   readonly isEmpty: boolean
-  /** Whether that is only because the response to its registration was lost. */
+  /** Whether an empty node has lost no data, but never received the response to its registration. */
   readonly hasMissedRegistration?: boolean
   /** Why such a node has not joined again, if it is trying to. */
   readonly notJoined?: string | undefined
@@ -113,7 +113,7 @@ export interface MemberObservation {
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
-  /** Whether the replica has stopped, and can rejoin only without its journal. */
+  /** Whether the replica has stopped because its journal is older than its events. It can rejoin once the journal is moved away. */
   readonly hasStaleJournal?: boolean | undefined
   /** The offload watermark. Events before this token may have been moved from this member to a SECONDARY. */
   readonly offloadedBefore?: number | undefined

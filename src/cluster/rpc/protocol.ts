@@ -259,7 +259,7 @@ export interface GroupReport {
   readonly isNew?: true | undefined
   /** Set if the replica has stopped following the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
-  /** Set if the replica has stopped, and can rejoin only without its journal. */
+  /** Set if the replica has stopped because its journal is older than its events. It can rejoin once the journal is moved away. */
   readonly hasStaleJournal?: true | undefined
   readonly fork?: Fork | undefined
   /** The log index at which the applied state was found to diverge from the leader's. */

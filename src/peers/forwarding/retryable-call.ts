@@ -38,7 +38,7 @@ const FORMER_LEADER_MS = 500
  */
 abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
   #remote: OutgoingCall | undefined
-  /** Stops watching for a successor of the leader to which `#remote` leads. */
+  /** Cancels the watch for a change of leader while `#remote` is in flight. See `#watchLeader`. */
   #stopWatching: (() => void) | undefined
   #retainedBytes = 0
   #isEnded = false

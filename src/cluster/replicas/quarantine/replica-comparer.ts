@@ -10,7 +10,7 @@ import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import { storesEvents } from '../../metadata/records.js'
 import type { CompareRequest, CompareResponse } from '../../rpc/protocol.js'
 
-/** Identifies a transaction among those of all histories. A transformation does not change it. */
+/** Returns a key that identifies a transaction, even across forked histories. It omits the content, which a transformation may change. */
 export function transactionKey(header: TransactionHeader): string {
   return [header.firstToken, header.count, header.logIndex, header.logTerm, header.storedAtMs].join(' ')
 }

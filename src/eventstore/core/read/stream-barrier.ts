@@ -14,7 +14,7 @@ interface StreamedStore {
 
 /**
  * Resolves when a new stream may start sending stored events. This node first catches up with the leader, because it may have missed a
- * transformation or a tag change. A read barrier that fails is repeated. If there is no leader, the node serves its local events.
+ * transformation or a tag change. A failed read barrier is retried. If there is no leader, the node serves its local events.
  * Never rejects.
  */
 export async function awaitCatchUpBeforeStreaming(
