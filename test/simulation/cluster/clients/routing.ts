@@ -27,9 +27,12 @@ export function route(
   context: string,
   target: 'leader' | 'store'
 ): Replica | undefined {
+  const groupOn = ({ metadata }: Server) => metadata.find(context)?.group ?? -1
+  // A node that has missed the recreation of a context finds no leader, and sends its clients to the nodes that do (ADR 54). That takes
+  // a few seconds, which matter only in the liveness phase.
+  const groupMin = world.core === undefined ? 0 : Math.max(0, ...world.reachableServers.map(groupOn))
   const entries = world.reachableServers.filter(
-    ({ metadata, router }) =>
-      metadata.find(context) !== undefined && router.refusal(context, 'messages') === undefined
+    server => groupOn(server) >= groupMin && server.router.refusal(context, 'messages') === undefined
   )
   return entries.length === 0 ? undefined : routeFrom(pick(random, entries), context, target)
 }

@@ -86,12 +86,15 @@ export class Machine {
     if (server !== undefined) {
       world.note(`${this.name} shuts down`)
       world.metadata.ending(server)
-      server.process.run(() =>
-        server.close().then(
-          () => server.process.later(0, () => this.kill()),
-          (error: unknown) => this.exit(server, error)
-        )
-      )
+      server.process.run(() => {
+        // A paused process can be asked twice. The second signal ends a real process at once.
+        if (!server.isServing) server.process.later(0, () => this.kill())
+        else
+          server.close().then(
+            () => server.process.later(0, () => this.kill()),
+            (error: unknown) => this.exit(server, error)
+          )
+      })
       for (let runningMs = 0; this.server === server; await world.sleep(STEP_MS)) {
         if (!server.process.isPaused) runningMs += STEP_MS
         demand(runningMs <= SHUTDOWN_MS_MAX, 'liveness', () => `${this.name} did not shut down in time`)

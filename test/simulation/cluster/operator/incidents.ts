@@ -279,8 +279,8 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
         `${EVENTS_DIRECTORY}/${context.directory}`
       )
     )
-    const isLost = ({ id, mustBeReadable }: EventRecord) =>
-      mustBeReadable && world.flipped.has(id) && !intact.some(ids => ids.has(id))
+    // Expired events count too, because they cannot be deleted without being read.
+    const isLost = ({ id }: EventRecord) => world.flipped.has(id) && !intact.some(ids => ids.has(id))
     return world.ledger.historyOf(context).events.some(isLost)
   }
   if (metadata.contexts.some(isCorruptOnAll)) return
