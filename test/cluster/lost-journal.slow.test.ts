@@ -40,6 +40,31 @@ t.test('members that lose their journals one after another rejoin, and never use
   t.same(nodes.fatals, [])
 })
 
+t.test('events that a rejoining member discards cannot come back after a power loss', async t => {
+  const nodes = createNodes(t)
+  const [, , c] = await nodes.form('a', 'b', 'c')
+  await hasEvent(c!, await nodes.append())
+  await checkpointed(c!, ...c!.consensus.groups())
+  await c!.eventStore.checkpointer.stop()
+  await hasEvent(c!, await nodes.append())
+  await c!.eventStore.get('default').state.syncEvents()
+  const disk = nodes.crash('c')
+  for (const path of disk.fs.paths.filter(path => path.startsWith('/log/'))) await disk.fs.remove(path)
+
+  const file = [...disk.fs.files].find(([path]) => path.endsWith('.events'))![1]
+  const sizeBefore = file.size
+  const { checkpointer } = (await nodes.start('c', disk)).eventStore
+  const put = checkpointer.put.bind(checkpointer)
+  // Once the checkpoint has the new member id, a restart compares the events with the new journal.
+  const durableSize = await new Promise<number>(resolve => {
+    checkpointer.put = (group, ...rest) => {
+      if (group !== ADMIN_GROUP) resolve(file.syncedContent.length)
+      return put(group, ...rest)
+    }
+  })
+  t.ok(durableSize < sizeBefore)
+})
+
 t.test('a member without a journal does not help elect a node that lacks an event', async t => {
   const nodes = createNodes(t)
   await nodes.form('a', 'b', 'c')

@@ -235,6 +235,8 @@ export interface BackgroundServices {
   readonly hasQuarantinedFiles: () => Promise<boolean>
   /** Returns whether a backup or a transfer of any context is using this node's files and keys. */
   readonly isCopying: () => boolean
+  /** Resolves once the repairs that this node has started, in any context, have ended. */
+  readonly repairsEnded: () => Promise<void>
   /** Returns the sources from which a corrupt or outdated segment can be rebuilt. */
   readonly repairSources: () => Promise<RepairSources>
 }

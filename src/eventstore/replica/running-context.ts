@@ -82,7 +82,11 @@ export class RunningContext implements StateMachine {
     const state = await openState(config, features, payload)
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
-      if (resumed !== undefined) await checkpointer.put(definition.group, resumed)
+      if (resumed !== undefined) {
+        // The new log lacks the events that opening has discarded. If they came back, it would look like a log that was rolled back.
+        await state.syncEvents()
+        await checkpointer.put(definition.group, resumed)
+      }
       if (hasOtherFiles) {
         // The directory may have been a detached replica until now.
         await config.fs.remove(join(config.directory, NOTE_FILE))
@@ -244,6 +248,7 @@ export class RunningContext implements StateMachine {
         (await detachedBeside(config).listQuarantinedOf(config)).length > 0,
       checkpointer,
       isCopying,
+      repairsEnded: () => integrity.repairer.idle(),
       repairSources
     })
     this.#restartLeaderWork()

@@ -92,6 +92,8 @@ export class EventSegments {
       },
       error => options.onStorageFailure?.(error)
     )
+    // Recovery does not fsync when it discards the records beyond the checkpoint, so a power loss could bring them back.
+    this.#writer.markUnsynced(this.#list.active)
     this.#countTail(this.#list.active)
     this.#blocks = new BlockReader(options, options.readOffloaded)
     this.#source = {

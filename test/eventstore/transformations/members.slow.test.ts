@@ -4,7 +4,9 @@ import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, dcbFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { NO_REPAIR_SOURCES } from '../../../src/eventstore/replica/integrity/repairable-files.js'
+import type { RecordSource } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
+import { gate } from '../../client/support/helpers.js'
 import { sendEach } from '../batches.js'
 import { event } from '../store-fixture.js'
 import { GroupHistory, type Member, type MemberOptions, receive, transferState } from '../transfer-fixture.js'
@@ -19,6 +21,7 @@ import {
   isFinished,
   openMember,
   pollUntil,
+  SECRET,
   transform,
   untilFinished,
   withoutSecrets,
@@ -281,9 +284,9 @@ t.test('a segment that is too corrupt to rewrite is replaced with the new versio
   member.manager.repairSources = () => ({
     ...NO_REPAIR_SOURCES,
     records: isOffered ? [rewritten.integrity.source] : [],
-    // An ordinary repair passes no minimum version, so only the transformation learns of the new file.
-    summaries: async (segment, _nextToken, versionMin) =>
-      rewritten.summaries().filter(one => isOffered && versionMin !== undefined && one.segment === segment)
+    // An ordinary repair names no rewrite, so only the transformation learns of the new file.
+    summaries: async (segment, _nextToken, rewrite) =>
+      rewritten.summaries().filter(one => isOffered && rewrite !== undefined && one.segment === segment)
   })
   await transform(leader.store, ERASING)
   await follow(member)
@@ -294,5 +297,39 @@ t.test('a segment that is too corrupt to rewrite is replaced with the new versio
   await inTime(member, () => isFinished(member.store))
   t.equal(member.store.corruption, undefined)
   await assertSameContent(t, leader, member, 'after the fetch')
+  t.same(filesWithSecret(diskOf(member)), [])
+})
+
+t.test('a compaction waits for a repair that is still copying the old version of a segment', async t => {
+  const { leader, open, follow } = await group(COUNT, { tailBytesMax: 0 })
+  const member = await open()
+  await follow(member)
+  await member.checkpoint()
+  const peer = gate()
+  const source = leader.store.state.segments.integrity.source
+  let isAsked = false
+  const slowSource: RecordSource = {
+    shifts: range => source.shifts(range),
+    records: async (...range) => {
+      isAsked = true
+      await peer.opened
+      return source.records(...range)
+    }
+  }
+  member.manager.repairSources = () => ({ ...NO_REPAIR_SOURCES, records: [slowSource] })
+  const [path] = diskOf(member).paths
+  diskOf(member).flipBit(path!, diskOf(member).contentOf(path!).lastIndexOf(SECRET), 0)
+  await member.store.state.segments.integrity.check(0)
+  await pollUntil(() => isAsked)
+
+  await transform(leader.store, ERASING)
+  await leader.store.feature(transformationFeature).compact()
+  await follow(member)
+  const progress = () => member.store.feature(transformationFeature).progress
+  await inTime(member, () => isFinished(member.store) || progress().obstacle !== undefined)
+  t.match(progress().obstacle, /a repair is still copying/)
+
+  peer.open()
+  await inTime(member, () => isFinished(member.store))
   t.same(filesWithSecret(diskOf(member)), [])
 })

@@ -159,8 +159,8 @@ export class TransformationWorker {
 }
 
 /**
- * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until the
- * quarantine holds no old content.
+ * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until
+ * neither a repair nor the quarantine holds old content.
  *
  * Returns false if it stopped waiting because the backlog has new work, and must be run again afterwards. A wait can last until an operator
  * acts, and other members depend on the rewritten files, for example to offload theirs.
@@ -195,6 +195,8 @@ async function eraseOldContent(
       () => !segments.retention.hasDeleted
     ))
   if (!isReady) return false
+  // A repair that began before a segment was rewritten is still copying the old version to its temporary file.
+  await waiter.untilResolved('a repair is still copying event files', environment.repairsEnded())
   await discardReceived()
   const isQuarantineClear = await waitFor(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',

@@ -117,6 +117,11 @@ export class Repairer {
     })
   }
 
+  /** Resolves once the attempts and commands that are running or waiting have ended. */
+  idle(): Promise<void> {
+    return this.#mutex.idle()
+  }
+
   /** Like `runExclusive`, for an operator's command. Rejects with AXONIQ-1900 if too many are waiting. */
   async runCommand<T>(work: () => Promise<T>): Promise<T> {
     if (this.#pendingCommands >= PENDING_COMMANDS_MAX)

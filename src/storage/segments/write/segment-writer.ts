@@ -96,6 +96,12 @@ export class SegmentWriter {
     return this.#syncMutex.run(() => this.#sync())
   }
 
+  /** Includes the segment's file and the directory in the next fsync, although this writer has not changed them. */
+  markUnsynced(segment: Segment): void {
+    if (segment.writer !== undefined) this.#unsynced.add(segment)
+    this.#directoryChanged = true
+  }
+
   /** Resolves once no write or fsync is in flight, whether or not they succeeded. */
   async idle(): Promise<void> {
     await Promise.allSettled([this.#syncMutex.idle(), this.#writing, this.#next])
