@@ -38,7 +38,7 @@ export {
 export { appendAwareThrottle } from './core/pacing/append-aware-throttle.js'
 export { NEVER_CANCELLED, passCost } from './core/pacing/time-slicer.js'
 export { findPlaceholderTokens } from './core/placeholders.js'
-export { type RecoverableEvents, type RepairSources, Sequencer } from './core/ports.js'
+export { type RecoverableEvents, type RepairSources, type SegmentRewrite, Sequencer } from './core/ports.js'
 export { type BatchFormat, STORED_FORMAT, takeStoredEvents } from './core/read/event-batch.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export { checkHistory, currentHistory, HISTORY_FEATURE_VERSION } from './core/read/history.js'

@@ -1,3 +1,4 @@
+import type { SegmentRewrite } from '../../eventstore/index.js'
 import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js'
 import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
@@ -39,10 +40,10 @@ export class RemoteSegmentReader {
     { name, group }: ContextKey,
     segment: number,
     nextToken?: number,
-    versionMin?: number
+    rewrite?: SegmentRewrite
   ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
-    const request = { name, group, segment, nextToken, versionMin }
+    const request = { name, group, segment, nextToken, ...rewrite }
     const responses = await Promise.all([
       ...nodes.map(node => this.options.rpc.call(node, ReplicaRpc.summary, request).catch(() => null)),
       describeDetached(this.options, request).catch(() => null)

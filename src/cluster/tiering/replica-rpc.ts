@@ -1,4 +1,9 @@
-import { type DetachedReplica, SET_ASIDE_SUFFIX, transformationFeature } from '../../eventstore/index.js'
+import {
+  type DetachedReplica,
+  SET_ASIDE_SUFFIX,
+  type SegmentRewrite,
+  transformationFeature
+} from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
@@ -20,12 +25,11 @@ interface ConfirmRequest extends ContextKey {
   readonly revision: number
 }
 
-interface SummaryRequest extends ContextKey {
+/** With `versionMin`, the node may also describe the files with which it rejoined the context. Release 0.5.0 sends no `lastChanged`. */
+interface SummaryRequest extends ContextKey, Partial<SegmentRewrite> {
   readonly segment: number
   /** The token after the requested range. If absent, the node describes only an existing file. */
   readonly nextToken?: number | undefined
-  /** If set, the node may also describe the files with which it rejoined the context. They must have at least this version. */
-  readonly versionMin?: number | undefined
 }
 
 /** The maximum number of bytes in one `ReplicaRpc.read` call. */
@@ -110,7 +114,7 @@ async function summaryFor(
  */
 export async function describeDetached(
   { metadata, eventStore }: ClusterDeps,
-  { name, group, segment, nextToken, versionMin }: SummaryRequest
+  { name, group, segment, nextToken, versionMin, lastChanged }: SummaryRequest
 ): Promise<SegmentSummary | undefined> {
   const record = metadata().find(name)
   if (record?.group !== group || nextToken === undefined || versionMin === undefined) return undefined
@@ -121,7 +125,8 @@ export async function describeDetached(
     const isComparable = store !== undefined && store.state.segments.nextToken > 0
     if (isComparable && !(await store.feature(transformationFeature).hasTransformationsOf(checkpoint)))
       return undefined
-    return detachedReader.describe(replica, [segment, nextToken], versionMin)
+    const rewrite = { versionMin, lastChanged: lastChanged ?? nextToken - 1 }
+    return detachedReader.describe(replica, [segment, nextToken], rewrite)
   }
   for (const replica of await detached.list(name)) {
     const isOurs =

@@ -80,10 +80,18 @@ export interface RepairSources {
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
    * Returns summaries of the files that start at token `segment` on other members, highest version first. If `nextToken` is given, each
-   * member describes the file that it would build for exactly that token range. If `versionMin` is given, each member, including this one,
-   * also describes the files with which it rejoined the context, from that version onward.
+   * member describes the file that it would build for exactly that token range. If `rewrite` is given, each member, including this one,
+   * also describes the files with which it rejoined the context, provided that they have been rewritten.
    */
-  summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
+  summaries(segment: number, nextToken?: number, rewrite?: SegmentRewrite): Promise<readonly SegmentSummary[]>
+}
+
+/** What a transformation does to a segment. Sent to peers as JSON. */
+export interface SegmentRewrite {
+  /** The number of the transformation, which is the version of each file that it rewrites. */
+  readonly versionMin: number
+  /** The token of the last event in the segment that it changes. */
+  readonly lastChanged: number
 }
 
 /** Corrupt events that have an intact but unverified copy in repair directories (`folders`). Sent to peers as JSON. */

@@ -90,3 +90,33 @@ for (const recreations of [1, 2])
       t.same(await tiered.read('a'), range(0, 25))
     }
   )
+
+t.test('an outdated stub is also updated if it spans a file that the transformation left alone', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', s: '' }, { secondaryTimeoutMs: 500 })
+  const { admin, nodes } = tiered
+  // Each segment of `a` spans several files of `s`, and only one of those has a change.
+  nodes.segmentBytes.set('s', 20_000)
+  await nodes.restart('s')
+  await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+  await until('s has a replica', () => nodes.isSettled && tiered.has('s'))
+  await tiered.fill(25)
+  await admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '--E' })
+  t.ok(tiered.files('s').length > 3)
+  const { fs } = nodes.node('a').disk
+  fs.injectFault((operation, path) =>
+    operation === 'write' && path.endsWith('rewritten.unfinished') ? new StorageFullError('full') : undefined
+  )
+  await beginApplying(tiered.store('a'), CHANGES)
+  await until('s has rewritten its files', () => tiered.logged('rewrote an event segment').length === 2)
+  await preserveAndCreate(tiered, 'a')
+  await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
+  await tiered.untilEvent(24, 's')
+  fs.injectFault(undefined)
+  await until('both have finished', () => ['a', 's'].every(name => isFinished(tiered.store(name))))
+  const events = await streamOf(tiered.store('a'))
+  t.same(
+    range(0, 25).filter(token => events[token]!.includes('erased')),
+    [3, 13]
+  )
+})

@@ -203,7 +203,9 @@ t.test('a store does not describe segments that a different transformation has r
   await until('a has finished too', () => isFinished(tiered.store('a')))
 
   const { summaries } = await eventStore.integrity.repairSources(tiered.store('a').options)
-  const found = new Set((await summaries(0, 10, 1)).map(({ recordsCrc }) => recordsCrc))
+  const found = new Set(
+    (await summaries(0, 10, { versionMin: 1, lastChanged: 3 })).map(({ recordsCrc }) => recordsCrc)
+  )
   t.same([...found], [tiered.store('b').state.segments.summaries()[0]!.recordsCrc])
 })
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
-import { type SegmentDirectory, StorageCorruptionError } from '../../../storage/index.js'
+import { type SegmentDirectory, StorageCorruptionError, type TokenRange } from '../../../storage/index.js'
 import type { BackgroundServices, StateServices } from '../../core/feature.js'
+import type { SegmentRewrite } from '../../core/ports.js'
 import type { BacklogItem } from './backlog.js'
 import { checkDiskSpace, rewrittenSegmentBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
@@ -87,13 +88,15 @@ async function rewriteSegment(
  */
 async function fetchRewritten(
   environment: TransformationWorkerDeps,
-  { number }: Transformation,
+  transformation: Transformation,
   segment: number
 ): Promise<boolean> {
-  const { context } = environment
+  const { context, stored } = environment
+  const { nextToken } = context.segments.segmentOf(segment)
+  const rewrite = await describeRewrite(stored, transformation, [segment, nextToken])
   const { records: sources, summaries } = await environment.repairSources()
-  const [expected] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
-  if (expected === undefined || (expected.version ?? 0) < number) return false
+  const [expected] = await summaries(segment, nextToken, rewrite)
+  if (expected === undefined || (expected.version ?? 0) < transformation.number) return false
   await withTemporaryFile(context, async path => {
     const { replace } = await context.segments.versions.rebuild({ expected, sources, path })
     await replaceWhenUnused(environment, replace)
@@ -118,16 +121,17 @@ function replaceWhenUnused(
  * Waits for an offloaded segment to be rewritten on the node that holds it, and adopts the new version. Returns early if retention fetches
  * or deletes the segment in the meantime.
  */
-function adoptSegment(
-  { context, waiter, repairSources }: TransformationWorkerDeps,
-  { number }: Transformation,
+async function adoptSegment(
+  { context, stored, waiter, repairSources }: TransformationWorkerDeps,
+  transformation: Transformation,
   segment: number
 ): Promise<void> {
   const { segments } = context
   const { nextToken } = segments.segmentOf(segment)
-  return waiter.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
-    const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
-      summary => (summary.version ?? 0) >= number
+  const rewrite = await describeRewrite(stored, transformation, [segment, nextToken])
+  await waiter.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
+    const newer = (await (await repairSources()).summaries(segment, nextToken, rewrite)).find(
+      summary => (summary.version ?? 0) >= transformation.number
     )
     if (newer === undefined) return !segments.retention.isOffloaded(segment)
     await withTemporaryFile(context, async path => {
@@ -135,6 +139,20 @@ function adoptSegment(
     })
     return true
   })
+}
+
+async function describeRewrite(
+  stored: TransformationStore,
+  transformation: Transformation,
+  [from, to]: TokenRange
+): Promise<SegmentRewrite> {
+  let lastChanged = from
+  for (let start = from; start < to; ) {
+    const { changes, next } = await stored.changes(transformation, start, to)
+    lastChanged = changes.at(-1)?.token ?? lastChanged
+    start = next
+  }
+  return { versionMin: transformation.number, lastChanged }
 }
 
 /** Runs `work` with the path of the temporary file, while retention is paused. */

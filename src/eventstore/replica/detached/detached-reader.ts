@@ -17,6 +17,7 @@ import {
 } from '../../../storage/index.js'
 import type { CoreDeps } from '../../core/event-store-options.js'
 import { findPlaceholderTokens } from '../../core/placeholders.js'
+import type { SegmentRewrite } from '../../core/ports.js'
 import { mergeRanges } from '../../core/token-ranges.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../directory/context-directories.js'
 import { type PreservedManifest, PreservedState } from '../directory/preserved-state.js'
@@ -143,18 +144,21 @@ export class DetachedReader {
   }
 
   /**
-   * Returns the summary of a file that would hold exactly this token range. Returns undefined if the replica lacks one of the events, or if
-   * a file in the range has a version below `versionMin`, because it was detached before or during that transformation.
+   * Returns the summary of a file that would hold exactly this token range after a transformation. Returns undefined if the replica lacks
+   * one of the events, or was detached before the transformation had passed the range.
    */
   async describe(
     { directory }: DetachedReplica,
     [from, to]: TokenRange,
-    versionMin: number
+    { versionMin, lastChanged }: SegmentRewrite
   ): Promise<SegmentSummary | undefined> {
     const { fs, suffix } = this.options
     const slices = await LocalRecordSource.inDirectory(fs, directory, [suffix]).slices(from, to)
-    if (slices === undefined || slices.some(({ file }) => file.info.version < versionMin)) return undefined
-    return VirtualSegments.inDirectory(fs, directory, [suffix]).describe(from, to)
+    // A file without changes keeps its version. Files are rewritten in token order, so the one with the last change speaks for all.
+    const last = slices?.findLast(({ file }) => file.info.firstToken <= lastChanged)
+    if (last === undefined || last.file.info.version < versionMin) return undefined
+    // A later transformation may have reached only some of the files, so the summary must not claim its version.
+    return VirtualSegments.inDirectory(fs, directory, [suffix]).describe(from, to, versionMin)
   }
 
   /**

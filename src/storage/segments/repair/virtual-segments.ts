@@ -64,10 +64,13 @@ export class VirtualSegments {
     })
   }
 
-  /** Returns the summary of a segment that covers exactly these tokens. Rejects unless this replica has all of them intact. */
-  async describe(segment: number, nextToken: number): Promise<SegmentSummary> {
+  /**
+   * Returns the summary of a segment that covers exactly these tokens. Rejects unless this replica has all of them intact. `version`
+   * defaults to the highest version of the files.
+   */
+  async describe(segment: number, nextToken: number, version?: number): Promise<SegmentSummary> {
     const slices = (await this.files.source.slices(segment, nextToken)) ?? []
-    const version = Math.max(0, ...slices.map(({ file }) => file.info.version))
+    version ??= Math.max(0, ...slices.map(({ file }) => file.info.version))
     return (await this.#view({ segment, nextToken, version })).summary
   }
 
