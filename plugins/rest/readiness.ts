@@ -3,6 +3,7 @@ import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 
 /** A context counts as ready if it lags by at most this many entries. Under load, some recent entries are always still being applied. */
 const LAG_ENTRIES_MAX = 1000
+const POLL_INTERVAL_MS = 1000
 
 export interface ReadinessOptions {
   /** When to stop waiting, because a context may need other nodes that an orchestrator does not start until this node is ready. */
@@ -44,6 +45,13 @@ export function readinessHealth(
     isSettled = why === undefined || clock.now() - readySinceMs >= timeoutMs
     return isSettled ? undefined : why
   }
+  // Do not rely on probes to notice that startup is over. If the first one came during an outage, it would take that for startup.
+  const poll = () => {
+    reason()
+    if (!isSettled && (info.phase === 'starting' || info.phase === 'ready'))
+      clock.after(POLL_INTERVAL_MS, poll)
+  }
+  clock.after(POLL_INTERVAL_MS, poll)
   return {
     name: 'readinessState',
     check: () => {

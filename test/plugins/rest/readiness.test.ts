@@ -46,6 +46,16 @@ t.test(
   }
 )
 
+t.test('a node without a quorum is ready even if nobody has probed it before', async t => {
+  const { administration, clock, info, check } = start()
+  administration.form('default')
+  clock.advance(1000)
+  info.phase = 'ready'
+  clock.advance(1000)
+  administration.disturb('default', { leader: null })
+  t.same(check(), { status: 'UP' })
+})
+
 t.test('a node becomes ready after a timeout, because other nodes may not start until it is', async t => {
   const { administration, clock, info, check } = start()
   administration.form('default')
