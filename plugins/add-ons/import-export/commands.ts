@@ -115,7 +115,6 @@ const quarantineExportCommand: NamedCommand = {
     }
   ],
   example: 'quarantine export orders.member-4 -f orders.jsonl',
-  failureCode: 1,
   run: async (args, server, warn) =>
     (await import('./quarantine-export.js')).exportQuarantineEntry(args, server, warn)
 }

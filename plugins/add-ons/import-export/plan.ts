@@ -180,7 +180,7 @@ export class Planner {
         ? 'will be created'
         : existing.to === 0
           ? 'is empty'
-          : `already has ${formatCount(existing.to)} of them`
+          : `already has ${formatCount(Math.min(existing.to, range.to) - range.from)} of them`
     const lines = [
       `${context}: ${counted(range.to - range.from, 'event')} in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
       ...source.warnings,

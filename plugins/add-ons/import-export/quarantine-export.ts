@@ -36,6 +36,8 @@ export async function* exportQuarantineEntry(
   const file = args.text('file') === '-' ? undefined : args.text('file')
   if (file !== undefined && existsSync(file))
     throw new Error(`${file} already exists. Choose another name, or move that file aside`)
+  if (file !== undefined && !existsSync(dirname(file)))
+    throw new Error(`The directory ${dirname(file)} does not exist. Create it, or choose another file`)
   const total = { events: 0 }
   const lines = linesOf(id, total, { server, warn, ignoresPlugins: args.has('ignore-plugins') })
   if (file === undefined) return yield* lines

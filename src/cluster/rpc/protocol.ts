@@ -138,6 +138,8 @@ export interface CompareRequest {
   readonly to: number
   /** The `transactionKey` of each. */
   readonly transactions: readonly string[]
+  /** The `eventDigest` of some events, by token. An identical event also counts in another transaction, as after an import. */
+  readonly digests?: Readonly<Record<number, string>>
 }
 
 export type CompareResponse =

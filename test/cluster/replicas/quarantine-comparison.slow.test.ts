@@ -149,7 +149,7 @@ async function superseded(t: Test, { isCheckpointed = true } = {}): Promise<Tier
     await tiered
       .store('b')
       .feature(aggregateFeature)
-      .append([event('long', n, 1000 + n, 'x'.repeat(6000))])
+      .append([event('long', n, 1000 + n, 'y'.repeat(6000))])
   if (isCheckpointed) await checkpointed(nodes.node('b'), group)
   const ahead = nodes.crash('b')
   const { quorumRecovery } = (await nodes.start('a', behind)).cluster

@@ -8,7 +8,7 @@ import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import { storesEvents } from '../../metadata/records.js'
 import type { CompareRequest, CompareResponse } from '../../rpc/protocol.js'
 import { type EntryEvent, readEntryEvents } from './entry-events.js'
-import { transactionKey } from './replica-comparer.js'
+import { eventDigest, transactionKey } from './replica-comparer.js'
 
 export interface EntryComparisonOptions extends ClusterDeps {
   /** Sends a request to a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
@@ -23,7 +23,8 @@ const RANGES_MAX = 1000
 
 /**
  * Compares a quarantine entry with the members of the context that has its name, in one pass over its events (ADR 74). A member has an
- * event if it has the same transaction, with that event intact. The content is not compared, because a transformation may have changed it.
+ * event if it has the same transaction, with that event intact. Its content may then differ, because of a transformation. In another
+ * transaction, only an identical event at the same token counts.
  */
 export class EntryComparison {
   readonly #cluster: string | undefined
@@ -92,10 +93,15 @@ export class EntryComparison {
     const answers: Answer[] = []
     let lacking = events
     for (const target of this.#targets) {
-      const answer = await this.#ask(target, request)
+      let answer = await this.#ask(target, request)
+      // Digests are expensive, so they are sent only for the tokens at which the member has other transactions.
+      const differing = answer === undefined ? [] : findDiffering(lacking, answer)
+      if (differing.length > 0)
+        answer = await this.#ask(target, { ...request, digests: digestsOf(differing) })
       if (answer === undefined) continue
       answers.push(answer)
-      lacking = lacking.filter(({ token, transaction }) => !transaction || !includes(answer.held, token))
+      const { held } = answer
+      lacking = lacking.filter(({ token, transaction }) => !transaction || !includes(held, token))
       if (lacking.length === 0) return
     }
     const doubts = this.#doubtsAfter(answers)
@@ -148,6 +154,16 @@ export class EntryComparison {
       this.#notes.add('the context cannot read some of these tokens, and may need the entry to repair them')
     }
   }
+}
+
+function findDiffering(events: readonly EntryEvent[], { tokens, held, gaps }: Answer): EntryEvent[] {
+  return events.filter(
+    ({ token }) => includes([tokens], token) && !includes(held, token) && !includes(gaps, token)
+  )
+}
+
+function digestsOf(events: readonly EntryEvent[]): Record<number, string> {
+  return Object.fromEntries(events.map(({ token, bytes }) => [token, eventDigest(bytes)]))
 }
 
 /** Returns the tokens of the events that no member is known to have. */

@@ -1,11 +1,20 @@
+import { createHash } from 'node:crypto'
 import {
   appendAwareThrottle,
+  asDcbEvent,
   type ContextStore,
   findPlaceholderTokens,
+  isTagged,
   mergeRanges,
   subtractRanges
 } from '../../../eventstore/index.js'
-import { salvageEvents, type TokenRange, type TransactionHeader } from '../../../storage/index.js'
+import {
+  type IntactRun,
+  iterateEvents,
+  salvageEvents,
+  type TokenRange,
+  type TransactionHeader
+} from '../../../storage/index.js'
 import type { ClusterDeps } from '../../metadata/cluster-deps.js'
 import { storesEvents } from '../../metadata/records.js'
 import type { CompareRequest, CompareResponse } from '../../rpc/protocol.js'
@@ -13,6 +22,13 @@ import type { CompareRequest, CompareResponse } from '../../rpc/protocol.js'
 /** Returns a key that identifies a transaction, even across forked histories. It omits the content, which a transformation may change. */
 export function transactionKey(header: TransactionHeader): string {
   return [header.firstToken, header.count, header.logIndex, header.logTerm, header.storedAtMs].join(' ')
+}
+
+/** Returns a digest of an event in stored form. It omits the tags, whose order an export does not keep. */
+export function eventDigest(bytes: Buffer): string {
+  return createHash('sha256')
+    .update(isTagged(bytes) ? asDcbEvent(bytes) : bytes)
+    .digest('base64')
 }
 
 /** Reads this node's replica, and tells the owner of a quarantine entry which of its events the replica has. */
@@ -63,7 +79,7 @@ async function findEvents({ state: { segments } }: ContextStore, request: Compar
       if (wanted.has(transactionKey(transaction))) {
         const placeholders = findPlaceholderTokens(run).map((token): TokenRange => [token, token + 1])
         held.push(...subtractRanges([[firstToken, position]], placeholders))
-      }
+      } else if (request.digests !== undefined) held.push(...findIdentical(run, request.digests))
       if (position >= to) break
     }
     if (position < to) unreadable.push([position, to])
@@ -78,4 +94,14 @@ async function findEvents({ state: { segments } }: ContextStore, request: Compar
     gaps: mergeRanges([...known, ...unreadable]),
     corrupt: subtractRanges(unreadable, known)
   }
+}
+
+function findIdentical(
+  { firstToken, events }: IntactRun,
+  digests: Readonly<Record<number, string>>
+): TokenRange[] {
+  return [...iterateEvents(events)].flatMap((bytes, i): TokenRange[] => {
+    const token = firstToken + i
+    return digests[token] === eventDigest(bytes) ? [[token, token + 1]] : []
+  })
 }

@@ -76,8 +76,11 @@ for (const context of ['orders', 'seats'])
     t.match(await attempt('node-2', `quarantine export ${ids.get(context)} -f ${file}`), {
       errors: /already exists/
     })
-    await run('node-1', `import -f ${file} -c ${context} --append`)
+    t.match(await run('node-1', `import -f ${file} -c ${context} --append`), /already has 0 of them/)
     t.equal(await run('node-1', `export -c ${context} --since 1`), originals.get(context))
+    await until('the imported events are no longer missing', async () =>
+      (await list()).some(entry => entry.context === context && entry.comparison?.unique.events === 0)
+    )
   })
 
 await t.test('encrypted events are exported only on request', async t => {
@@ -91,9 +94,9 @@ await t.test('encrypted events are exported only on request', async t => {
 await t.test('an export needs the right to administer the cluster and to read that context', async t => {
   const outcomes: string[] = []
   for (const [i, roles] of [
-    'READ_EVENTS@orders',
+    'READ_EVENTS@people',
     'ADMIN@_admin,READ_EVENTS@seats',
-    'ADMIN@_admin,READ_EVENTS@orders'
+    'ADMIN@_admin,READ_EVENTS@people'
   ].entries()) {
     const token = `the-token-of-application-${i}`
     await run('node-1', `register-application -a application-${i} -r ${roles} -T ${token}`)
@@ -101,8 +104,9 @@ await t.test('an export needs the right to administer the cluster and to read th
       'node-2 knows the token',
       async () => (await attempt('node-2', 'status', token)).errors === ''
     )
-    const { output, errors } = await attempt('node-2', `quarantine export ${ids.get('orders')}`, token)
-    outcomes.push(output === originals.get('orders') ? 'exported' : `${output}${/403/.exec(errors)}`)
+    const line = `quarantine export ${ids.get('people')} --ignore-plugins`
+    const { output, errors } = await attempt('node-2', line, token)
+    outcomes.push(output === originals.get('people') ? 'exported' : `${output}${/403/.exec(errors)}`)
   }
   t.strictSame(outcomes, ['403', '403', 'exported'])
 })
