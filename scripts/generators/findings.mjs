@@ -42,11 +42,12 @@ Each remedy has a complete command, addressed to the node that must receive it a
 gave it, which a command for another node needs even in a node's directory. With access control on, most remedies need an administrator's
 token in \`MYELIN_TOKEN\`, but a node without data knows only its own system token.
 
-\`actions\` has the steps of the remedy for programs, in the order of the text. Skip a \`kind\` or an \`onlyIf\` that you do not know.
+\`actions\` has the steps of the remedy for programs, in the order of the text. They may cover only the first of several contexts or
+nodes, so read the findings again afterwards. Skip a \`kind\` or an \`onlyIf\` that you do not know.
 
 | \`kind\` | Step |
 |---|---|
-| \`run\` | Send \`myelin\` with \`args\` to \`node\`. If there is a \`missingOption\`, add it with a value. |
+| \`run\` | Send \`myelin\` with \`args\` to \`node\`, whose address is in \`myelin cluster -o json\`. If there is a \`missingOption\`, add it with a value. A command that destroys data also needs \`--yes\`. |
 | \`startNode\` | Bring \`node\` back into service. |
 | \`moveJournal\` | Stop \`node\`, move only its journal directory elsewhere, and start it. |
 | \`moveDirectory\` | Move \`path\` out of the event storage of \`node\`, and keep it. With \`whileStopped\`, stop the node first. |

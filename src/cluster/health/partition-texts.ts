@@ -1,7 +1,7 @@
 /** The texts that say which applications a failed node or a network partition affects. */
 import { formatAddress, formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { ClusterObservation, MemberObservation } from './observation.js'
+import type { ClusterObservation, ContextObservation, MemberObservation } from './observation.js'
 import {
   type FindingDraft,
   type FindingText,
@@ -10,6 +10,7 @@ import {
   formatBlockedOperations,
   outageTitle
 } from './phrases.js'
+import { quorumSize } from './problems.js'
 
 const GUIDE = 'see docs/concepts/network-partitions.md'
 
@@ -72,10 +73,14 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   return `Service is not affected${risk}`
 }
 
-/** Returns whether appends may fail although no outage is known: at a storage quota, or while a lost leader has yet to be replaced. */
+/** Returns whether appends may fail although no outage is known: at a storage quota, or until the loss of a leader or a quorum has an effect. */
 function mayAppendsFail({ nodes, contexts }: ClusterObservation): boolean {
   const away = new Set<string | null>(nodes.filter(({ connected }) => !connected).map(({ name }) => name))
+  const lacksQuorum = ({ members, primaries }: ContextObservation) =>
+    primaries - members.filter(({ node, role }) => role === 'PRIMARY' && away.has(node)).length <
+    quorumSize(primaries)
   return (
+    contexts.some(lacksQuorum) ||
     contexts.some(one => away.has(one.leader) || (one.lacksOldEvents && one.appendsNeedOldEvents)) ||
     nodes.some(({ problems = [] }) => problems.some(({ severity }) => severity === 'broken'))
   )

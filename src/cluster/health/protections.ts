@@ -9,7 +9,7 @@ import { isBackupRole } from '../metadata/records.js'
 import { advise, onlyIf } from './advice.js'
 import type { FindingKind } from './finding-kinds.js'
 import type { ClusterObservation, ContextObservation } from './observation.js'
-import { type FindingText, formatAdminCommand } from './phrases.js'
+import { type FindingText, findNode, formatAdminCommand } from './phrases.js'
 
 /**
  * A protection that is not in force in a context, although no node may have failed. The texts name no context, so that contexts with the
@@ -20,7 +20,7 @@ export interface Lapse extends FindingText {
   readonly context: string
   /** The arguments of the `myelin` command that ends the remedy. */
   readonly command: readonly string[]
-  /** Whether the command gives up the protection instead of restoring it. */
+  /** Whether the command needs a person's decision, for example because it gives up the protection instead of restoring it. */
   readonly isOptional?: boolean
   readonly remedy: string
 }
@@ -36,7 +36,7 @@ export function findLapses(facts: ClusterObservation): Lapse[] {
   const candidates = findPrimaryCandidates(facts)
   const hasActiveBackups = facts.contexts.some(context => nodesAs('ACTIVE_BACKUP', context).length > 0)
   const checks: Check[] = [
-    context => checkReplicas(context, candidates) ?? checkOffloadedReplicas(context, candidates),
+    context => checkReplicas(context, candidates, facts) ?? checkOffloadedReplicas(context, candidates),
     context => checkActiveBackups(context, hasActiveBackups),
     context => checkBackupSchedule(context, facts),
     context => checkPlannedNodes(context, facts),
@@ -71,7 +71,11 @@ function findPrimaryCandidates({ nodes, contexts }: ClusterObservation): string[
 }
 
 /** Judges the desired members. One that is down, or still catching up, has a finding of its own. */
-function checkReplicas(facts: ContextObservation, candidates: readonly string[]): ReturnType<Check> {
+function checkReplicas(
+  facts: ContextObservation,
+  candidates: readonly string[],
+  cluster: ClusterObservation
+): ReturnType<Check> {
   const { context, members, properties = {} } = facts
   const primaries = nodesAs('PRIMARY', facts)
   const spare = candidates.filter(node => !primaries.includes(node))
@@ -100,10 +104,18 @@ function checkReplicas(facts: ContextObservation, candidates: readonly string[])
     meaning: `${risk}. ${possible}`
   } as const
   if (spare.length === 0) return { ...lapse, ...acceptance('Add nodes to the cluster', context, survives) }
+  const isAway = (node: string) => !findNode(node, cluster)?.connected
+  const added = spare
+    .toSorted((a, b) => Number(isAway(a)) - Number(isAway(b)))
+    .slice(0, needed - primaries.length)
+  const away = added.filter(isAway)
+  // Growing only halfway is worse than waiting: a context with two primaries stops if either fails.
+  const first = away.length === 0 ? '' : `start ${formatList(away)}, and then `
   return {
     ...lapse,
-    remedy: `To accept this risk, set the context property ${FAILURE_TOLERANCE_PROPERTY}=${survives}. Otherwise add ${formatList(spare.slice(0, needed - primaries.length))} as ${role}`,
-    command: ['add-node-to-context', '-c', context, '-n', spare[0]!, '-r', role]
+    remedy: `To accept this risk, set the context property ${FAILURE_TOLERANCE_PROPERTY}=${survives}. Otherwise ${first}add ${formatList(added)} as ${role}`,
+    isOptional: away.length > 0,
+    command: ['add-node-to-context', '-c', context, '-n', added[0]!, '-r', role]
   }
 }
 

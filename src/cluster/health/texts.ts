@@ -243,7 +243,8 @@ function recoveryCommand(contexts: readonly string[], facts: ClusterObservation)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
   const node = bestSurvivor(continued, facts, isAdminLost)
   const args = ['continue-alone', ...(isAdminLost ? [] : ['-c', contexts[0]!])]
-  return advise`(${QUORUM_LOSS}): ${formatCommand(args, node?.name ?? facts.node, facts)}`
+  const each = isAdminLost || contexts.length === 1 ? '' : ', one context at a time'
+  return advise`(${QUORUM_LOSS})${each}: ${formatCommand(args, node?.name ?? facts.node, facts)}`
 }
 
 /**

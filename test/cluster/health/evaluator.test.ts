@@ -80,6 +80,11 @@ t.test('reports whether one more failure would block a context', async t => {
     /^Applications on the other nodes can append and read events, but one more node failure would block appends to x\. If c is running, its applications/
   )
   t.match(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'unreachable')), /read events\. If e is running/)
+  t.notMatch(
+    meaning(p('a'), p('b', 'unreachable'), p('c', 'unreachable')),
+    /can append/,
+    'a has yet to step down'
+  )
   t.equal(meaning(p('a'), backup('b'), backup('c', 'unreachable')), atRisk, 'one of two active backups')
   const passive = { node: 'b', role: 'PASSIVE_BACKUP' }
   t.equal(meaning(p('a'), { ...passive, state: 'unreachable' }), 'Service is not affected')

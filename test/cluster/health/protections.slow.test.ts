@@ -116,6 +116,17 @@ t.test(
   }
 )
 
+t.test('a program is not told to add primaries while some of them are down', async t => {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a')
+  for (const name of ['b', 'c']) await join(await nodes.start(name), a!, [])
+  nodes.crash('b')
+  const [finding] = (
+    await untilFindings(nodes, 'a', 'nodeSilent ', 'redundancyLow _admin', 'redundancyLow default')
+  ).slice(-1)
+  t.match(finding, { remedy: /start b, and then add c and b as PRIMARY/, actions: [{ onlyIf: 'chosen' }] })
+})
+
 t.test('a large cluster calls for no more than five primaries, unless an operator does', async t => {
   const names = [...'abcdefghi']
   const lapses = (count: number, properties = {}) => {
