@@ -55,7 +55,7 @@ export class Subscriptions implements SubscriptionHost {
   /** By the identity of the subscriber. Without access control, all count as one. */
   readonly #byCaller = new Map<string, Set<SubscriptionQuery>>()
   readonly #byHandler = new Map<QueryHandler, Set<SubscriptionQuery>>()
-  readonly #lost = new LostHandlers()
+  readonly #lost: LostHandlers
   /**
    * The subscription queries that have ended, by id, each with the task that tells its handlers. One lost connection can end thousands, so
    * a task may run in a later tick, but always before the id is used again.
@@ -70,6 +70,7 @@ export class Subscriptions implements SubscriptionHost {
     private readonly shared: QueryRouterState,
     private readonly awaited: Pick<HandlerWaitQueue<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
   ) {
+    this.#lost = new LostHandlers(shared.clock)
     this.#tellHandlers = shared.scheduler.job(context, () => this.#tellNext())
   }
 
@@ -238,16 +239,20 @@ export class Subscriptions implements SubscriptionHost {
 
   /**
    * Removes a closed handler. If it was lost, its subscription queries end, because updates may be missing. If it left in order, they
-   * continue with the other handlers, and with this one once it has registered again.
+   * continue with the other handlers, and with this one once it has registered again. A move that takes too long is a loss.
    */
   handlerClosed(handler: QueryHandler, reason: string): void {
-    this.#lost.closed(handler)
     const subscriptions = this.#byHandler.get(handler)
     this.#byHandler.delete(handler)
-    if (subscriptions === undefined) return
-    void this.shared.scheduler.forEach(this.context, subscriptions, subscription =>
-      this.#continueWithout(subscription, handler, reason)
+    const forEach = (action: (subscription: SubscriptionQuery) => void) => {
+      if (subscriptions !== undefined) void this.shared.scheduler.forEach(this.context, subscriptions, action)
+    }
+    this.#lost.closed(handler, () =>
+      forEach(subscription =>
+        this.#endIncomplete(subscription, `its handler ${handler.clientId} has not reconnected in time`)
+      )
     )
+    forEach(subscription => this.#continueWithout(subscription, handler, reason))
   }
 
   callEnded(call: SubscriptionCall): void {

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { LOST_CLIENTS_MAX } from '../../../src/messaging/subscription/lost-handlers.js'
+import { LOST_CLIENTS_MAX, RETURN_TIMEOUT_MS } from '../../../src/messaging/subscription/lost-handlers.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect } from '../platform-fixtures.js'
@@ -36,6 +36,12 @@ const LOSSES: Record<string, (world: World) => unknown> = {
     askToMove()
     const key = { context: 'default', clientId: 'handler' }
     node.queries.closeClient(key, 'inactivity timeout', new ServerError('AXONIQ-0001', 'no heartbeat'))
+  },
+  'does not come back from a move': async ({ cluster, handler, askToMove }) => {
+    askToMove()
+    handler.stream.close('connection lost')
+    await cluster.settle()
+    cluster.clock.advance(RETURN_TIMEOUT_MS)
   },
   'loses the connection to which it has just moved': async ({ cluster, node, handler, askToMove }) => {
     askToMove()
@@ -98,6 +104,7 @@ for (const [what, leave] of Object.entries(DEPARTURES))
     await cluster.settle()
     const back = new Handler(cluster.get('b').queries)
     await cluster.settle()
+    cluster.clock.advance(RETURN_TIMEOUT_MS)
     for (const id of ['local', 'remote']) back.update(id)
     await cluster.settle()
     for (const { outcome, results } of [local, remote]) t.same([outcome, results], ['open', ['update']])
