@@ -92,7 +92,8 @@ export class ClientBalancer {
     for (const { client, idleMs } of local) {
       const best = chooseNode(client, candidates, node)
       if (best === undefined || !isImprovement(client, current, best)) continue
-      if (idleMs < IDLE_MS && !isLargeImbalance(candidates, current, best)) continue
+      if (idleMs < IDLE_MS && !isLargeImbalance(noWorseFor(client, current, candidates), current, best))
+        continue
       moving.push(client)
       best.clients++
       current.clients--
@@ -118,6 +119,15 @@ export class ClientBalancer {
 function isImprovement(client: ConnectedClient, current: NodeWithLoad, best: NodeWithLoad): boolean {
   if (countMatchingTags(client, best) > countMatchingTags(client, current)) return true
   return best.name !== current.name && best.clients + 1 < current.clients
+}
+
+/** Returns the nodes that match the client's tags at least as well as its current one. The others may be empty by design. */
+function noWorseFor(
+  client: ConnectedClient,
+  current: NodeWithLoad,
+  nodes: readonly NodeWithLoad[]
+): NodeWithLoad[] {
+  return nodes.filter(node => countMatchingTags(client, node) >= countMatchingTags(client, current))
 }
 
 /**

@@ -50,6 +50,13 @@ t.test('after the restart of a node, only idle clients move to it', async t => {
   }
 })
 
+t.test('a node that the tags keep empty does not make a restart look like a large imbalance', async t => {
+  const cluster = new RoamingCluster(NODES, {}, { a: { site: 'north' }, b: { site: 'north' } })
+  for (let n = 0; n < 14; n++) cluster.join('a', `busy-${n}`, 0, new Map([['site', 'north']]))
+  await cluster.pass(100)
+  t.same(cluster.moved, [])
+})
+
 t.test('a client returns to the node with its tags only once it is idle', async t => {
   const cluster = new RoamingCluster(NODES, {}, { c: { site: 'north' } })
   cluster.join('a', 'client', 0, new Map([['site', 'north']]))
