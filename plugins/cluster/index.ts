@@ -67,6 +67,7 @@ const CLUSTER_DEPENDENCIES = {
   calls: NodeCalls,
   link: PeerConnectivity,
   readers: ReaderFlusher,
+  admission: Admission,
   formation: FormationStatus,
   monitor: ComponentMonitor,
   messaging: MessagingToken,
@@ -200,6 +201,7 @@ function createCluster(injected: Injected): Cluster {
     waitForLeaderMs: waitForLeaderMs(settings),
     retentionMs: defaultRetentionMs(settings),
     secondaryTimeoutMs: settings.number('myelin.event.secondary-timeout'),
+    isShortOfMemory: () => injected.admission.memory.waiting > 0,
     formsByItself:
       existsSync(settings.string(`${PREFIX}.clustertemplate.path`)!) ||
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||

@@ -79,6 +79,7 @@ export class MemoryNode extends VirtualNode {
           if (!nodes.has(host)) throw new Error(`no such host: ${host}`)
         },
         secondaryTimeoutMs: nodes.secondaryTimeoutMs,
+        isShortOfMemory: () => nodes.isShortOfMemory,
         continueAlone
       }
     })

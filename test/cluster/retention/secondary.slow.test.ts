@@ -7,6 +7,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { connectTo } from '../../eventstore/streams/stream-fixture.js'
 import { streamProperties } from '../../support/stream-client.js'
 import { until, withoutJournal } from '../memory/memory-nodes.js'
+import { virtualTime } from '../memory/virtual-time.js'
 import {
   AT_ONCE,
   CONTEXT,
@@ -58,6 +59,19 @@ t.test('old events are read from the SECONDARY, and reads wait while it restarts
   t.equal(await tiered.store('a').tokenAt(1005), 5)
   t.equal(tiered.store('a').firstToken(), 0)
   await tiered.untilFiles({ a: '------E' })
+})
+
+t.test('a read stops waiting for the SECONDARY once other calls need its memory', async t => {
+  const tiered = await offloaded(t)
+  const { nodes } = tiered
+  nodes.crash('s')
+  await tiered.restart('a')
+  const waiting = tiered.read('a')
+  await until('the read is waiting', () => nodes.node('a').cluster.retention.reads.stats.active > 0)
+  const startMs = virtualTime.monotonicMs()
+  nodes.isShortOfMemory = true
+  await t.rejects(waiting, { code: 'AXONIQ-7000' })
+  t.ok(virtualTime.monotonicMs() - startMs < 1000)
 })
 
 t.test('a segment is not offloaded while its copy on any SECONDARY is corrupt', async t => {
