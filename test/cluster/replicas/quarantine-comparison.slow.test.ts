@@ -1,8 +1,10 @@
 import t, { type Test } from 'tap'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
+import { sleep } from '../../../src/kernel/index.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
+import { virtualTime } from '../memory/virtual-time.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from '../retention/tiered-nodes.js'
 
 const NONE = { events: 0, tokens: [] }
@@ -56,6 +58,25 @@ t.test('an unreachable member leaves in doubt only what the others lack', async 
 
   await tiered.nodes.start('c', disk)
   await eventually(() => quarantineOf(tiered, 'b').purge(id, 'nothing'))
+})
+
+t.test('a comparison during which a member was lost is not reused once it is back', async t => {
+  const tiered = await superseded(t)
+  const { nodes } = tiered
+  await compared(tiered, 'b')
+  quarantineOf(tiered, 'b').stop()
+  const { detachedReader } = nodes.node('b').eventStore
+  const salvage = detachedReader.salvage.bind(detachedReader)
+  detachedReader.salvage = async function* (...args) {
+    detachedReader.salvage = salvage
+    nodes.crash('a')
+    await sleep(virtualTime, 4000)
+    yield* salvage(...args)
+  }
+  t.hasStrict((await quarantineOf(tiered, 'b').listCompared())[0]!.comparison, { unique: NONE })
+  await nodes.start('a', nodes.node('a').disk)
+  await nodes.settled()
+  t.hasStrict((await compared(tiered, 'b')).comparison, { unique: tokens(25, 32), unknown: NONE })
 })
 
 t.test('an unregistered node compares its entry with its former cluster', async t => {

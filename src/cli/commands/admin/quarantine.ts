@@ -99,7 +99,7 @@ async function find(id: string, client: AdminClient): Promise<QuarantineStatus> 
 
 function warningAbout({ id, comparison }: QuarantineStatus): string {
   const advice = isRedundant(comparison) ? '' : ' "myelin quarantine export" can save the events first.'
-  return `Purging ${id} destroys ${describeLoss(comparison)}, and cannot be undone.${advice}`
+  return `Purging ${id} destroys ${describeLoss(comparison)}, and cannot be undone. Snapshots and scheduled events are not compared.${advice}`
 }
 
 function pathOf([id]: readonly string[]): string {

@@ -63,8 +63,10 @@ export class ComparisonCache {
       const tookMs = nowMs - requestedMs
       attempt.finished = { tookMs, expiresMs: nowMs + Math.min(reuseFactor * tookMs, REUSE_MS_MAX) }
     }
-    result.then(
-      () => finish(REUSE_FACTOR),
+    // A member that was lost during the comparison may be back by the next request, which would then find the same conditions.
+    const isStillValid = async () => (await this.#conditionsOf(entry)) === conditions
+    result.then(isStillValid).then(
+      isValid => finish(isValid ? REUSE_FACTOR : 0),
       () => finish(1)
     )
     this.#attempts.set(entry.id, attempt)

@@ -105,8 +105,8 @@ function EntryActions({ entry: { id, context, keptBecause, comparison } }: { ent
       </DialogButton>
       <DialogButton label="Purge" title={`Purge ${id}`} submit="Purge entry" confirm={id} run={purge}>
         <p>
-          This destroys {describeLoss(comparison)}, and cannot be undone. The node has retained the entry
-          because {keptBecause}.
+          This destroys {describeLoss(comparison)}, and cannot be undone. Snapshots and scheduled events are
+          not compared. The node has retained the entry because {keptBecause}.
         </p>
         {!isRedundant(comparison) && (
           <p>
