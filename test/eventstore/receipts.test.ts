@@ -89,6 +89,13 @@ t.test('a conflict with an attempt that was applied after the lookup is a repeat
   t.strictSame(result, repeat(0))
 })
 
+t.test('concurrent attempts with one key add only one entry to the log', async t => {
+  const { store, history } = await open(t)
+  const results = await Promise.all(range(3).map(() => appendWith(store, { key: 'key' }, event('order', 0))))
+  t.strictSame(results, [first(0), repeat(0), repeat(0)])
+  t.equal(history.lastIndex, 1)
+})
+
 t.test('a failed append leaves no receipt, and each caller has its own keys', async t => {
   const { store } = await open(t)
   await t.rejects(appendWith(store, { key: 'key' }, event('order', 5)), { code: 'AXONIQ-2000' })

@@ -55,7 +55,7 @@ type Write<Result> = (propose: Propose) => Promise<Result>
 
 /** Makes appends and commands idempotent (ADR 61). */
 export class ReceiptApi {
-  /** The latest attempt of each key. The next one waits for it, because it would otherwise conflict with one that has no receipt yet. */
+  /** The latest attempt of each key. The next one waits for it, so that retries during a slow commit do not fill the log with copies. */
   readonly #running = new InFlightMap<string, Promise<unknown>>()
 
   constructor(

@@ -137,7 +137,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       }
     ],
     with: ['tiering', 'members'],
-    seed: 4
+    isExclusive: true,
+    seed: 1
   },
   {
     name: 'secondary-on-bare-mount',

@@ -73,14 +73,5 @@ export const RECEIPT_MUTANTS: readonly ClusterMutant[] = [
     with: ['receipts'],
     isExclusive: true,
     seed: 1
-  },
-  {
-    name: 'attempts-overlap',
-    description: 'an attempt conflicts with another that is not committed yet',
-    patches: [{ file: `${DIRECTORY}/receipt-feature`, find: 'this.#running.set(key, attempt)', replace: '' }],
-    invariant: 'one transaction per key',
-    with: ['receipts', 'slowDisk'],
-    isExclusive: true,
-    seed: 4
   }
 ]
