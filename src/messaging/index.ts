@@ -20,7 +20,7 @@ export {
   MessagingToken
 } from './messaging.js'
 export type { PeerOptions } from './peers/peer-options.js'
-export type { ServingNodesProvider } from './peers/served-contexts.js'
+export type { ServingNode, ServingNodesProvider } from './peers/served-contexts.js'
 export type { CutOff } from './placement/node-loads.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instruction-tracker.js'

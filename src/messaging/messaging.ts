@@ -264,9 +264,9 @@ export class Messaging {
 
   /** Moves clients to other nodes if this node no longer serves their context. */
   #moveUnservedClients(): void {
-    const unserved = [...this.clients.all()].filter(({ context }) => !this.served.serves(context))
+    const unserved = [...this.clients.all()].filter(({ context }) => !this.served.keeps(context))
     void this.scheduler.forEach('<moves>', unserved, ({ clientId, context }) => {
-      if (this.served.serves(context) || this.clients.isMoving(clientId, context)) return
+      if (this.served.keeps(context) || this.clients.isMoving(clientId, context)) return
       this.#moves.move(clientId, `this node no longer serves clients of context ${context}`, context)
     })
   }

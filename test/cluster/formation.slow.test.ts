@@ -174,6 +174,16 @@ t.test('a node without peers keeps its events when it restarts under a new name'
   t.same(rolesOf(node.administration, 'default'), { d: 'PRIMARY' })
 })
 
+t.test('a node that loses its role disconnects the remaining clients after a handover', async t => {
+  const nodes = createNodes(t)
+  const [a, , c] = await nodes.form('a', 'b', 'c')
+  await a!.administration.setMember('default', { node: 'c', role: 'PASSIVE_BACKUP' })
+  await until('c refuses messages', () => c!.router.refusal('default', 'messages') !== undefined)
+  t.same(c!.closedContexts, [])
+  await until('the handover is over', () => c!.closedContexts.length > 0)
+  t.same(c!.closedContexts, [['default', true]])
+})
+
 t.test('a removed node leaves all contexts at once, and can rejoin as a new member', async t => {
   const nodes = createNodes(t)
   const [a, , c] = await nodes.form('a', 'b', 'c')

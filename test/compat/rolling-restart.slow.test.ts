@@ -85,5 +85,17 @@ t.test(
         t.same(failuresSince(returning), [], 'when it returns')
         t.same(await locate(), before, 'no busy client has moved')
       })
+
+    await t.test('lose no call on the other nodes if a node with handlers loses its role', async t => {
+      const clients = await locate()
+      const node = clients.get('views')!
+      const staying = [...clients].flatMap(([client, at]) => (at === node ? [] : client))
+      const offset = java.output.length
+      await nodes.succeed('c', 'set-node-role', '-n', node, '-r', 'PASSIVE_BACKUP')
+      await until('its clients have moved', async () => (await nodes.clients(node)).length === 0)
+      await progress()
+      const isOfStaying = (line: string) => staying.some(client => line.startsWith(`failed ${client}:`))
+      t.same(failuresSince(offset).filter(isOfStaying), [])
+    })
   }
 )

@@ -14,6 +14,8 @@ export interface ServingNode {
   /** Whether the node votes in the context's elections. */
   readonly isPrimary: boolean
   readonly tags: Readonly<Record<string, string>>
+  /** Set while a node that has lost its role hands its clients over. It gets no new ones, but still routes the messages in progress. */
+  readonly isDeparting?: boolean
 }
 
 /** The interface through which the cluster tells messaging which nodes serve clients. */
@@ -71,12 +73,12 @@ export class ServedContexts {
 
   /** Returns the connected nodes that serve clients of a context, including this node. Returns undefined for an unknown context. */
   nodesOf(context: string): readonly ServingNode[] | undefined {
-    return this.#contexts.get(context)?.filter(({ connected }) => connected)
+    return this.#contexts.get(context)?.filter(({ connected, isDeparting }) => connected && !isDeparting)
   }
 
   /** Like `nodesOf`, but includes disconnected nodes. */
   allNodesOf(context: string): readonly ServingNode[] {
-    return this.#contexts.get(context) ?? []
+    return this.#contexts.get(context)?.filter(({ isDeparting }) => !isDeparting) ?? []
   }
 
   /** For each context that this node serves, the other connected nodes that also serve it. */
@@ -104,13 +106,19 @@ export class ServedContexts {
     return [...this.#peers.values()].some(nodes => nodes.length > 0)
   }
 
+  /** Returns whether this node routes the messages of a context, if only those in progress. */
   serves(context: string): boolean {
     return !this.isInCluster || this.#peers.has(context)
   }
 
+  /** Returns whether the clients of a context may stay on this node, and send new messages. */
+  keeps(context: string): boolean {
+    return !this.isInCluster || this.allNodesOf(context).some(({ name }) => name === this.node)
+  }
+
   /** Throws AXONIQ-1400 if this node does not serve clients of the context. */
   check(context: string): void {
-    if (this.serves(context)) return
+    if (this.keeps(context)) return
     const [other] = this.nodesOf(context) ?? []
     const advice =
       other === undefined
