@@ -41,7 +41,7 @@ t.test(`beside nodes of ${LAST_RELEASE}, the quarantine says that it cannot comp
   t.match(await run('new', `quarantine export ${ids.get('new')}`), /\n{"end":{"events":3}}\n$/)
   t.match(await run('new', `quarantine purge ${ids.get('new')} --yes`), /3 events that the members may lack/)
   t.match(await nodes.run('old', 'quarantine', 'export', ids.get('old')!), {
-    exitCode: 1,
+    exitCode: 148,
     errors: /runs an earlier release/
   })
   t.match(await run('old', `quarantine purge ${ids.get('old')} --yes`), /an unknown number of events/)

@@ -53,7 +53,7 @@ t.test('the overview', withBrowser(), async t => {
     await tab.shows(/default node-1 Leader ?node-2 Primary ?node-3 Active backup/)
     await tab.shows(/_admin node-1 Leader ?node-2 Primary –/)
     administration.connect('node-2', false)
-    await tab.shows(/Degraded: .*node-2 is unreachable.*can append and read events, but one more/)
+    await tab.shows(/Degraded: .*node-2 is unreachable.*node-2 is not fully available/)
     const pending = {
       changePending: true,
       pendingSince: clock.now() - 300_000,
