@@ -39,6 +39,7 @@ export class ServedContexts {
   #cluster: ServingNodesProvider | undefined
   #peers: ReadonlyMap<string, readonly string[]> = new Map()
   #knownPeers: ReadonlyMap<string, readonly string[]> = new Map()
+  #kept: ReadonlySet<string> = new Set()
   readonly #listeners = new Set<() => void>()
 
   constructor(private readonly node: string) {}
@@ -113,7 +114,7 @@ export class ServedContexts {
 
   /** Returns whether the clients of a context may stay on this node, and send new messages. */
   keeps(context: string): boolean {
-    return !this.isInCluster || this.allNodesOf(context).some(({ name }) => name === this.node)
+    return !this.isInCluster || this.#kept.has(context)
   }
 
   /** Throws AXONIQ-1400 if this node does not serve clients of the context. */
@@ -141,6 +142,8 @@ export class ServedContexts {
   #update(contexts: ReadonlyMap<string, readonly ServingNode[]>): void {
     this.#contexts = contexts
     const served = [...contexts].filter(([, nodes]) => nodes.some(({ name }) => name === this.node))
+    const isStaying = ({ name, isDeparting }: ServingNode) => name === this.node && !isDeparting
+    this.#kept = new Set(served.flatMap(([context, nodes]) => (nodes.some(isStaying) ? context : [])))
     const othersOf = (nodes: readonly ServingNode[]) =>
       nodes.map(({ name }) => name).filter(name => name !== this.node)
     this.#knownPeers = new Map(served.map(([context, nodes]) => [context, othersOf(nodes)]))
