@@ -62,7 +62,7 @@ export interface ContextObservation {
   readonly blockedBy?: readonly Blocker[] | undefined
   /** The number of primaries among the actual members. */
   readonly primaries: number
-  /** Set if no connected replica knows the actual members, so that `primaries` counts the desired ones. */
+  /** Set if this node cannot tell who the actual primaries are, so that `members` has only the desired ones. */
   readonly isMembershipUnknown?: boolean
   /** The number of active backups that must acknowledge every append. */
   readonly backupsNeeded: number

@@ -103,6 +103,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   const departing = voters.filter(({ node }) => !desired.some(member => member.node === node))
   const isVoter = (node: string) =>
     voters.some(voter => voter.node === node) || groupsOf(node)?.get(record.group)?.role === 'PRIMARY'
+  const isChanging = record.settled < metadata.groupOf(record).revision
   return {
     context: record.name,
     leader,
@@ -113,7 +114,8 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
         : undefined,
     blockedBy: leaderReport?.blockedBy,
     primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
-    isMembershipUnknown: known === undefined,
+    // Other nodes report only how many primaries there are. During a change, those need not be the desired ones.
+    isMembershipUnknown: known === undefined || (isChanging && voters.length === 0),
     backupsNeeded: leaderReport?.backupsNeeded ?? 0,
     gate: leaderReport?.gate?.map(node => observeActiveBackup(node, record, leaderReport, indexed)),
     minActiveBackups:
@@ -124,7 +126,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
     planned: metadata
       .snapshot()
       .planned?.filter(one => one.group === record.replicationGroup && !one.isStandIn),
-    isChanging: record.settled < metadata.groupOf(record).revision,
+    isChanging,
     lacksOldEvents: leaderReport?.hasDropped === true && !hasCompleteReplica(record.group, indexed),
     appendsNeedOldEvents: leaderReport?.appendsNeedOldEvents,
     deletionSuspended: leaderReport?.deletionSuspended,

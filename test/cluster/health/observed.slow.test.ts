@@ -1,6 +1,8 @@
 import t from 'tap'
 import { upgradeHealth } from '../../../plugins/cluster/health.js'
+import { sleep } from '../../../src/kernel/index.js'
 import { createNodes, join, type MemoryNodes, until, withoutJournal } from '../memory/memory-nodes.js'
+import { virtualTime } from '../memory/virtual-time.js'
 
 /** Waits until a node reports exactly these findings, each written as `kind nodes contexts`. */
 async function untilFindings(nodes: MemoryNodes, by: string, ...expected: string[]): Promise<void> {
@@ -88,6 +90,26 @@ t.test('after a quorum loss, the survivor names the nodes to start', async t => 
   await untilFindings(nodes, 'a', 'noMajority b,c _admin,default')
   await nodes.start('c', disk)
   await untilFindings(nodes, 'a', 'nodeSilent b _admin,default')
+})
+
+t.test('a new member does not advise recovery because it cannot see a departing primary', async t => {
+  const nodes = createNodes(t)
+  const [a, c] = await nodes.form('a', 'c')
+  const b = await nodes.start('b')
+  await join(b, a!, ['_admin'])
+  await nodes.append()
+  await nodes.settled()
+  b.disk.fs.injectFault((_, path) => (path.includes('/default/incoming-') ? new Error('EIO') : undefined))
+  await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
+  await a!.administration.removeMember('default', 'a')
+  await until('b has started its empty replica', () => b.eventStore.has('default'))
+  nodes.crash('a')
+  const outageOn = ({ administration }: typeof b) =>
+    administration
+      .health()
+      .findings.find(({ severity, contexts }) => severity === 'broken' && contexts.includes('default'))
+  await sleep(virtualTime, 10_000)
+  t.same([outageOn(c!)?.kind, outageOn(b)?.kind], ['noMajority', 'noLeader'])
 })
 
 t.test('a surviving backup node outside _admin proposes recovery of the whole cluster', async t => {
