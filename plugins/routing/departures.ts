@@ -24,7 +24,7 @@ export class Departures {
     return [...(this.#handovers.get(group)?.keys() ?? [])]
   }
 
-  /** Takes the nodes that now route messages, by group. */
+  /** Starts a handover for each node that is no longer in `members`, and cancels it for each that is back. Keys are group ids. */
   update(members: ReadonlyMap<number, readonly string[]>): void {
     for (const [group, nodes] of members) {
       for (const node of nodes) this.#end(group, node)

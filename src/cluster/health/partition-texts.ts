@@ -73,7 +73,7 @@ export function describeRisk({ kind, nodes, atRisk }: FindingDraft, facts: Clust
   return `Service is not affected${risk}`
 }
 
-/** Returns whether appends may fail although no outage is known: at a storage quota, or until the loss of a leader or a quorum has an effect. */
+/** Returns whether appends may fail although no outage is known: at a storage quota, or just after a leader or a quorum was lost. */
 function mayAppendsFail({ nodes, contexts }: ClusterObservation): boolean {
   const away = new Set<string | null>(nodes.filter(({ connected }) => !connected).map(({ name }) => name))
   const lacksQuorum = ({ members, primaries }: ContextObservation) =>

@@ -82,7 +82,7 @@ export class RemoteSegmentReader {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // The caller keeps its memory loan while it waits, and must not block the reads that need no other node.
+      // A waiting read keeps its memory. Give up if that is scarce, or such reads would starve those of local events.
       if (this.options.isShortOfMemory?.()) break
       if (failsFast && !this.#isSecondaryConnected(group)) break
       // Do not await the stub check. It waits for any running fetch, and this read may be part of that fetch, which would deadlock. If the

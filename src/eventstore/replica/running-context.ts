@@ -83,7 +83,8 @@ export class RunningContext implements StateMachine {
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
       if (resumed !== undefined) {
-        // The new log lacks the events that opening has discarded. If they came back, it would look like a log that was rolled back.
+        // Opening has truncated the event files to the checkpoint. If a power loss undid that, the files would be ahead of the new log,
+        // and the next start would refuse the context.
         await state.syncEvents()
         await checkpointer.put(definition.group, resumed)
       }

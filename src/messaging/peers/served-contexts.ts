@@ -107,7 +107,7 @@ export class ServedContexts {
     return [...this.#peers.values()].some(nodes => nodes.length > 0)
   }
 
-  /** Returns whether this node routes the messages of a context, if only those in progress. */
+  /** Returns whether this node routes the messages of a context. Unlike `keeps`, this stays true while it hands its clients over. */
   serves(context: string): boolean {
     return !this.isInCluster || this.#peers.has(context)
   }

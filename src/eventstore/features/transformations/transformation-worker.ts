@@ -195,7 +195,7 @@ async function eraseOldContent(
       () => !segments.retention.hasDeleted
     ))
   if (!isReady) return false
-  // A repair that began before a segment was rewritten is still copying the old version to its temporary file.
+  // A repair that began before a segment was rewritten may still be copying the old version to its temporary file.
   await waiter.untilResolved('a repair is still copying event files', environment.repairsEnded())
   await discardReceived()
   const isQuarantineClear = await waitFor(

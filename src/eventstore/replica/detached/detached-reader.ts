@@ -154,7 +154,7 @@ export class DetachedReader {
   ): Promise<SegmentSummary | undefined> {
     const { fs, suffix } = this.options
     const slices = await LocalRecordSource.inDirectory(fs, directory, [suffix]).slices(from, to)
-    // A file without changes keeps its version. Files are rewritten in token order, so the one with the last change speaks for all.
+    // A file without changes keeps its version. Files are rewritten in token order, so it is enough to check the last changed one.
     const last = slices?.findLast(({ file }) => file.info.firstToken <= lastChanged)
     if (last === undefined || last.file.info.version < versionMin) return undefined
     // A later transformation may have reached only some of the files, so the summary must not claim its version.
