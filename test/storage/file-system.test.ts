@@ -183,6 +183,22 @@ t.test('FaultyFileSystem', async t => {
     t.ok(lost > 5 && lost < 45, `${lost} of 50`)
   })
 
+  t.test('an fsync of a renamed directory covers the changes from before the rename', async t => {
+    const outcomes = new Set<string>()
+    for (let seed = 1; seed <= 20; seed++) {
+      const fs = new FaultyFileSystem({ seed })
+      fs.put('/old/index/removed', content)
+      await fs.remove('/old/index/removed')
+      await fs.open('/old/index/created', 'create')
+      await fs.rename('/old', '/new')
+      await fs.syncDirectory('/')
+      await fs.syncDirectory('/new/index')
+      fs.crash()
+      outcomes.add(fs.paths.join())
+    }
+    t.strictSame([...outcomes], ['/new/index/created'])
+  })
+
   t.test('rejects operations through handles from before a crash', async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
     const process = fs.attach()

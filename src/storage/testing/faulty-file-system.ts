@@ -226,8 +226,16 @@ export class FaultyFileSystem implements FileSystem {
       due.add(change)
       if (change.kind === 'rename') sources.add(change.from)
     }
-    for (const change of this.#unsynced) if (due.has(change)) applyTo(this.#durable, change)
-    this.#unsynced = this.#unsynced.filter(change => !due.has(change))
+    let remaining: DirectoryChange[] = []
+    for (const change of this.#unsynced) {
+      if (!due.has(change)) {
+        remaining.push(change)
+        continue
+      }
+      applyTo(this.#durable, change)
+      if (change.kind === 'rename') remaining = remaining.map(earlier => afterRename(earlier, change))
+    }
+    this.#unsynced = remaining
     return true
   }
 
@@ -326,6 +334,14 @@ export class FaultyFileSystem implements FileSystem {
     for (const file of new Set(this.#files.values())) bytes += file.size
     return bytes
   }
+}
+
+/** Returns a change as it reads once a directory above it has been renamed. A change belongs to its directory, and not to the path. */
+function afterRename(change: DirectoryChange, { from, to }: { from: string; to: string }): DirectoryChange {
+  const moved = (path: string) => (path.startsWith(`${from}/`) ? to + path.slice(from.length) : path)
+  return change.kind === 'rename'
+    ? { ...change, from: moved(change.from), to: moved(change.to) }
+    : { ...change, path: moved(change.path) }
 }
 
 function applyTo(files: Map<string, FaultyFile>, change: DirectoryChange): void {
