@@ -155,6 +155,17 @@ t.test('a corrupt entry cannot be restored, and stays in quarantine', async t =>
   t.strictSame(eventFiles(disk), files)
 })
 
+t.test('an entry that is too corrupt to be attested is reported until it is purged', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const { disk, cluster } = tiered.nodes.node('b')
+  disk.fs.flipBit(eventFiles(disk).sort().at(-1)!, 3000, 0)
+  await tiered.admin.removeMember(CONTEXT, 'b')
+  const { id } = await untilRetained(tiered, 'b', /is corrupt/)
+  t.match(cluster.quarantine.undecided, [{ context: CONTEXT, reason: /cannot be compared.*is corrupt/ }])
+  await cluster.quarantine.purge(id)
+  t.strictSame(cluster.quarantine.undecided, [])
+})
+
 t.test('a member does not attest events from a different history', async t => {
   const tiered = await filled(t, { a: 'PRIMARY' })
   const { options, admin } = tiered.nodes.node('a').cluster

@@ -47,6 +47,8 @@ interface EntryState {
   bytes: number
   events?: DetachedEvents & { readonly files: readonly string[] }
   keptBecause: string
+  /** The file that kept the last attempt from finding out which events need to be attested. */
+  corruptFile?: string | undefined
   attempts: number
   /** Monotonic time at which the next purge attempt is due. */
   dueMs: number
@@ -96,8 +98,10 @@ export class QuarantineManager {
 
   /** The entries that wait for an operator, because they may hold either the last copy of some data or data that had to be erased. */
   get undecided(): ContextFailure[] {
-    return [...this.#entries.values()].flatMap(({ entry }) => {
-      const doubt = this.#doubtAbout(entry)
+    return [...this.#entries.values()].flatMap(({ entry, corruptFile }) => {
+      const doubt =
+        this.#doubtAbout(entry) ??
+        (corruptFile && `events that cannot be compared, because ${corruptFile} is corrupt`)
       if (doubt === undefined) return []
       const reason = `quarantine entry ${entry.id} may still hold ${doubt}`
       return { context: entry.context, work: 'quarantine', reason }
@@ -350,6 +354,7 @@ export class QuarantineManager {
 
     const events = await this.#eventsOf(state)
     const { ranges, last, corruptFile } = events
+    state.corruptFile = corruptFile
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
     if (ranges.length === 0) return this.#purge(state, { kind: 'empty' })
     const owner = successor ?? entry

@@ -87,23 +87,7 @@ export class FinalAudit {
       !history.hasOrphanedReplicas &&
       (existing.has(history) ? transformation === 'compacted' : history.isErasureOrdered)
     for (const { name } of metadata.nodes) {
-      const machine = world.machine(name)
-      if (findErasedContent(machine, isErased) === undefined) continue
-      // Compaction does not reach former members, and they retain a quarantine entry that they cannot verify.
-      const formerContexts = metadata.contexts
-        .filter(context => !metadata.membersOf(context).some(({ node }) => node === name))
-        .map(context => context.name)
-      const entries = (await machine.serving?.cluster.quarantine.list().catch(() => [])) ?? []
-      const retained = entries.filter(
-        ({ context, bytes, lastToken }) =>
-          formerContexts.includes(context) && bytes > 0 && lastToken === undefined
-      )
-      const isRetained = ({ history }: EventRecord, location: string) =>
-        existing.has(history) && retained.some(({ directory }) => location.startsWith(`${directory}/`))
-      const found = findErasedContent(
-        machine,
-        (event, location) => isErased(event) && !isRetained(event, location)
-      )
+      const found = findErasedContent(world.machine(name), isErased)
       if (found !== undefined) return ['erasure', found]
     }
     const status = statusProblem(world)
