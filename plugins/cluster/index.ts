@@ -201,7 +201,7 @@ function createCluster(injected: Injected): Cluster {
     waitForLeaderMs: waitForLeaderMs(settings),
     retentionMs: defaultRetentionMs(settings),
     secondaryTimeoutMs: settings.number('myelin.event.secondary-timeout'),
-    isShortOfMemory: () => injected.admission.memory.waiting > 0,
+    isShortOfMemory: context => injected.admission.memory.hasWaiting(context),
     formsByItself:
       existsSync(settings.string(`${PREFIX}.clustertemplate.path`)!) ||
       Boolean(settings.string(`${PREFIX}.autocluster.first`)) ||

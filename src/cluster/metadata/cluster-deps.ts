@@ -31,8 +31,8 @@ export interface NodeServices {
   readonly retentionMs?: number
   /** How long a read of offloaded events waits for a source (`myelin.event.secondary-timeout`). */
   readonly secondaryTimeoutMs?: number
-  /** Returns whether some calls on this node are waiting for memory. */
-  readonly isShortOfMemory?: () => boolean
+  /** Returns whether calls to a context are waiting for memory on this node. */
+  readonly isShortOfMemory?: (context: string) => boolean
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   /** Returns whether this node or a connected one is cut off from the leader of a context. */

@@ -82,8 +82,8 @@ export class RemoteSegmentReader {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // A waiting read keeps its memory. Give up if that is scarce, or such reads would starve those of local events.
-      if (this.options.isShortOfMemory?.()) break
+      // A waiting read keeps its memory, and must not starve the context's reads of local events. Other contexts have their own share.
+      if (this.options.isShortOfMemory?.(name)) break
       if (failsFast && !this.#isSecondaryConnected(group)) break
       // Do not await the stub check. It waits for any running fetch, and this read may be part of that fetch, which would deadlock. If the
       // check replaces the stub, `signal` aborts this read.

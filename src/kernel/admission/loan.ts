@@ -80,6 +80,11 @@ export class LoanQueue {
     else this.#dequeue(loan)
   }
 
+  /** The clients that have queued loans. */
+  get clients(): Iterable<Account> {
+    return this.#waiting.keys()
+  }
+
   /** Grants the queued loans that fit, in a later event loop iteration. */
   schedule(): void {
     if (this.#isScheduled || this.size === 0) return

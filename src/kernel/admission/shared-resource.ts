@@ -46,6 +46,11 @@ export class SharedResource implements Ledger, Lender {
     return this.#loans.size
   }
 
+  /** Returns whether any client of a context is waiting for a loan. */
+  hasWaiting(context: string): boolean {
+    return [...this.#loans.clients].some(client => client.parent!.parent!.name === context)
+  }
+
   /** Opens an empty reservation. */
   reserve(owner: Owner): Reservation {
     return new Reservation(this, owner)

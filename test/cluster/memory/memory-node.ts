@@ -79,7 +79,7 @@ export class MemoryNode extends VirtualNode {
           if (!nodes.has(host)) throw new Error(`no such host: ${host}`)
         },
         secondaryTimeoutMs: nodes.secondaryTimeoutMs,
-        isShortOfMemory: () => nodes.isShortOfMemory,
+        isShortOfMemory: context => nodes.contextsShortOfMemory.has(context),
         continueAlone
       }
     })

@@ -24,8 +24,8 @@ export class MemoryNodes {
   readonly schemas = new Map<string, FieldVersions>()
   /** The releases that nodes report, by node name. Takes effect at the node's next start. */
   readonly versions = new Map<string, string>()
-  /** Whether every node reports that calls are waiting for memory. */
-  isShortOfMemory = false
+  /** The contexts for which every node reports that calls are waiting for memory. */
+  readonly contextsShortOfMemory = new Set<string>()
   /** Segment sizes by node name; the default is 64 KiB. Takes effect at the node's next start. */
   readonly segmentBytes = new Map<string, number>()
   /** `min-active-backups` by node name; the default is 1. Takes effect at the node's next start. */

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import { DELETED_EVENTS_PROPERTY } from '../../../src/cluster/index.js'
 import { aggregateFeature, dcbFeature, streamFeature } from '../../../src/eventstore/index.js'
+import { sleep } from '../../../src/kernel/index.js'
 import { writeFileAndSync } from '../../../src/storage/segments/format/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -61,15 +62,19 @@ t.test('old events are read from the SECONDARY, and reads wait while it restarts
   await tiered.untilFiles({ a: '------E' })
 })
 
-t.test('a read stops waiting for the SECONDARY once other calls need its memory', async t => {
+t.test('a read stops waiting for the SECONDARY once other calls to its context need its memory', async t => {
   const tiered = await offloaded(t)
   const { nodes } = tiered
   nodes.crash('s')
   await tiered.restart('a')
+  nodes.contextsShortOfMemory.add('another')
+  const { stats } = nodes.node('a').cluster.retention.reads
   const waiting = tiered.read('a')
-  await until('the read is waiting', () => nodes.node('a').cluster.retention.reads.stats.active > 0)
+  await until('the read is waiting', () => stats.active > 0)
+  await sleep(virtualTime, 2000)
+  t.ok(stats.active > 0, "another context's shortage does not end the wait")
   const startMs = virtualTime.monotonicMs()
-  nodes.isShortOfMemory = true
+  nodes.contextsShortOfMemory.add(CONTEXT)
   await t.rejects(waiting, { code: 'AXONIQ-7000' })
   t.ok(virtualTime.monotonicMs() - startMs < 1000)
 })

@@ -254,6 +254,7 @@ t.test('loans leave half of a share to other work, and are granted round-robin b
   const loans = [borrow('a1', a), borrow('a2', a), borrow('a3', a), borrow('b1', b), borrow('b2', b)]
   loans[1]!.repay()
   t.equal(metric('waiting'), 4)
+  t.same([memory.hasWaiting('shop'), memory.hasWaiting('bank')], [true, false])
   a.release(held[0]!)
   b.release(held[1]!)
   clock.advance(0)
