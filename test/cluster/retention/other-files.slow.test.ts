@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { until } from '../memory/memory-nodes.js'
+import { checkpointed, until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes.js'
 
 const ALL = range(0, 35)
@@ -56,4 +56,27 @@ t.test('a recreated context gets its old events from the preserved store of a fo
   await until('a has all events', () => tiered.has('a') && tiered.files('a') === 'EEEE')
   t.same(await eventually(() => tiered.read('a')), ALL)
   t.equal(tiered.files('s'), 'EEE', 'the preserved store stays complete')
+})
+
+t.test('a primary with different segment boundaries catches up while the SECONDARY is down', async t => {
+  const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY', s: 'SECONDARY' })
+  const { nodes } = tiered
+  nodes.segmentBytes.set('b', 40_000)
+  await tiered.restart('b')
+  await tiered.fill(15)
+  await tiered.untilEvent(14, 'b')
+  await checkpointed(nodes.node('b'), tiered.group)
+  const ofB = nodes.crash('b')
+  await tiered.fill(35)
+  await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+  await tiered.untilFiles({ a: '---E', c: '---E' })
+  await tiered.restart('a')
+  const ofS = nodes.crash('s')
+  nodes.crash('c')
+  const { cluster } = await nodes.start('b', ofB)
+  await tiered.fill(36)
+  await tiered.untilEvent(35, 'b')
+  t.match(await cluster.quarantine.list(), [{ reason: 'replaced', firstToken: 0, lastToken: 14 }])
+  await nodes.start('s', ofS)
+  t.same(await eventually(() => tiered.read('b')), range(0, 36))
 })

@@ -89,7 +89,8 @@ export class ContextStateSink implements StateSink {
         !integrity.isCorrupt(mine.segment) &&
         (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
     )
-    const stubs = chooseStubs(manifest, all, isOffloaded)
+    const yields = (segment: number) => this.#yieldsToStubs && !integrity.isCorrupt(segment)
+    const stubs = chooseStubs(manifest, all, { isOffloaded, yields })
     const missing = manifest.segments.reduce(
       (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
       0
@@ -139,6 +140,16 @@ export class ContextStateSink implements StateSink {
     await this.#end(true)
   }
 
+  /**
+   * Whether stubs may take the place of this replica's intact files, which then go to the quarantine. A primary would offload those events
+   * anyway, and the quorum that it is part of must not depend on a SECONDARY. Without a comparable log, the events are needed as proof.
+   */
+  get #yieldsToStubs(): boolean {
+    const { sequencer, group } = this.options.current.options
+    const { members = [], self } = sequencer.applied(group).membership ?? {}
+    return !this.options.needsProof && members.some(({ id, role }) => id === self && role === 'PRIMARY')
+  }
+
   async #flushedSegments(): Promise<readonly SegmentSummary[]> {
     const { segments } = this.options.current
     const own = segments.summaries()
@@ -160,30 +171,30 @@ export class ContextStateSink implements StateSink {
 
 /**
  * Returns the first tokens of the offered segments that this node accepts as stubs. If this node must store the full segments, it fetches
- * them later. A stub never replaces a local sealed file, even a corrupt or mismatching one, because that file may be the last copy. A stub
- * is also rejected if it ends within the local active segment, which can happen when the nodes have different segment boundaries.
+ * them later. Unless a local file `yields`, a stub is rejected if it overlaps that file and the file is sealed, or if it ends within that
+ * file and the file is active. The latter can happen when the nodes have different segment boundaries.
  */
 function chooseStubs(
   manifest: TransferManifest,
   own: readonly SegmentSummary[],
-  isOffloaded: (segment: number) => boolean
+  { isOffloaded, yields }: Record<'isOffloaded' | 'yields', (segment: number) => boolean>
 ): Set<number> {
   const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
   const ownStubs = new Map(
     own.filter(({ segment }) => isOffloaded(segment)).map(stub => [stub.segment, stub])
   )
-  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment))
+  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment) && !yields(segment))
   const theirs = new Set(manifest.dropped)
-  const replacesNoEvents = (offered: SegmentSummary) => {
+  const isAcceptable = (offered: SegmentSummary) => {
     const stub = ownStubs.get(offered.segment)
     // Leave an identical stub alone, because this node may be fetching its segment right now.
     if (stub !== undefined && isSameSegment(stub, offered)) return false
-    if (offered.nextToken > active && offered.nextToken <= end) return false
+    if (offered.nextToken > active && offered.nextToken <= end && !yields(active)) return false
     return !full.some(({ segment, nextToken }) => segment < offered.nextToken && nextToken > offered.segment)
   }
   return new Set(
     manifest.segments
-      .filter(offered => theirs.has(offered.segment) && replacesNoEvents(offered))
+      .filter(offered => theirs.has(offered.segment) && isAcceptable(offered))
       .map(({ segment }) => segment)
   )
 }
