@@ -291,6 +291,23 @@ for (const termsMax of [100, 16])
     await expectFork(t, world, a, texts('term', 20))
   })
 
+t.test('a forked primary is not elected if it does not know that its entries are committed', async t => {
+  const world = await forkOfThree([], 5)
+  const { cluster } = world
+  const { a, b, c, network } = cluster
+  const { log } = world.copyOf(a)
+  const hardState = { ...log.hardState(GROUP)!, commit: 3 }
+  await log.append([{ group: GROUP, entries: [], hardState }])
+  network.filter = (from, _to, { message }) => from === a.name || message.type !== MessageType.preVote
+  for (const node of [b, c]) await world.restart(node)
+  await world.restart(a, { log, checkpoint: undefined })
+  await cluster.advance(6000)
+  t.same([cluster.leader?.name, a.status.fork?.kind], [undefined, 'blockedElection'])
+  network.filter = () => true
+  await world.write(['x'])
+  for (const node of [b, c]) t.strictSame(node.machine.applied, ['common', ...texts('later', 3), 'x'])
+})
+
 t.test('a forked primary is not elected if a term began later in the other history', async t => {
   const world = await RollbackCluster.start(THREE)
   const { cluster } = world

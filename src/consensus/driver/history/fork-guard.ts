@@ -164,11 +164,23 @@ export class ForkGuard {
     const { from, voteCommit: index, voteCommitTerm: term } = message
     if (term === 0) return false
     const isForked =
-      this.#contradicts(index, term, readLogDigest(message)) || this.#contradictsSample(message)
+      this.#contradicts(index, term, readLogDigest(message)) ||
+      this.#contradictsSample(message) ||
+      this.#lacksVotersCommit(message)
     if (!isForked && !this.#hasForgotten({ index, term })) return false
     const fork = this.#fork('blockedElection', from, { index, term })
     if (!this.replica.hasLeader) this.#blockedElection = isForked ? fork : { ...fork, isIncomparable: true }
     return true
+  }
+
+  /**
+   * Returns whether a voter grants its vote although this log lacks an entry that the voter has committed. This finds a fork even if the
+   * candidate's own commit index, which is stored lazily, is too old to show it. Without a fork, such a candidate cannot win anyway (Raft
+   * §5.4.3), and can get such a vote only in a group of more than three voters, from one that lags too.
+   */
+  #lacksVotersCommit({ type, reject, voteCommit: index, voteCommitTerm: term }: Message): boolean {
+    const isGrant = !reject && (type === MessageType.voteResponse || type === MessageType.preVoteResponse)
+    return isGrant && (index > this.replica.core.raft.log.lastIndex || this.#differs(index, term, undefined))
   }
 
   /** Returns whether this member has committed an entry at a peer's commit index, but no longer knows anything about it. */
