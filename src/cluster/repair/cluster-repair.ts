@@ -231,7 +231,19 @@ export class ClusterRepair {
     // membership, which is unavailable while the local replica is closed.
     const running = runningOn(context.group)
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
-    return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, context))
+    const source = { ...context, applied: this.#appliedIfClosed(context) }
+    return [...nodes].map(node => new PeerRecordSource(this.options.rpc, node, source))
+  }
+
+  #appliedIfClosed({ group }: ContextKey) {
+    const { consensus, eventStore } = this.options
+    const position = eventStore.checkpointer.newest(group)?.position
+    if (position === undefined || consensus.membershipOf(group) !== undefined) return undefined
+    return {
+      index: position.index,
+      term: position.term,
+      ...(position.digest !== undefined && { digest: position.digest })
+    }
   }
 }
 

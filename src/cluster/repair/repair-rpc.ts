@@ -1,3 +1,4 @@
+import type { GroupPosition } from '../../consensus/index.js'
 import type { RecoverableEvents } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
@@ -15,6 +16,11 @@ import type { ContextKey } from '../tiering/replica-view.js'
 interface SourceName extends ContextKey {
   /** An index into the node's detached replicas. If absent, the source is the node's running replica. */
   readonly spare?: number | undefined
+  /**
+   * What the caller's replica had applied, if it is closed. The source may have the wanted events only in its log, and may be unable to
+   * elect a leader that would tell it that they are committed.
+   */
+  readonly applied?: Pick<GroupPosition, 'index' | 'term' | 'digest'> | undefined
 }
 
 interface RecordsRequest extends SourceName {
@@ -65,9 +71,9 @@ export class PeerRecordSource implements RecordSource {
   constructor(
     private readonly rpc: RpcClient,
     readonly node: string,
-    { name, group, spare }: SourceName
+    { name, group, spare, applied }: SourceName
   ) {
-    this.#source = { name, group, spare }
+    this.#source = { name, group, spare, applied }
   }
 
   get origin(): RecordSource['origin'] {
@@ -143,6 +149,7 @@ export function repairMethods({ eventStore, consensus }: ClusterDeps): GrpcMetho
         const detached = await eventStore.detachedReader.sourceAt(request.name, request.spare)
         return detached === undefined ? rpc.response.decode(EMPTY) : handle(request, detached)
       }
+      if (request.applied !== undefined) consensus.learnCommit(request.group, request.applied)
       const source = integrity.recordSource(request)
       if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')
       return handle(request, source)

@@ -29,8 +29,10 @@ import {
   Role,
   type SnapshotMeta,
   type SoftState,
-  sameHardState
+  sameHardState,
+  type Term
 } from './types.js'
+import { maybeCommitByVote } from './vote-commit.js'
 
 /** The driver's interface to the Raft core of one group (`RawNode` in etcd). Input arrives through methods, and output through `ready`. */
 export class RaftCore {
@@ -94,6 +96,11 @@ export class RaftCore {
   /** Makes a follower forget its leader, so that it grants pre-votes without waiting for the lease to expire. */
   forgetLeader(): void {
     this.raft.step(new Message(MessageType.forgetLeader))
+  }
+
+  /** Commits up to an entry that another member has committed, provided that this log has it. A leader ignores the call. */
+  learnCommit(index: Index, term: Term): void {
+    maybeCommitByVote(this.raft, { voteCommit: index, voteCommitTerm: term })
   }
 
   reportUnreachable(peer: MemberId): void {

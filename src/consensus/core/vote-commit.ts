@@ -18,7 +18,10 @@ export function attachCommitInfo(raft: Raft, message: Message): void {
  * then match too (Raft §5.3). Messages with a stale term also count, because a commit is valid in every term. This matters to a node whose
  * failed campaigns have raised its term: it may have no other way to learn of the configuration in which it can win.
  */
-export function maybeCommitByVote(raft: Raft, { voteCommit, voteCommitTerm }: Message): void {
+export function maybeCommitByVote(
+  raft: Raft,
+  { voteCommit, voteCommitTerm }: Pick<Message, 'voteCommit' | 'voteCommitTerm'>
+): void {
   const { log } = raft
   if (raft.role === Role.leader || voteCommit <= log.committed || voteCommitTerm === 0) return
   if (!log.matches(voteCommit, voteCommitTerm)) return

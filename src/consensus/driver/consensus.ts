@@ -282,6 +282,20 @@ export class Consensus {
     target.gate.relax({ required, untilMs: this.#shared.now() + forMs })
   }
 
+  /**
+   * Lets a replica without a leader apply its log up to a position that another member has applied. That member tells it by other means if
+   * it cannot run the group itself. Does nothing if this log lacks the entry, or has another history.
+   */
+  learnCommit(
+    group: number,
+    { index, term, digest }: Pick<GroupPosition, 'index' | 'term' | 'digest'>
+  ): void {
+    const replica = this.#groups.get(group)?.replica
+    if (replica === undefined || replica.hasLeader || replica.isPaused) return
+    if ((replica.history.digestAt(index) ?? digest) === digest)
+      replica.withCore(core => core.learnCommit(index, term))
+  }
+
   /** Starts an election immediately. Intended for tests and operators. */
   campaign(group: number): void {
     this.#running(group).replica.withCore(core => core.campaign())

@@ -86,6 +86,23 @@ t.test(
   }
 )
 
+t.test(
+  'a closed replica is repaired from entries that its only peer does not know to be committed',
+  async t => {
+    const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PRIMARY' })
+    const { nodes } = tiered
+    const before = diskOf('a').contentOf(fileOf(30))
+    await tiered.fill(COUNT + 1)
+    await tiered.untilEvent(COUNT, 'b')
+    const ofA = nodes.crash('a')
+    await write(ofA.fs, fileOf(30), before)
+    await whileDown(tiered, ['b'], fs => flip(fs, COUNT))
+    await nodes.start('a', ofA)
+    await untilHealed(tiered, 'b')
+    t.same(await eventually(() => tiered.read('b')), range(0, COUNT + 1))
+  }
+)
+
 t.test('the status counts intact replicas, and a replica does not vouch for corrupt events', async t => {
   const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP', c: 'PASSIVE_BACKUP' })
   const ofC = tiered.nodes.crash('c')
