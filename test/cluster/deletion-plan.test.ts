@@ -39,10 +39,12 @@ t.test('the agreed time range covers the clocks of a majority', async t => {
 
 t.test('clock jumps and wrong clocks are detected', async t => {
   t.same(
-    [0, 900, -900, 1100, -1100].map(ms => hasClockJumped(at(0), at(ms))),
+    [0, 900, -900, 1100, -1100].map(ms => hasClockJumped(at(0), at(ms), 0)),
     [false, false, false, true, true]
   )
-  t.notOk(hasClockJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'a different majority is not a jump')
+  t.notOk(hasClockJumped({ minMs: 0, maxMs: 40_000 }, at(39_000), 0), 'a different majority is not a jump')
+  t.notOk(hasClockJumped(at(0), at(2000), 20_000), 'nor is a clock that is being slewed')
+  t.ok(hasClockJumped(at(0), at(61_000), DAY), 'rare readings do not hide a step')
   t.equal(
     describeClocks(readings(0, 365 * DAY, -3 * HOUR, 90_000 + 10, undefined), at(0)),
     'n2 is 365 days ahead, n3 is 3 hours behind, n4 is 2 min ahead and n5 is unreachable'

@@ -4,6 +4,8 @@ import { formatList } from '../../kernel/index.js'
 export const CLOCK_TOLERANCE_MS = 60_000
 /** The agreed time has jumped if its offset from the monotonic clock changes by more than this between two readings. */
 const JUMP_MS_MIN = 1000
+/** A clock that gains or loses at most this fraction of the time is being slewed, not stepped. By default, chrony slews by up to 1/12. */
+const SLEW_RATE_MAX = 1 / 8
 
 /** Bounds on the offset of a wall clock from this node's monotonic clock. The bounds stay valid until the wall clock is stepped. */
 export interface ClockOffset {
@@ -34,11 +36,12 @@ export function majorityClockOffset(readings: readonly ClockReading[]): ClockOff
 }
 
 /**
- * Returns whether the agreed time has jumped between two readings. Any two majorities share a node, so the two intervals overlap unless a
- * clock was stepped or this machine was suspended.
+ * Returns whether the agreed time has jumped between two readings that are `elapsedMs` apart. Any two majorities share a node, so the two
+ * intervals overlap unless a clock was stepped or slewed, or this machine was suspended.
  */
-export function hasClockJumped(before: ClockOffset, now: ClockOffset): boolean {
-  return Math.abs(distanceMs(before, now)) > JUMP_MS_MIN
+export function hasClockJumped(before: ClockOffset, now: ClockOffset, elapsedMs: number): boolean {
+  const slewMs = Math.min(elapsedMs * SLEW_RATE_MAX, CLOCK_TOLERANCE_MS)
+  return Math.abs(distanceMs(before, now)) > Math.max(JUMP_MS_MIN, slewMs)
 }
 
 /** Describes the nodes that are unreachable or whose clocks differ from `reference`. Skews are rounded to keep the text stable. */

@@ -26,6 +26,8 @@ export type ClusterTime = MajorityTime | { readonly disagreement: string }
 
 interface Steady {
   readonly offset: ClockOffset
+  /** Monotonic time at which `offset` was read. */
+  readonly readMs: number
   /** Monotonic time at which the steady period started. */
   readonly sinceMs: number
   readonly hasJumped: boolean
@@ -101,10 +103,10 @@ export class ClusterClock {
     this.#disagreement =
       offset === undefined ? `as seen from ${self}, ${describeClocks(readings, own)}` : undefined
     if (offset === undefined) return
-    const steady = this.#steady ?? { offset, sinceMs: nowMs, hasJumped: false }
-    this.#steady = hasClockJumped(steady.offset, offset)
-      ? { offset, sinceMs: nowMs, hasJumped: true }
-      : { ...steady, offset }
+    const steady = this.#steady ?? { offset, readMs: nowMs, sinceMs: nowMs, hasJumped: false }
+    this.#steady = hasClockJumped(steady.offset, offset, nowMs - steady.readMs)
+      ? { offset, readMs: nowMs, sinceMs: nowMs, hasJumped: true }
+      : { ...steady, offset, readMs: nowMs }
     this.#warnOnSkew(readings, offset)
   }
 
