@@ -255,8 +255,9 @@ function findOutage(facts: ContextObservation): Pick<HealthProblem, 'kind' | 'no
     // The remedy for lost copies discards data, so it must not rest on a guess about who the primaries are.
     const replicas = members.filter(({ role }) => role !== 'MESSAGING_ONLY')
     const away = replicas.filter(({ state }) => state === 'unreachable')
+    const isStarting = (member: MemberObservation) => member.state === 'catchingUp' && !lost.includes(member)
     const isGuess = facts.isMembershipUnknown
-      ? away.length > 0 || replicas.some(isRunning)
+      ? away.length > 0 || replicas.some(isRunning) || replicas.some(isStarting)
       : all.length < primaries
     if (!isGuess) return { kind: 'copiesLost', nodes: namesOf(lost) }
     return away.length > 0

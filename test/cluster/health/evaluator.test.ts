@@ -205,6 +205,12 @@ t.test('nodes without a replica cannot restore the quorum, even if all are conne
   })
 })
 
+t.test('does not advise recovery while the members of a new context are still starting', async t => {
+  const secondary: MemberObservation = { node: 's', role: 'SECONDARY', state: 'catchingUp' }
+  const starting = context('x', null, p('a', 'catchingUp'), p('b', 'catchingUp'), secondary)
+  t.match(evaluate({ ...starting, isMembershipUnknown: true }).findings, [{ kind: 'noLeader' }])
+})
+
 t.test('reports an election in progress if a quorum is reachable but there is no leader', async t => {
   t.match(evaluate(context('x', null, p('a'), p('b'), p('c', 'unreachable'))).findings[0], {
     severity: 'broken',
