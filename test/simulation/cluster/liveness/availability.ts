@@ -10,6 +10,7 @@ import type { ClusterWorld } from '../cluster-world.js'
 import { EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
 import type { Server } from '../machines/server.js'
+import type { EventRecord } from '../oracle/history.js'
 
 /** A context needs `count` of these members. */
 interface Requirement {
@@ -116,8 +117,13 @@ export function needsEventsFromElsewhere(servers: readonly Server[], context: Co
   const searchesOffloaded = servers.some(
     ({ eventStore }) => eventStore.find(context)?.state.stateOf(dcbFeature).searchesOffloadedEvents
   )
+  // An expired event is searched like any other until it has been deleted.
+  const firstToken = Math.min(
+    ...servers.map(({ eventStore }) => eventStore.find(context)?.firstToken() ?? Infinity)
+  )
+  const isSearched = ({ mustBeReadable, token = -1 }: EventRecord) => mustBeReadable || token >= firstToken
   return world.ledger
     .historyOf(context)
-    .events.filter(({ id, mustBeReadable }) => world.flipped.has(id) || (searchesOffloaded && mustBeReadable))
+    .events.filter(event => world.flipped.has(event.id) || (searchesOffloaded && isSearched(event)))
     .some(({ id }) => !intact.some(ids => ids.has(id)))
 }
