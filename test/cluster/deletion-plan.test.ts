@@ -4,6 +4,7 @@ import {
   hasClockJumped,
   majorityClockOffset
 } from '../../src/cluster/tiering/clock-quorum.js'
+import { ClusterClock } from '../../src/cluster/tiering/cluster-clock.js'
 import { type DeletionPlanInput, planDeletion } from '../../src/cluster/tiering/deletion-plan.js'
 
 const HOUR = 3_600_000
@@ -35,6 +36,18 @@ t.test('the agreed time range covers the clocks of a majority', async t => {
       expected && { minMs: expected[0], maxMs: expected[1] },
       name
     )
+})
+
+t.test('a cached reading still contains the true time if the monotonic clock drifts', async t => {
+  let [wallMs, monotonicMs] = [DAY, 0]
+  const clock = { now: () => wallMs, monotonicMs: () => monotonicMs }
+  const clusterClock = new ClusterClock({ node: 'a', clock, metadata: () => ({ nodes: [] }) } as never)
+  await clusterClock.fresh()
+  monotonicMs += 4000
+  for (wallMs of [DAY + 3600, DAY + 4400]) {
+    const time = await clusterClock.recent()
+    t.ok('earliestMs' in time && time.earliestMs <= wallMs && wallMs <= time.latestMs)
+  }
 })
 
 t.test('clock jumps and wrong clocks are detected', async t => {

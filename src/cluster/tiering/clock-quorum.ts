@@ -5,7 +5,7 @@ export const CLOCK_TOLERANCE_MS = 60_000
 /** The agreed time has jumped if its offset from the monotonic clock changes by more than this between two readings. */
 const JUMP_MS_MIN = 1000
 /** A clock that gains or loses at most this fraction of the time is being slewed, not stepped. By default, chrony slews by up to 1/12. */
-const SLEW_RATE_MAX = 1 / 8
+export const SLEW_RATE_MAX = 1 / 8
 
 /** Bounds on the offset of a wall clock from this node's monotonic clock. The bounds stay valid until the wall clock is stepped. */
 export interface ClockOffset {

@@ -7,7 +7,8 @@ import {
   type ClockReading,
   describeClocks,
   hasClockJumped,
-  majorityClockOffset
+  majorityClockOffset,
+  SLEW_RATE_MAX
 } from './clock-quorum.js'
 
 /** The current time according to a majority of the nodes' clocks. */
@@ -68,11 +69,13 @@ export class ClusterClock {
 
   #time(): ClusterTime {
     if (this.#disagreement !== undefined) return { disagreement: this.#disagreement }
-    const { offset, sinceMs, hasJumped } = this.#steady!
+    const { offset, readMs, sinceMs, hasJumped } = this.#steady!
     const nowMs = this.options.clock.monotonicMs()
+    // The monotonic clock may run at another rate than the wall clocks, so the bounds widen as the reading ages.
+    const driftMs = (nowMs - readMs) * SLEW_RATE_MAX
     return {
-      earliestMs: Math.floor(nowMs + offset.minMs),
-      latestMs: Math.ceil(nowMs + offset.maxMs),
+      earliestMs: Math.floor(nowMs + offset.minMs - driftMs),
+      latestMs: Math.ceil(nowMs + offset.maxMs + driftMs),
       steadyMs: nowMs - sinceMs,
       hasJumped
     }
