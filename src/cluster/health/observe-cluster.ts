@@ -103,6 +103,13 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
   const departing = voters.filter(({ node }) => !desired.some(member => member.node === node))
   const isVoter = (node: string) =>
     voters.some(voter => voter.node === node) || groupsOf(node)?.get(record.group)?.role === 'PRIMARY'
+  const observeState = (member: Pick<Member, 'node' | 'role'>): MemberState => {
+    const state = stateOf(member, record, leaderReport, indexed)
+    const { member: id, role } = groupsOf(member.node)?.get(record.group) ?? {}
+    // A replica that has been promoted votes even before it has learned of that, which may take a leader.
+    const canVote = role !== undefined && voters.some(voter => voter.id === id)
+    return leader === null && state === 'catchingUp' && canVote ? 'healthy' : state
+  }
   const isChanging = record.settled < metadata.groupOf(record).revision
   return {
     context: record.name,
@@ -151,7 +158,7 @@ function collectContextFacts(record: ContextRecord, indexed: IndexedSources): Co
         .some(({ context, work }) => work === 'storage' && context === record.name),
       hasStaleJournal: groupsOf(member.node)?.get(record.group)?.hasStaleJournal,
       offloadedBefore: groupsOf(member.node)?.get(record.group)?.droppedBefore,
-      state: stateOf(member, record, leaderReport, indexed)
+      state: observeState(member)
     }))
   }
 }

@@ -112,6 +112,29 @@ t.test('a new member does not advise recovery because it cannot see a departing 
   t.same([outageOn(c!)?.kind, outageOn(b)?.kind], ['noMajority', 'noLeader'])
 })
 
+t.test('a primary that has yet to learn of its promotion does not count as lost', async t => {
+  const nodes = createNodes(t)
+  const [a] = await nodes.form('a', 'c')
+  const b = await nodes.start('b')
+  await join(b, a!, ['_admin'])
+  await nodes.append()
+  await nodes.settled()
+  // The change stays pending, because b cannot receive the state.
+  b.disk.fs.injectFault((_, path) => (path.includes('/default/incoming-') ? new Error('EIO') : undefined))
+  await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
+  await until('b has started its empty replica', () => b.eventStore.has('default'))
+  // This is what node a sees between a restart of c and the next election, if c had not stored that its promotion is committed.
+  const { reports, admin } = a!.cluster
+  const { group } = admin.metadata.find('default')!
+  const reportOf = reports.reportOf.bind(reports)
+  const ofC = new Map(reportOf('c')).set(group, { ...reportOf('c')!.get(group)!, role: 'PASSIVE_BACKUP' })
+  reports.reportOf = node => (node === 'c' ? ofC : reportOf(node))
+  reports.leaderOf = () => undefined
+  const kinds = () => a!.administration.health().findings.map(({ kind }) => kind)
+  await until('the status reports an outage', () => kinds().includes('noLeader'))
+  t.notOk(kinds().includes('copiesLost'))
+})
+
 t.test('a surviving backup node outside _admin proposes recovery of the whole cluster', async t => {
   const nodes = createNodes(t)
   const [a] = await nodes.form('a')
