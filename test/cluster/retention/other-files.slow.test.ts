@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap'
+import { RETENTION_TIME_PROPERTY } from '../../../src/cluster/index.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, range, TieredNodes } from './tiered-nodes.js'
 
@@ -80,3 +81,26 @@ t.test('a primary with different segment boundaries catches up while the SECONDA
   await nodes.start('s', ofS)
   t.same(await eventually(() => tiered.read('b')), range(0, 36))
 })
+
+t.test(
+  'files that the leader has offloaded do not count as space for the segments that a primary lacks',
+  async t => {
+    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', c: 'PRIMARY', s: 'SECONDARY' })
+    const { nodes } = tiered
+    await tiered.fill(35)
+    await tiered.untilEvent(34, 'b')
+    await checkpointed(nodes.node('b'), tiered.group)
+    const ofB = nodes.crash('b')
+    await tiered.admin.updateContext(CONTEXT, AT_ONCE)
+    await tiered.untilFiles({ a: '---E', c: '---E' })
+    await tiered.admin.updateContext(CONTEXT, { [RETENTION_TIME_PROPERTY]: '30d' })
+    await tiered.fill(65)
+    for (const name of ['a', 'c']) await tiered.restart(name)
+    ofB.fs.freeBytes = async () => 100_000
+    await nodes.start('b', ofB)
+    await until('b refuses the state', () =>
+      /needs 1[78]\d{4} more bytes/.test(JSON.stringify(tiered.logged('state transfer failed')))
+    )
+    t.equal(tiered.files('b').length, 4)
+  }
+)

@@ -89,13 +89,17 @@ export class ContextStateSink implements StateSink {
         !integrity.isCorrupt(mine.segment) &&
         (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
     )
-    const yields = (segment: number) => this.#yieldsToStubs && !integrity.isCorrupt(segment)
-    const stubs = chooseStubs(manifest, all, { isOffloaded, yields })
+    const mayGiveUpFiles = this.#mayGiveUpFiles
+    const isReplaceable = (segment: number) => mayGiveUpFiles && !integrity.isCorrupt(segment)
+    const stubs = chooseStubs(manifest, all, { isOffloaded, isReplaceable })
     const missing = manifest.segments.reduce(
       (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
       0
     )
-    const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
+    const stubbed = manifest.segments.filter(({ segment }) => stubs.has(segment))
+    const known = own
+      .filter(mine => !stubbed.some(stub => overlap(mine, stub)))
+      .reduce((sum, { dataLength }) => sum + dataLength, 0)
     await requireDiskSpace(current.options, Math.max(0, missing - known))
     const segments = await staging.segments.begin(manifest.segments, own, stubs)
     const ranges = await staging.state.begin()
@@ -141,10 +145,10 @@ export class ContextStateSink implements StateSink {
   }
 
   /**
-   * Whether stubs may take the place of this replica's intact files, which then go to the quarantine. A primary would offload those events
-   * anyway, and the quorum that it is part of must not depend on a SECONDARY. Without a comparable log, the events are needed as proof.
+   * Whether stubs may take the place of this replica's intact files, which then go to the quarantine. A primary allows that, because a
+   * quorum must not depend on a SECONDARY. The exception is one without a comparable log, which needs the leader's events as proof.
    */
-  get #yieldsToStubs(): boolean {
+  get #mayGiveUpFiles(): boolean {
     const { sequencer, group } = this.options.current.options
     const { members = [], self } = sequencer.applied(group).membership ?? {}
     return !this.options.needsProof && members.some(({ id, role }) => id === self && role === 'PRIMARY')
@@ -171,32 +175,36 @@ export class ContextStateSink implements StateSink {
 
 /**
  * Returns the first tokens of the offered segments that this node accepts as stubs. If this node must store the full segments, it fetches
- * them later. Unless a local file `yields`, a stub is rejected if it overlaps that file and the file is sealed, or if it ends within that
- * file and the file is active. The latter can happen when the nodes have different segment boundaries.
+ * them later. A stub is rejected if it overlaps a local sealed file, or if it ends within the local active segment, which can happen when
+ * the nodes have different segment boundaries. Neither applies if `isReplaceable` returns true for the local file.
  */
 function chooseStubs(
   manifest: TransferManifest,
   own: readonly SegmentSummary[],
-  { isOffloaded, yields }: Record<'isOffloaded' | 'yields', (segment: number) => boolean>
+  { isOffloaded, isReplaceable }: Record<'isOffloaded' | 'isReplaceable', (segment: number) => boolean>
 ): Set<number> {
   const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
   const ownStubs = new Map(
     own.filter(({ segment }) => isOffloaded(segment)).map(stub => [stub.segment, stub])
   )
-  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment) && !yields(segment))
+  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment) && !isReplaceable(segment))
   const theirs = new Set(manifest.dropped)
   const isAcceptable = (offered: SegmentSummary) => {
     const stub = ownStubs.get(offered.segment)
     // Leave an identical stub alone, because this node may be fetching its segment right now.
     if (stub !== undefined && isSameSegment(stub, offered)) return false
-    if (offered.nextToken > active && offered.nextToken <= end && !yields(active)) return false
-    return !full.some(({ segment, nextToken }) => segment < offered.nextToken && nextToken > offered.segment)
+    if (offered.nextToken > active && offered.nextToken <= end && !isReplaceable(active)) return false
+    return !full.some(mine => overlap(mine, offered))
   }
   return new Set(
     manifest.segments
       .filter(offered => theirs.has(offered.segment) && isAcceptable(offered))
       .map(({ segment }) => segment)
   )
+}
+
+function overlap(a: SegmentSummary, b: SegmentSummary): boolean {
+  return a.segment < b.nextToken && a.nextToken > b.segment
 }
 
 async function requireDiskSpace(
