@@ -7,7 +7,7 @@ const JUMP_MS_MIN = 1000
 /** A clock that gains or loses at most this fraction of the time is being slewed, not stepped. By default, chrony slews by up to 1/12. */
 export const SLEW_RATE_MAX = 1 / 8
 
-/** Bounds on the offset of a wall clock from this node's monotonic clock. The bounds stay valid until the wall clock is stepped. */
+/** Bounds on the offset of a wall clock from this node's monotonic clock. They hold at the time of the reading. */
 export interface ClockOffset {
   readonly minMs: number
   readonly maxMs: number

@@ -283,8 +283,8 @@ export class Consensus {
   }
 
   /**
-   * Lets a replica without a leader apply its log up to a position that another member has applied. That member tells it by other means if
-   * it cannot run the group itself. Does nothing if this log lacks the entry, or has another history.
+   * Lets a replica without a leader apply its log up to a position that another member has applied. This is for a member whose replica
+   * is closed, and which therefore sends no Raft messages. Does nothing if this log lacks the entry, or has another history.
    */
   learnCommit(
     group: number,
@@ -292,7 +292,7 @@ export class Consensus {
   ): void {
     const replica = this.#groups.get(group)?.replica
     if (replica === undefined || replica.hasLeader || replica.isPaused) return
-    if ((replica.history.digestAt(index) ?? digest) === digest)
+    if (digest === undefined || (replica.history.digestAt(index) ?? digest) === digest)
       replica.withCore(core => core.learnCommit(index, term))
   }
 

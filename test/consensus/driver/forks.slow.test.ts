@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { MessageType } from '../../../src/consensus/core/index.js'
+import { Message, MessageType } from '../../../src/consensus/core/index.js'
 import type { GroupRole } from '../../../src/consensus/index.js'
 import { ForkedStateError, IncomparableStateError } from '../../../src/storage/index.js'
 import { RollbackCluster, type RollbackOptions, recorderOf, texts } from './rollback-cluster.js'
@@ -306,6 +306,33 @@ t.test('a forked primary is not elected if it does not know that its entries are
   network.filter = () => true
   await world.write(['x'])
   for (const node of [b, c]) t.strictSame(node.machine.applied, ['common', ...texts('later', 3), 'x'])
+})
+
+t.test('a late vote from a member that has since caught up with the leader is not a fork', async t => {
+  const world = await RollbackCluster.start(THREE)
+  const { cluster } = world
+  const { a, c, network } = cluster
+  await cluster.elect(0)
+  network.filter = (from, to) => from !== c.name && to !== c.name
+  await world.write(texts('later', 3))
+  await cluster.until(() => c.status.leader === undefined)
+  // A grant carries the commit index from when it is sent, which may be long after it was decided.
+  const { term, commit } = a.status
+  const grant = {
+    type: MessageType.preVoteResponse,
+    term: term + 1,
+    voteCommit: commit,
+    voteCommitTerm: term
+  }
+  let grants = 0
+  network.filter = (from, to, { message }) => {
+    if (to !== c.name) return from !== c.name
+    Object.assign(message, new Message(grant.type, message.to, message.from), grant)
+    return ++grants === 1
+  }
+  await cluster.until(() => grants > 0)
+  await cluster.advance(100)
+  t.equal(c.status.fork, undefined)
 })
 
 t.test('a forked primary is not elected if a term began later in the other history', async t => {

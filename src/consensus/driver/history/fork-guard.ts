@@ -174,13 +174,14 @@ export class ForkGuard {
   }
 
   /**
-   * Returns whether a voter grants its vote although this log lacks an entry that the voter has committed. This finds a fork even if the
-   * candidate's own commit index, which is stored lazily, is too old to show it. Without a fork, such a candidate cannot win anyway (Raft
-   * §5.4.3), and can get such a vote only in a group of more than three voters, from one that lags too.
+   * Returns whether a voter grants its vote although this log lacks an entry that the voter has committed. Such a candidate must not win
+   * (Raft §5.4.3). This finds a fork even if the candidate's own commit index, which is stored lazily, is too old to show it.
    */
   #lacksVotersCommit({ type, reject, voteCommit: index, voteCommitTerm: term }: Message): boolean {
     const isGrant = !reject && (type === MessageType.voteResponse || type === MessageType.preVoteResponse)
-    return isGrant && (index > this.replica.core.raft.log.lastIndex || this.#differs(index, term, undefined))
+    const { lastIndex, lastTerm } = this.replica.core.raft.log
+    // A grant may be sent long after it was decided. An entry that is not from an earlier term may simply have been committed since.
+    return isGrant && term < lastTerm && (index > lastIndex || this.#differs(index, term, undefined))
   }
 
   /** Returns whether this member has committed an entry at a peer's commit index, but no longer knows anything about it. */
