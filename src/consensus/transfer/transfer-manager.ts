@@ -229,7 +229,8 @@ export class TransferManager {
 
   async #receive(request: ReceiveRequest, frames: FrameStream): Promise<Completed> {
     const limit = this.#limits.inMax + this.#limits.smallInMax
-    if (this.#closed || this.stats.receiving > limit) {
+    const earlier = this.#supersededBy(request.header)
+    if (this.#closed || this.stats.receiving - earlier.length > limit) {
       const failure = busy('receives', limit)
       await frames.writeRefusal(failure)
       throw failure
@@ -245,21 +246,20 @@ export class TransferManager {
       install: (commit, position) => request.install(commit, position),
       onChunk
     })
-    await this.#supersede(request.header)
+    for (const { stream } of earlier) stream.abort(abandoned('a newer transfer has replaced it'))
+    await Promise.allSettled(earlier.map(({ done }) => done))
     const position = await receiver.run().finally(() => this.#largeIn.delete(request))
     return { ok: true, position, chunks: receiver.chunks, bytes: receiver.bytes }
   }
 
   /**
-   * Ends the group's earlier incoming transfers, and waits until they have released their resources. A leader sends one state at a time,
-   * so it has given up on them, or has been deposed, even if this node has not noticed yet.
+   * Returns the group's earlier incoming transfers, which must make way for this one. A leader sends one state at a time, so it has given
+   * up on them, or has been deposed, even if this node has not noticed yet.
    */
-  async #supersede({ group, to, term }: TransferHeader): Promise<void> {
+  #supersededBy({ group, to, term }: TransferHeader): RunningTransfer[] {
     const isEarlier = (other: TransferHeader) =>
       other.group === group && other.to === to && other.term <= term
-    const earlier = [...this.#running].filter(({ request }) => isEarlier(request.header))
-    for (const { stream } of earlier) stream.abort(abandoned('a newer transfer has replaced it'))
-    await Promise.allSettled(earlier.map(({ done }) => done))
+    return [...this.#running].filter(({ request }) => isEarlier(request.header))
   }
 
   #accept(request: ReceiveRequest, position: GroupPosition, manifest: Buffer): Promise<StateSink> {

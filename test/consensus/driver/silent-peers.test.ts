@@ -57,7 +57,8 @@ t.test('an unreachable sender gives up its slot to the transfer of another group
 })
 
 t.test("a leader's new attempt replaces one whose end the receiver has not noticed", async t => {
-  const cluster = await startWithGap(t)
+  // The forgotten attempt takes the only slot.
+  const cluster = await startWithGap(t, { options: { transfer: { smallInMax: 0 } } })
   const { a, c, network } = cluster
   const [near, far] = streamPair()
   const header = { group: GROUP, from: 1, to: 3, term: a.status.term }

@@ -10,7 +10,7 @@ export const LIVENESS_MUTANTS: readonly ClusterMutant[] = [
       "a member waits for a frozen leader's state transfer to time out, and refuses the next leader's",
     patches: [
       { file: TRANSFERS, find: 'request.obsoleteReason?.()', replace: 'undefined' },
-      { file: TRANSFERS, find: 'await this.#supersede(request.header)', replace: '' }
+      { file: TRANSFERS, find: 'this.#supersededBy(request.header)', replace: '[]' }
     ],
     invariant: 'quorum liveness',
     with: ['lagging'],
