@@ -142,7 +142,12 @@ export class ClusterAdministration {
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
     return this.#runInitialisation(async () => {
       for (const name of contexts) checkName(name)
-      const { admin, record, changes, options } = this.#cluster
+      const { admin, record, changes, options, isLeaving } = this.#cluster
+      if (isLeaving)
+        throw new ServerError(
+          'AXONIQ-1900',
+          'This node is still leaving its former cluster, and removing its replicas. Try again in a moment. If this persists, see the server log'
+        )
       if (this.isInitialised) {
         // Repeating the command succeeds on the node that bootstrapped the cluster.
         if (record === undefined || record.member === BOOTSTRAP_MEMBER_ID) return

@@ -286,6 +286,11 @@ export class Cluster {
     this.#timer = options.clock.every(POLL_MS, () => this.#poll())
   }
 
+  /** Whether this node has been removed from its cluster, and has not finished removing its replicas. */
+  get isLeaving(): boolean {
+    return this.#isLeaving || this.admin.membershipState?.kind === 'leaving'
+  }
+
   /** This node's record in the cluster metadata. */
   get record(): NodeRecord | undefined {
     return this.#ownRecord.current

@@ -1,3 +1,4 @@
+import assert from 'node:assert'
 import t, { type Test } from 'tap'
 import type { QuarantineStatus } from '../../src/api/index.js'
 import { ClusterProcesses } from '../support/cluster-processes.js'
@@ -58,8 +59,11 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
   await run('node-2', `quarantine purge ${purged} --yes`)
 
   await until('node-2 has left', () => second.output.includes('removed from its cluster'))
-  await until('node-2 can bootstrap a cluster', async () => (await nodes.contexts('node-2')).length === 0)
-  await run('node-2', 'init-cluster')
+  await until('node-2 bootstraps a cluster', async () => {
+    const { exitCode, errors } = await nodes.run('node-2', 'init-cluster')
+    assert(exitCode === 0 || errors.includes('still leaving'), errors)
+    return exitCode === 0
+  })
   t.match(
     await run('node-2', `quarantine restore ${retained} --into saved`),
     new RegExp(

@@ -109,6 +109,19 @@ t.test('deleting the context erases its quarantine entries, even on an unregiste
     await until(`${name} has no events`, () => eventFiles(tiered.nodes.node(name).disk).length === 0)
 })
 
+t.test('an unregistered node says why it cannot start a cluster until its replicas are gone', async t => {
+  const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
+  const { disk, administration } = tiered.nodes.node('b')
+  let isFailing = true
+  disk.fs.injectFault(operation => (isFailing && operation === 'rename' ? new Error('EACCES') : undefined))
+  await tiered.admin.removeNode('b')
+  await until('b knows that it is unregistered', () => administration.isUnregistered)
+  await t.rejects(administration.initialise([]), { code: 'AXONIQ-1900', message: /still leaving/ })
+  isFailing = false
+  await eventually(() => administration.initialise([]))
+  t.notOk(administration.isUnregistered)
+})
+
 t.test('deleting the context erases an entry that a failed removal left incomplete', async t => {
   const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
   const { fs } = tiered.nodes.node('b').disk
