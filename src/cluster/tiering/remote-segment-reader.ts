@@ -82,7 +82,7 @@ export class RemoteSegmentReader {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // A waiting read keeps its memory, and must not starve the context's reads of local events. Other contexts have their own share.
+      // A waiting read holds memory. Fail it once other reads of this context are queued for memory, or it would starve them.
       if (this.options.isShortOfMemory?.(name)) break
       if (failsFast && !this.#isSecondaryConnected(group)) break
       // Do not await the stub check. It waits for any running fetch, and this read may be part of that fetch, which would deadlock. If the

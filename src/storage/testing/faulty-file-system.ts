@@ -336,7 +336,7 @@ export class FaultyFileSystem implements FileSystem {
   }
 }
 
-/** Returns a change as it reads once a directory above it has been renamed. A change belongs to its directory, and not to the path. */
+/** Rewrites the paths of an unsynced change after a parent directory has been renamed, so that an fsync of the new path covers it. */
 function afterRename(change: DirectoryChange, { from, to }: { from: string; to: string }): DirectoryChange {
   const moved = (path: string) => (path.startsWith(`${from}/`) ? to + path.slice(from.length) : path)
   return change.kind === 'rename'

@@ -1,4 +1,4 @@
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { upgradeHealth } from '../../../plugins/cluster/health.js'
 import { sleep } from '../../../src/kernel/index.js'
 import { createNodes, join, type MemoryNodes, until, withoutJournal } from '../memory/memory-nodes.js'
@@ -92,7 +92,8 @@ t.test('after a quorum loss, the survivor names the nodes to start', async t => 
   await untilFindings(nodes, 'a', 'nodeSilent b _admin,default')
 })
 
-t.test('a new member does not advise recovery because it cannot see a departing primary', async t => {
+/** Forms a cluster of a and c, and adds b as a primary of `default`. The change stays pending, because b cannot receive the state. */
+async function withPendingPrimary(t: Test) {
   const nodes = createNodes(t)
   const [a, c] = await nodes.form('a', 'c')
   const b = await nodes.start('b')
@@ -101,7 +102,12 @@ t.test('a new member does not advise recovery because it cannot see a departing 
   await nodes.settled()
   b.disk.fs.injectFault((_, path) => (path.includes('/default/incoming-') ? new Error('EIO') : undefined))
   await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
-  await a!.administration.removeMember('default', 'a')
+  return { nodes, a: a!, b, c: c! }
+}
+
+t.test('a new member does not advise recovery because it cannot see a departing primary', async t => {
+  const { nodes, a, b, c } = await withPendingPrimary(t)
+  await a.administration.removeMember('default', 'a')
   await until('b has started its empty replica', () => b.eventStore.has('default'))
   nodes.crash('a')
   const outageOn = ({ administration }: typeof b) =>
@@ -109,28 +115,20 @@ t.test('a new member does not advise recovery because it cannot see a departing 
       .health()
       .findings.find(({ severity, contexts }) => severity === 'broken' && contexts.includes('default'))
   await sleep(virtualTime, 10_000)
-  t.same([outageOn(c!)?.kind, outageOn(b)?.kind], ['noMajority', 'noLeader'])
+  t.same([outageOn(c)?.kind, outageOn(b)?.kind], ['noMajority', 'noLeader'])
 })
 
 t.test('a primary that has yet to learn of its promotion does not count as lost', async t => {
-  const nodes = createNodes(t)
-  const [a] = await nodes.form('a', 'c')
-  const b = await nodes.start('b')
-  await join(b, a!, ['_admin'])
-  await nodes.append()
-  await nodes.settled()
-  // The change stays pending, because b cannot receive the state.
-  b.disk.fs.injectFault((_, path) => (path.includes('/default/incoming-') ? new Error('EIO') : undefined))
-  await a!.administration.setMember('default', { node: 'b', role: 'PRIMARY' })
+  const { a, b } = await withPendingPrimary(t)
   await until('b has started its empty replica', () => b.eventStore.has('default'))
   // This is what node a sees between a restart of c and the next election, if c had not stored that its promotion is committed.
-  const { reports, admin } = a!.cluster
+  const { reports, admin } = a.cluster
   const { group } = admin.metadata.find('default')!
   const reportOf = reports.reportOf.bind(reports)
   const ofC = new Map(reportOf('c')).set(group, { ...reportOf('c')!.get(group)!, role: 'PASSIVE_BACKUP' })
   reports.reportOf = node => (node === 'c' ? ofC : reportOf(node))
   reports.leaderOf = () => undefined
-  const kinds = () => a!.administration.health().findings.map(({ kind }) => kind)
+  const kinds = () => a.administration.health().findings.map(({ kind }) => kind)
   await until('the status reports an outage', () => kinds().includes('noLeader'))
   t.notOk(kinds().includes('copiesLost'))
 })
