@@ -88,7 +88,7 @@ function problemOf(handler: HandlerStream, silentMs: number): Problem | undefine
   }
 }
 
-/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a processor fails or stalls. */
+/** Creates the `eventProcessors` component of /actuator/health, which is WARN while a processor fails, stalls, or has work and no instance. */
 export function processorHealth({
   processors,
   progress
@@ -96,7 +96,7 @@ export function processorHealth({
   return {
     name: 'eventProcessors',
     check: () => {
-      const problems = processors.failing().map(
+      const problems = processors.failing(progress.localReports()).map(
         ({ context, name, clientId, error }): Problem => ({
           kind: 'processorFailing',
           severity: 'degraded',
@@ -121,7 +121,19 @@ export function processorHealth({
           command: ['processors', 'segments', '-c', context]
         })
       )
-      return healthOf([...problems, ...stalled], { inError: problems.length })
+      const abandoned = progress.abandoned().map(
+        ({ context, name, application, work }): Problem => ({
+          kind: 'processorFailing',
+          severity: 'degraded',
+          context,
+          isClusterWide: true,
+          title: `An event processor of ${context} has no instance: ${name}`,
+          meaning: `No client has run it for over a minute, and it has not passed event ${work!.nextToken}. Events behind: ${work!.lag}`,
+          remedy: `Start the application ${application}, or find out why it crashes. If the processor was removed or renamed on purpose`,
+          command: ['processors', 'dismiss', name, '-c', context]
+        })
+      )
+      return healthOf([...problems, ...stalled, ...abandoned], { inError: problems.length })
     }
   }
 }

@@ -5,7 +5,7 @@ import { type Messaging, segmentLag } from '../../src/messaging/index.js'
  * Creates the metrics of the event processors whose clients are connected to this node, so that each series appears once per cluster.
  * Progress comes from the latest sample, which is a few seconds old.
  */
-export function processorMetrics({ processors, progress, waits }: Messaging): MetricsSource {
+export function processorMetrics({ progress, waits }: Messaging): MetricsSource {
   return {
     *measurements() {
       for (const [context, count] of waits.counts)
@@ -17,7 +17,7 @@ export function processorMetrics({ processors, progress, waits }: Messaging): Me
             { context }
           )
         )
-      for (const { client, info } of processors.localReports()) {
+      for (const { client, info } of progress.localReports()) {
         const tags = { context: client.context, processor: info.processorName, client: client.clientId }
         const segments = info.segmentStatus
         const isFailing = info.error || segments.some(({ errorState }) => errorState !== '')

@@ -5,11 +5,11 @@ const CAUSES = {
   receipt: {
     meaning: 'succeeds without storing events that refer to it',
     remedy:
-      'Keep MessageOriginProvider, and in Axon Framework 4 without Spring Boot, register a CorrelationDataInterceptor on the command bus (docs/how-to/make-retries-safe.md). If the command stores no events, take it out of the rule'
+      'In Spring Boot, add "@Bean CorrelationDataProvider origin() { return new MessageOriginProvider(); }", because any other provider replaces that default, as does that of axon-tracing-spring-boot-starter. Without Spring Boot, Axon Framework 4 needs a CorrelationDataInterceptor (docs/how-to/make-retries-safe.md). If the command stores no events, take it out of the rule'
   },
   key: {
-    meaning: 'always arrives without the metadata entry that the rule names as its key',
-    remedy: 'Make the callers send that entry, or correct the rule'
+    meaning: 'always arrives without the metadata entry or the JSON field that the rule names as its key',
+    remedy: 'Make the callers send it, or correct the rule. A field must be a string or a number'
   }
 }
 

@@ -4,6 +4,7 @@ import {
   ContextRouter,
   createBalancingPlan,
   createEventLogs,
+  createKnownProcessors,
   ReceiptLookups
 } from '../../src/cluster/index.js'
 import { Clock, contribute, definePlugin, provide, Settings } from '../../src/kernel/index.js'
@@ -47,7 +48,8 @@ export default definePlugin({
       ({ cluster, router, servingNodes }) => ({
         servingNodes,
         eventLogs: createEventLogs(cluster.view, router),
-        autoBalanced: createBalancingPlan(cluster, router.node)
+        autoBalanced: createBalancingPlan(cluster, router.node),
+        knownProcessors: createKnownProcessors(cluster, router.node)
       })
     )
   ],

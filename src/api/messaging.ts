@@ -48,6 +48,7 @@ export const ProcessorJson = Type.Object({
   ...ApplicationProcessorJson.properties,
   ...ProcessorProgress.properties,
   components: Type.Array(ComponentName),
+  isAbsent: Type.Optional(Type.Boolean({ description: 'It has run before, but has no instance now' })),
   strategy: Type.String({ description: 'Load-balancing strategy', examples: ['disabled'] })
 })
 export type ProcessorJson = Infer<typeof ProcessorJson>

@@ -27,14 +27,17 @@ export type { InstructionOutcome } from './platform/instruction-tracker.js'
 export type { Platform } from './platform/platform.js'
 export { BALANCING_STRATEGIES } from './processor/event-processors.js'
 export { type AutoBalancedProcessors, STRATEGY_NAMES } from './processor/processor-balancer.js'
+export type { ProcessorIdentity } from './processor/processor-identity.js'
+export { isSameProcessor, processorKey } from './processor/processor-identity.js'
 export { processorOverview, processorWarnings } from './processor/processor-overview.js'
-export type {
-  ProcessorIdentity,
-  ProcessorInstance,
-  ProcessorStatus,
-  SegmentStatus
-} from './processor/processor-status.js'
-export { isSameProcessor, processorKey } from './processor/processor-status.js'
+export type { ProcessorInstance, ProcessorStatus } from './processor/processor-status.js'
+export type { SegmentStatus } from './processor/segments.js'
+export {
+  type AbsentProcessor,
+  type KnownProcessor,
+  type KnownProcessors,
+  knownKey
+} from './progress/absent-processors.js'
 export { type EventLogs, type LogRequest, type LogResponse, readerKey } from './progress/event-logs.js'
 export { type ProcessorSample, segmentLag } from './progress/progress-monitor.js'
 export type { LocalCallerQuery } from './query/local-caller-query.js'
@@ -44,6 +47,7 @@ export type { QueryOptions } from './query/query-router-state.js'
 export {
   eventNamesFor,
   idempotencyRuleFor,
+  isNewRuleSetting,
   isRuleProperty,
   matchesName,
   type Rules,

@@ -28,6 +28,7 @@ import { TopologyPublisher } from './platform/topology-publisher.js'
 import { EventProcessors } from './processor/event-processors.js'
 import { type AutoBalancedProcessors, ProcessorBalancer } from './processor/processor-balancer.js'
 import { ProcessorReports } from './processor/processor-reports.js'
+import { AbsentProcessors, type KnownProcessors } from './progress/absent-processors.js'
 import type { EventLogs } from './progress/event-logs.js'
 import { ProgressMonitor } from './progress/progress-monitor.js'
 import { ProgressSources } from './progress/progress-sources.js'
@@ -67,6 +68,7 @@ export interface MessagingCluster {
   readonly servingNodes: ServingNodesProvider
   readonly eventLogs: EventLogs
   readonly autoBalanced: AutoBalancedProcessors
+  readonly knownProcessors: KnownProcessors
 }
 
 export const MessagingCluster = token<MessagingCluster>('messaging/MessagingCluster@1')
@@ -109,6 +111,7 @@ export class Messaging {
   readonly activity: ClusterActivity
   readonly progressSources: ProgressSources
   readonly progress: ProgressMonitor
+  readonly absent: AbsentProcessors
   readonly waits: ProgressWaits
   readonly ruleMonitor: RuleMonitor
   readonly cutOff: CutOffMonitor
@@ -192,7 +195,19 @@ export class Messaging {
     })
     this.progressSources = sources
     this.waits = new ProgressWaits(sources, components)
-    this.progress = new ProgressMonitor({ ...components, processors: this.processors, sources })
+    this.absent = new AbsentProcessors({
+      served,
+      clock,
+      log,
+      sources,
+      getKnown: () => this.#cluster?.knownProcessors
+    })
+    this.progress = new ProgressMonitor({
+      ...components,
+      processors: this.processors,
+      sources,
+      absent: this.absent
+    })
     this.ruleMonitor = new RuleMonitor({ ...components, waits: this.waits })
     const placementDeps = { ...components, node: node.name, loads: this.peers?.loads }
     this.cutOff = new CutOffMonitor(options.peers.electionGraceMs, placementDeps)

@@ -14,6 +14,8 @@ export interface ConsistencyRule {
   /** The names of the events that the processor reads. Empty if it reads all. */
   readonly events: readonly string[]
   readonly timeoutMs: number
+  /** Whether a query that has waited for that long fails, or is answered from a read model that may be stale. */
+  readonly onTimeout: 'fail' | 'stale'
 }
 
 /** Stores at most one transaction for all attempts of a command. */
@@ -21,8 +23,8 @@ export interface IdempotencyRule {
   readonly name: string
   /** Patterns of command names; see `matchesName`. */
   readonly commands: readonly string[]
-  /** The metadata entry that identifies a request. Without one, the message id does. */
-  readonly key: string | undefined
+  /** What identifies a request: a metadata entry, or a path of member names in the JSON payload. Without either, the message id does. */
+  readonly key: { readonly entry: string } | { readonly path: readonly string[] } | undefined
   /** What a retry gets if the first attempt's response is no longer known. */
   readonly onDuplicate: 'succeed' | 'fail'
 }
@@ -42,7 +44,7 @@ export const NO_RULES: Rules = { consistency: [], idempotency: [], invalid: [] }
 
 /** The settings of each kind of rule. The first selects the messages, and an empty value for it turns the rule off. */
 const SETTINGS: Readonly<Record<string, readonly string[]>> = {
-  consistency: ['queries', 'processor', 'stream', 'events', 'timeout'],
+  consistency: ['queries', 'processor', 'stream', 'events', 'timeout', 'on-timeout'],
   idempotency: ['commands', 'key', 'on-duplicate']
 }
 /** Every message is compared with the names in all rules of its kind. */
@@ -62,6 +64,12 @@ export function rulesOf(properties: Properties | undefined): Rules {
 
 export function isRuleProperty(key: string): boolean {
   return /^(consistency|idempotency)\./.test(key)
+}
+
+/** Returns whether a property is a setting that a node of release 0.5 would reject or misread. */
+export function isNewRuleSetting(key: string, value: string): boolean {
+  if (/^consistency\..*\.on-timeout$/.test(key)) return value !== ''
+  return /^idempotency\..*\.key$/.test(key) && isPayloadPath(value.trim())
 }
 
 /** Returns whether a name matches a pattern, in which one `*` may stand for any text. */
@@ -124,22 +132,20 @@ function consistencyRule(rule: RuleProperties): ConsistencyRule {
     consumer:
       stream === undefined ? { kind: 'processor', name: processor! } : { kind: 'stream', name: stream },
     events: events ?? [],
-    timeoutMs: rule.read('timeout', 'a duration from 1ms to 60s', parseTimeoutMs) ?? TIMEOUT_MS_DEFAULT
+    timeoutMs: rule.read('timeout', 'a duration from 1ms to 60s', parseTimeoutMs) ?? TIMEOUT_MS_DEFAULT,
+    onTimeout: rule.choice('on-timeout', ['fail', 'stale'])
   }
 }
 
 function idempotencyRule(rule: RuleProperties): IdempotencyRule {
-  const onDuplicate = rule.read('on-duplicate', 'succeed or fail', text =>
-    text === 'succeed' || text === 'fail' ? text : undefined
-  )
-  const key = rule.read('key', 'the name of one metadata entry', text => /^[^\s,]+$/.exec(text)?.[0])
-  if (ORIGIN_KEYS.includes(key ?? ''))
-    throw new Error(`${rule.prefix}.key cannot be ${key}, because different commands share that entry`)
+  const key = rule.read('key', 'the name of one metadata entry, or a field such as $.order.id', parseKey)
+  if (key !== undefined && 'entry' in key && ORIGIN_KEYS.includes(key.entry))
+    throw new Error(`${rule.prefix}.key cannot be ${key.entry}, because different commands share that entry`)
   return {
     name: rule.name,
     commands: rule.messages(),
     key,
-    onDuplicate: onDuplicate ?? 'succeed'
+    onDuplicate: rule.choice('on-duplicate', ['succeed', 'fail'])
   }
 }
 
@@ -179,6 +185,11 @@ class RuleProperties {
     return patterns
   }
 
+  /** The first choice is the default. */
+  choice<const Choice extends string>(setting: string, choices: readonly [Choice, ...Choice[]]): Choice {
+    return this.read(setting, choices.join(' or '), text => choices.find(one => one === text)) ?? choices[0]
+  }
+
   /** Returns undefined if the setting is not set. `parse` returns undefined for an invalid value. */
   read<Value>(
     setting: string,
@@ -203,6 +214,16 @@ function parsePatterns(text: string): readonly string[] | undefined {
   return patterns.length > 0 && patterns.length <= NAMES_MAX && patterns.every(parsePattern)
     ? patterns
     : undefined
+}
+
+function parseKey(text: string): IdempotencyRule['key'] {
+  if (!isPayloadPath(text)) return /^[^\s,]+$/.test(text) ? { entry: text } : undefined
+  return /^\$(\.[^\s,.*[\]]+)*$/.test(text) ? { path: text.split('.').slice(1) } : undefined
+}
+
+/** The name of a metadata entry may start with `$` too, as in `$requestId`. */
+function isPayloadPath(key: string): boolean {
+  return /^\$($|[.[])/.test(key)
 }
 
 /** Requires a unit, because a bare 5 reads as seconds but would mean milliseconds. */

@@ -14,11 +14,41 @@ export function markOf(id: unknown): string | undefined {
     : undefined
 }
 
+/**
+ * The metadata entry in which a mark travels as Jaeger baggage. Axon Framework's tracing starter replaces `correlationId` with the context
+ * of the handler's span, and that includes the baggage of the command.
+ */
+export const MARK_BAGGAGE_KEY = 'uberctx-myelin-mark'
+/** Its value is `TRACE:SPAN:PARENT:FLAGS`. */
+const TRACE_KEY = 'uber-trace-id'
+const TracePart = { span: 1, parent: 2 } as const
+
+type MetaData = ReadonlyMap<string, unknown>
+
+/** Returns the baggage for a command with this metadata. It names the command's span, because baggage is inherited by all descendants. */
+export function markAsBaggage(commandMetaData: MetaData, mark: string): string {
+  return (spanId(commandMetaData, TracePart.span) ?? '') + MARK_SEPARATOR + mark
+}
+
+/** Returns the mark in an event's baggage, provided that the event comes from the span that has handled the marked command. */
+export function markInBaggage(eventMetaData: MetaData): string | undefined {
+  const baggage = eventMetaData.get(MARK_BAGGAGE_KEY)
+  const parent = spanId(eventMetaData, TracePart.parent)
+  return parent !== undefined && String(baggage).startsWith(parent + MARK_SEPARATOR)
+    ? markOf(baggage)
+    : undefined
+}
+
+/** Drops leading zeros, which only some versions of Jaeger write. The parent of a root span, 0, thus becomes empty. */
+function spanId(metaData: MetaData, part: number): string | undefined {
+  return /^0*([\da-f]{0,16})$/.exec(String(metaData.get(TRACE_KEY)).split(':', 3)[part] ?? '-')?.[1]
+}
+
 /** Identifies a command. Everything that a client has chosen is hashed, which bounds its size. */
 export interface CommandLookup {
   /** The caller and the name of the command. */
   readonly scope: string
-  /** The value of the rule's metadata entry, or else the message id. */
+  /** The value that the rule names as the key, or else the message id. */
   readonly key: string
   readonly payload: string
   /** The message id. It replaces `key` if the command has inherited that from one of its `ancestors`. */

@@ -18,7 +18,10 @@ export {
   type CommandLookup,
   CommandReceipts,
   type CommandStatus,
+  MARK_BAGGAGE_KEY,
   MARK_SEPARATOR,
+  markAsBaggage,
+  markInBaggage,
   markOf
 } from './command-receipts.js'
 export { ConnectionLimit, ConnectionShares } from './connection-limit.js'
@@ -125,6 +128,7 @@ export {
   replaceFields,
   withEmbeddedMessage,
   withInt64,
+  withMetaDataText,
   withProcessingInstructions,
   withSnapshotFlag,
   withTimestamp,

@@ -54,7 +54,7 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
     const pending = count()
     t.match(
       await wait('tally-1'),
-      new RegExp(`tally-1 is ${lag} events? behind`),
+      new RegExp(`tally-1 .*is ${lag} events? behind`),
       `token ${token} does not count before its commit`
     )
     t.match(await listed('tally-1'), { lag, nextToken: token + 1 - lag, lagMs: Number })
@@ -92,8 +92,8 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
     // A reset restarts the processor, so the race that `start` describes applies here too.
     const state =
       setup.mode === 'pooled'
-        ? /tally-1 (is 8 events behind|has unclaimed segments)/
-        : /tally-1 is 8 events behind/
+        ? /tally-1 .*(is 8 events behind|has unclaimed segments)/
+        : /tally-1 .*is 8 events behind/
     t.match(await wait('tally-1'), state, 'a replay reports its own position')
     first.unblock()
     t.equal(await pending, 'tally-1 3')
@@ -108,7 +108,7 @@ async function check(t: Test, nodes: ClusterProcesses, setup: Setup): Promise<vo
   )
   first.program.kill()
   const pending = count()
-  t.match(await wait('tally-2'), /tally-2 (is 8 events behind|has unclaimed segments)/)
+  t.match(await wait('tally-2'), /tally-2 .*(is 8 events behind|has unclaimed segments)/)
   second.unblock()
   t.equal(await pending, 'tally-2 3')
 }

@@ -162,6 +162,18 @@ t.test('a rule may take the key from the metadata, and make duplicates fail, als
   await t.rejects(setRules('key.key=traceId'), /different commands share/)
 })
 
+t.test('a rule may take the key from the payload', async t => {
+  await setRules('field.commands=ByField*', 'field.key=$.payment.reference')
+  const type = await handle('ByField', ({ type }) => store(type))
+  const pay = (reference?: string, amount = 10) =>
+    near.commands.dispatch({ type, data: { amount, payment: { reference } } })
+  for (const reference of ['a', 'a', 'b', 'a']) await pay(reference)
+  t.equal(await countOf(type), 2)
+  await t.rejects(pay('a', 20), { code: 'AXONIQ-2010' })
+  for (const _ of range(2)) await pay()
+  t.equal(await countOf(type), 4, 'without the field, the message id counts')
+})
+
 t.test('a key may be binary, as a UUID is in Axon Framework 4', async t => {
   const type = await handle('ByKey', ({ type }) => store(type))
   for (const byte of [0xfe, 0xfe, 0xff])

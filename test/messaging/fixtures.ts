@@ -132,6 +132,7 @@ export function clusterWith(parts: Partial<MessagingCluster> = {}): MessagingClu
       read: async () => ({ head: 0, found: [], streams: [] })
     },
     autoBalanced: { includes: () => false, assignedToThisNode: () => [], set: async () => {} },
+    knownProcessors: { of: () => [], isKeeper: () => false, save: async () => {}, forget: async () => {} },
     ...parts
   }
 }

@@ -50,6 +50,11 @@ t.test('a change that would leave a bad rule is refused with the reason', async 
     [{ 'consistency.orders.timeout': '5' }, /a duration/],
     [{ 'consistency.orders.timeout': '2m' }, /a duration/],
     [{ 'idempotency.payments.on-duplicate': 'ignore' }, /succeed or fail, not "ignore"/],
+    [{ 'consistency.orders.on-timeout': 'wait' }, /fail or stale, not "wait"/],
+    ...['$.', '$..id', '$.ids[0]', '$[0]', '$.*'].map((path): [Record<string, string>, RegExp] => [
+      { 'idempotency.payments.key': path },
+      /a field such as/
+    ]),
     // These sort first, so the rule beyond the limit is a stored one.
     [
       Object.fromEntries(names.slice(2).map(name => [`idempotency.${name}.commands`, name])),

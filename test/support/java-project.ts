@@ -8,7 +8,7 @@ import { repository } from './repository.js'
  * Compiles a project in `test/compat/java` and resolves with its class path. `connectorVersion` selects the version of the Java connector.
  */
 export function javaProject(
-  name: 'connector' | 'framework' | 'framework5' | 'interop',
+  name: 'connector' | 'framework' | 'framework5' | 'interop' | 'spring',
   connectorVersion?: string
 ): Promise<string> {
   const sources = join(repository, 'test', 'compat', 'java', name)

@@ -122,6 +122,20 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /Nothing was changed.*idempotency\.unused\.commands.*upgrade .*node-3/
   },
   ...[
+    { 'idempotency.field.commands': 'Unused', 'idempotency.field.key': '$.id' },
+    {
+      'consistency.lax.queries': 'Unused',
+      'consistency.lax.stream': 'any',
+      'consistency.lax.on-timeout': 'stale'
+    }
+  ].map(properties => ({
+    name: `setting ${Object.keys(properties).at(-1)}`,
+    since: '1.0.0',
+    attempt: (server: ServerProcess) => rest(server, 'PATCH', '/v1/context/default', properties),
+    accepted: /"success":true/,
+    refused: /Nothing was changed.*(field\.key|lax\.on-timeout).*upgrade .*node-3/
+  })),
+  ...[
     { plugin: 'encryption', property: 'former-keys=secret:master' },
     { plugin: 'encryption', property: 'replacements={}' },
     { plugin: 'webhook', property: 'park-after=3' }

@@ -51,7 +51,17 @@ const ClusterMetadata = Type.Object({
       replicationGroup: Text,
       metaData: TextMap,
       dcb: Optional(Flag),
-      balanced: Optional(Type.Array(Type.Object({ name: Text, tokenStoreIdentifier: Text })))
+      balanced: Optional(Type.Array(Type.Object({ name: Text, tokenStoreIdentifier: Text }))),
+      processors: Optional(
+        Type.Array(
+          Type.Object({
+            name: Text,
+            application: Text,
+            tokenStoreIdentifier: Text,
+            position: Optional(Uint48)
+          })
+        )
+      )
     })
   ),
   access: Optional(

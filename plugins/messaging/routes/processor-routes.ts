@@ -9,6 +9,7 @@ import {
   Type
 } from '../../../src/api/index.js'
 import {
+  type AbsentProcessor,
   BALANCING_STRATEGIES,
   type InstructionOutcome,
   isSameProcessor,
@@ -95,6 +96,7 @@ export function processorRoutes({
   processors,
   processorBalancer,
   progress,
+  absent,
   served,
   scheduler
 }: Messaging): HttpRoute[] {
@@ -160,16 +162,33 @@ export function processorRoutes({
       handle: ({ rights }) =>
         list(
           { rights },
-          statuses =>
-            statuses.map(status => ({
+          statuses => [
+            ...statuses.map(status => ({
               ...processorJson(status, progress.sampleOf(status)),
               isStalled: false,
               ...progress.sampleOf(status)?.progress,
               components: componentsOf(status),
               strategy: processorBalancer.strategyOf(status)
             })),
+            ...absent.list().filter(createScopeFilter({ rights })).map(absentJson)
+          ],
           progress.measure()
         )
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'DELETE',
+      path: '/internal/processors/:processor',
+      operation: 'DISMISS_EVENT_PROCESSOR',
+      summary: 'Dismiss a processor that has no instance',
+      params: ProcessorParams,
+      query: Type.Object({ context: ContextName }),
+      responses: { 200: { description: 'It is no longer listed or reported, unless it runs again' } },
+      errors: ['AXONIQ-2800', ...CHANGE_ERRORS],
+      async handle({ params, query }) {
+        await absent.dismiss(query.context, params.processor)
+        return {}
+      }
     }),
     defineRoute({
       ...LIST,
@@ -304,6 +323,30 @@ async function instruct(send: () => Promise<InstructionOutcome>, message: string
       headers: { 'AxonIQ-ErrorCode': error.code },
       json: { success: false, message: `[${error.code}] ${error.message}` }
     }
+  }
+}
+
+function absentJson({
+  name,
+  context,
+  application,
+  tokenStoreIdentifier,
+  work
+}: AbsentProcessor): ProcessorJson {
+  return {
+    name,
+    context,
+    mode: 'Unknown',
+    isStreaming: true,
+    fullName: name,
+    warnings: [],
+    tokenStoreIdentifier,
+    lag: 0,
+    ...work,
+    isStalled: false,
+    components: [application],
+    isAbsent: true,
+    strategy: 'disabled'
   }
 }
 

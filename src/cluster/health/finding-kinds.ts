@@ -223,9 +223,9 @@ export const PROBLEM_KINDS = {
   },
   processorFailing: {
     meaning:
-      'An application reports that one of its event processors is in error. Or a processor has work and is not paused, but its slowest segment has not advanced for a minute.',
+      'An application reports that one of its event processors is in error. Or a processor has work and is not paused, but for a minute its slowest segment has not advanced, or it has had no instance.',
     remedy:
-      'Look in the application for a handler that fails or hangs, or a segment that nobody claims. `myelin processors segments` shows the instance and the error of each segment.'
+      'Look in the application for a handler that fails or hangs, or a segment that nobody claims. `myelin processors segments` shows the instance and the error of each segment. `myelin processors dismiss` forgets a processor that was removed on purpose.'
   },
   streamFailing: {
     meaning:

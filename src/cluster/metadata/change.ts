@@ -1,5 +1,6 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
 import type { ContextPlugins } from '../../eventstore/index.js'
+import type { KnownProcessor } from '../../messaging/index.js'
 import type {
   ContextSettings,
   NodeAddress,
@@ -129,6 +130,18 @@ export type MetadataChange =
       readonly name: string
       readonly tokenStoreIdentifier: string
       readonly isBalanced: boolean
+    }
+  /** Adds event processors to those that a context is known to have, or replaces them. */
+  | {
+      readonly kind: 'saveProcessors'
+      readonly context: string
+      readonly processors: readonly KnownProcessor[]
+    }
+  | {
+      readonly kind: 'forgetProcessor'
+      readonly context: string
+      readonly name: string
+      readonly application: string
     }
   /** Replaces a context's plugins, provided that their revision is still `follows`. */
   | {

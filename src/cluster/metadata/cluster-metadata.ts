@@ -7,7 +7,9 @@ import {
   convertContext,
   createContext,
   deleteContext,
+  forgetProcessor,
   purgeContext,
+  saveProcessors,
   setAutoBalancing,
   setPlugins,
   updateContext
@@ -298,6 +300,10 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
       return pruneRemovedNodes(deleteContext(state, change))
     case 'purgeContext':
       return pruneRemovedNodes(purgeContext(state, change))
+    case 'saveProcessors':
+      return saveProcessors(state, change)
+    case 'forgetProcessor':
+      return forgetProcessor(state, change)
     case 'balanceProcessor':
       return setAutoBalancing(state, change)
     case 'setPlugins':

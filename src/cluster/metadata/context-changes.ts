@@ -1,4 +1,5 @@
 import { removeContextGrants } from '../../access/index.js'
+import { type KnownProcessor, knownKey } from '../../messaging/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChangeOf } from './change.js'
 import { checkNotInternal, createGroup } from './group-changes.js'
@@ -10,6 +11,9 @@ import type { ContextRecord, ContextSettings, MetadataState } from './records.js
 /** Limits on auto-balanced processors. Any client can add one, and every node holds all of them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
+/** The limit on a context's known processors, which is enough for 1,000 with ordinary names. */
+const KNOWN_CHARACTERS_MAX = 160 * 1024
+const KNOWN_OVERHEAD_CHARACTERS = 80
 /** Every node holds the plugins of all contexts in memory. */
 const PLUGIN_CHARACTERS_MAX = 64 * 1024
 
@@ -71,6 +75,44 @@ export function setAutoBalancing(
   // At the limit, evict the oldest entry. Stale entries accumulate, because an in-memory token store gets a new id on every start.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
   return withUpdate(state, record, { balanced })
+}
+
+export function saveProcessors(
+  state: MetadataState,
+  change: MetadataChangeOf<'saveProcessors'>
+): MetadataState {
+  const record = findContext(state, change.context)
+  return withUpdate(state, record, {
+    processors: withKnownProcessors(record.processors ?? [], change.processors)
+  })
+}
+
+export function forgetProcessor(
+  state: MetadataState,
+  change: MetadataChangeOf<'forgetProcessor'>
+): MetadataState {
+  const record = findContext(state, change.context)
+  const processors = (record.processors ?? []).filter(processor => knownKey(processor) !== knownKey(change))
+  return withUpdate(state, record, { processors })
+}
+
+/** Adds or replaces known processors, as far as they fit. Any client can report a restricted one, so those get only half of the room. */
+export function withKnownProcessors(
+  known: readonly KnownProcessor[],
+  changed: readonly KnownProcessor[]
+): KnownProcessor[] {
+  const sizeOf = ({ name, application, tokenStoreIdentifier }: KnownProcessor) =>
+    KNOWN_OVERHEAD_CHARACTERS + name.length + application.length + tokenStoreIdentifier.length
+  const byKey = new Map(known.map(processor => [knownKey(processor), processor]))
+  let characters = known.reduce((sum, processor) => sum + sizeOf(processor), 0)
+  for (const processor of changed) {
+    const replaced = byKey.get(knownKey(processor))
+    const added = sizeOf(processor) - (replaced === undefined ? 0 : sizeOf(replaced))
+    if (added > 0 && characters + added > KNOWN_CHARACTERS_MAX / (processor.isRestricted ? 2 : 1)) continue
+    characters += added
+    byKey.set(knownKey(processor), processor)
+  }
+  return [...byKey.values()]
 }
 
 /** Replaces the plugins of a context. Throws AXONIQ-2107 if they have changed since the proposer read them. */

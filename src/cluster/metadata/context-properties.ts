@@ -1,6 +1,6 @@
 import { DEFAULT_RECEIPT_LIMITS, type ReceiptLimits, STORAGE_QUOTA_PROPERTY } from '../../eventstore/index.js'
 import { parseBoolean, parseDataSize, parseDuration, parseList } from '../../kernel/index.js'
-import { isRuleProperty, rulesOf } from '../../messaging/index.js'
+import { isNewRuleSetting, isRuleProperty, rulesOf } from '../../messaging/index.js'
 import { ServerError } from '../../wire/index.js'
 
 type Properties = Readonly<Record<string, string>>
@@ -29,7 +29,7 @@ export const EFFECTIVE_PROPERTIES = [
   FAILURE_TOLERANCE_PROPERTY
 ]
 
-const RULES_FEATURE_VERSION = 4
+const NEW_RULE_SETTINGS_FEATURE_VERSION = 5
 
 const DURATION = { parse: parseRetentionMs, expected: 'a duration such as 30d, 12h, 90m (minutes) or P30D' }
 const SIZE = { parse: parseDataSize, expected: 'a size such as 256MB' }
@@ -102,10 +102,8 @@ export function checkProperties(properties: Properties, stored: Properties = {})
 
 /** Returns the keys of the properties that are set, but that a node with this feature version would store and ignore. */
 export function propertiesNewerThan(featureVersion: number, properties: Properties): string[] {
-  if (featureVersion >= RULES_FEATURE_VERSION) return []
-  return Object.keys(properties).filter(
-    key => (isRuleProperty(key) || key.startsWith('receipts.')) && properties[key] !== ''
-  )
+  if (featureVersion >= NEW_RULE_SETTINGS_FEATURE_VERSION) return []
+  return Object.keys(properties).filter(key => isNewRuleSetting(key, properties[key]!))
 }
 
 /** Returns the keys of the properties that are stored but have no effect. */

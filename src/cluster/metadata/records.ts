@@ -1,6 +1,7 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
 import type { ContextPlugins } from '../../eventstore/index.js'
+import type { KnownProcessor } from '../../messaging/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import type { NodeInfo } from './node-info.js'
 
@@ -82,6 +83,8 @@ export interface ContextRecord {
   readonly continued?: ContextRecovery
   /** The event processors whose segments are balanced automatically. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
+  /** The streaming event processors that have run in this context, and that no operator has dismissed. */
+  readonly processors?: readonly KnownProcessor[]
   /** Absent until a plugin is first registered for the context. */
   readonly plugins?: ContextPlugins
 }

@@ -89,6 +89,12 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   purgeContext: { kind: 1, name: 1, uid: 4, isRecorded: 4 },
   convertContext: { kind: 2, name: 2 },
   balanceProcessor: { kind: 2, context: 2, name: 2, tokenStoreIdentifier: 2, isBalanced: 2 },
+  saveProcessors: {
+    kind: 5,
+    context: 5,
+    processors: { name: 5, application: 5, tokenStoreIdentifier: 5, isRestricted: 5, position: 5 }
+  },
+  forgetProcessor: { kind: 5, context: 5, name: 5, application: 5 },
   setPlugins: {
     kind: 3,
     name: 3,

@@ -9,25 +9,30 @@ import {
   type CommandStatus,
   encodeMessage,
   LastFields,
+  MARK_BAGGAGE_KEY,
   MARK_SEPARATOR,
+  markAsBaggage,
   markOf,
   overloadError,
   scanRequestMetaData,
   scanResponse,
-  withEmbeddedMessage
+  withEmbeddedMessage,
+  withMetaDataText
 } from '../../wire/index.js'
 import { truncate } from '../client-text.js'
 import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
 import { readCommand } from '../handlers/message-checks.js'
 import { type IdempotencyRule, idempotencyRuleFor, ORIGIN_KEYS, type Rules } from '../rules.js'
 import type { CommandRouter } from './command-router.js'
+import { payloadKey } from './payload-key.js'
 import type { PendingCommand } from './pending-command.js'
 import { ProtectionMonitor } from './protection-monitor.js'
 
 /** Field numbers of `Command.message_identifier` and `CommandResponse.request_identifier`. */
 const IdField = { command: 1, response: 7 } as const
-/** Protobuf tag of `Command.payload`. */
+/** Protobuf tags of `Command.payload` and `SerializedObject.data`. */
 const PAYLOAD_TAG = 34
+const DATA_TAG = 26
 /** Estimated memory of a call and its promises, which outlive a cancellation. */
 const REQUEST_BYTES = 8 * 1024
 /** A response may hold personal data, so it is not kept for long. */
@@ -50,7 +55,7 @@ interface Request {
   readonly command: Buffer
   readonly rule: IdempotencyRule
   readonly lookup: CommandLookup
-  /** Whether the rule names a metadata entry that the command does not have. */
+  /** Whether the rule names a key that the command does not have. */
   readonly lacksKey: boolean
 }
 
@@ -86,14 +91,15 @@ export class IdempotentCommands {
     const { name, messageIdentifier: id } = readCommand(command)
     const rule = idempotencyRuleFor(rules, name)
     if (rule === undefined) return undefined
-    const { key, ancestors } = readMetaData(command, rule)
+    const payload = new LastFields(received).bytes(PAYLOAD_TAG)
+    const { key, ancestors } = readKey(command, payload, rule)
     // Commands without an id are not retries of each other.
     const idDigest = digest(id || this.deps.randomId())
     const lookup = {
       scope: digest(JSON.stringify([rights.identity.id, name])),
       key: key ? digest(key) : idDigest,
       id: idDigest,
-      payload: digest(new LastFields(received).bytes(PAYLOAD_TAG)),
+      payload: digest(payload),
       ancestors
     }
     const bytes = REQUEST_BYTES + 2 * command.length
@@ -131,8 +137,7 @@ export class IdempotentCommands {
     try {
       status = await this.#lookUp(request)
       if (status.is !== 'new') return this.#respond(request, status)
-      const markedId = truncate(id, ID_CHARACTERS_MAX) + MARK_SEPARATOR + status.mark
-      const marked = withEmbeddedMessage(command, IdField.command, Buffer.from(markedId))
+      const marked = withMark(command, id, status.mark)
       response = await new Promise(resolve => {
         pending = this.deps.commands.context(context).dispatch(marked, resolve)
       })
@@ -189,13 +194,26 @@ export class IdempotentCommands {
 }
 
 /** Decoded metadata can be many times larger than the command. Inside `dispatch`, closures would retain it until the response. */
-function readMetaData(command: Buffer, rule: IdempotencyRule) {
+function readKey(command: Buffer, payload: Buffer, { key }: IdempotencyRule) {
+  // Correlation data does not reach a payload, so such a key is never inherited by accident.
+  if (key !== undefined && 'path' in key)
+    return { key: payloadKey(new LastFields(payload).text(DATA_TAG), key.path), ancestors: [] }
   // Axon Framework 4 sends a UUID as a binary value.
   const metaData = scanRequestMetaData(command, 'latin1')
   return {
-    key: rule.key && metaData.get(rule.key),
-    ancestors: ORIGIN_KEYS.flatMap(origin => markOf(metaData.get(origin)) ?? [])
+    key: key && metaData.get(key.entry),
+    ancestors: [...ORIGIN_KEYS, MARK_BAGGAGE_KEY].flatMap(origin => markOf(metaData.get(origin)) ?? [])
   }
+}
+
+/** Adds the mark in both ways in which a handler may pass it on to its events. Nothing shows beforehand which of them it uses. */
+function withMark(command: Buffer, id: string, mark: string): Buffer {
+  const markedId = truncate(id, ID_CHARACTERS_MAX) + MARK_SEPARATOR + mark
+  return withMetaDataText(
+    withEmbeddedMessage(command, IdField.command, Buffer.from(markedId)),
+    MARK_BAGGAGE_KEY,
+    markAsBaggage(scanRequestMetaData(command), mark)
+  )
 }
 
 function digest(data: string | Buffer): string {

@@ -30,7 +30,7 @@ export class ProtectionMonitor {
     evidence.hasKey ||= !lacksKey
   }
 
-  /** Yields the commands whose successes at this handler have all lacked a receipt, or the metadata entry that their rule names. */
+  /** Yields the commands whose successes at this handler have all lacked a receipt, or the key that their rule names. */
   *unprotected(handler: Handler): Iterable<{ readonly name: string; readonly lacks: 'receipt' | 'key' }> {
     for (const [name, { successes, hasReceipt, hasKey }] of this.#evidence.get(handler) ?? [])
       if (successes >= SUCCESSES_MIN && !(hasReceipt && hasKey))

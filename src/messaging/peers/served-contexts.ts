@@ -59,6 +59,11 @@ export class ServedContexts {
     this.#listeners.add(listener)
   }
 
+  /** All contexts of the cluster, whether or not this node serves them. */
+  get contexts(): string[] {
+    return [...this.#contexts.keys()]
+  }
+
   get isInCluster(): boolean {
     return this.#cluster !== undefined
   }

@@ -3,14 +3,10 @@ import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
+import { isSameProcessor, type ProcessorIdentity } from './processor-identity.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
 import type { ProcessorReport, ProcessorReports } from './processor-reports.js'
-import {
-  isSameProcessor,
-  type ProcessorIdentity,
-  type ProcessorStatus,
-  processorStatuses
-} from './processor-status.js'
+import { type ProcessorStatus, processorStatuses } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
 
 export interface RemoteReports {
@@ -71,10 +67,12 @@ export class EventProcessors {
     return this.infos.all()
   }
 
-  /** Returns the event processors that clients of this node report as being in error, each with the first error of a segment. */
-  failing(): { context: string; name: string; clientId: string; error: string }[] {
+  /** Returns the event processors that these reports show as being in error, each with the first error of a segment. */
+  failing(
+    reports: Iterable<ProcessorReport>
+  ): { context: string; name: string; clientId: string; error: string }[] {
     const found = []
-    for (const { client, info } of this.infos.all()) {
+    for (const { client, info } of reports) {
       const error = info.segmentStatus.find(({ errorState }) => errorState !== '')?.errorState ?? ''
       if (info.error || error !== '')
         found.push({ context: client.context, name: info.processorName, clientId: client.clientId, error })

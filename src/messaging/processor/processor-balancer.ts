@@ -1,8 +1,9 @@
 import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type EventProcessors, THREAD_NUMBER_STRATEGY } from './event-processors.js'
+import { type ProcessorIdentity, processorKey } from './processor-identity.js'
 import { processorWarnings } from './processor-overview.js'
-import { type ProcessorIdentity, type ProcessorStatus, processorKey } from './processor-status.js'
+import type { ProcessorStatus } from './processor-status.js'
 import { planSegmentMoves } from './thread-number-balance.js'
 
 /** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */

@@ -1,6 +1,7 @@
 import { groupBy } from '../../kernel/index.js'
-import type { ProcessorStatus, SegmentStatus } from './processor-status.js'
+import type { ProcessorStatus } from './processor-status.js'
 import type { ProcessorWarning } from './processor-warning.js'
+import type { SegmentStatus } from './segments.js'
 
 const CLAIMANTS_NAMED_MAX = 5
 

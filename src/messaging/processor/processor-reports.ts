@@ -4,11 +4,14 @@ import { overloadError, ServerError } from '../../wire/index.js'
 import { checkName, truncate } from '../client-text.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { type EntryQuota, entriesOf } from '../clients/entry-quota.js'
+import { processorKey } from './processor-identity.js'
+import { isSteady, SegmentHistory } from './segment-history.js'
 
 interface StoredReport {
   readonly isRestricted: boolean
   readonly info: EventProcessorInfo
   readonly receivedAtMs: number
+  readonly steadySinceMs: number
   /** What the report counts as in the `EntryQuota`. */
   readonly entries: number
   readonly bytes: number
@@ -21,6 +24,8 @@ export interface ProcessorReport {
   readonly info: EventProcessorInfo
   /** Set if the client may not control event processors. */
   readonly isRestricted?: boolean | undefined
+  /** For how long the client's reports have been `isSteady`. A node of release 0.5 does not say. */
+  readonly steadyMs?: number | undefined
 }
 
 const PROCESSORS_PER_CLIENT_MAX = 1000
@@ -35,13 +40,17 @@ const SEGMENT_ENTRIES = 2
 
 /** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
 export class ProcessorReports {
+  /** Has only the reports of clients that are not restricted. */
+  readonly history: SegmentHistory
   readonly #byClient = new Map<ConnectedClient, Map<string, StoredReport>>()
 
   constructor(
     private readonly clock: Clock,
     private readonly timeoutMs: number,
     private readonly quota: EntryQuota
-  ) {}
+  ) {
+    this.history = new SegmentHistory(clock)
+  }
 
   /** Stores a report, with its error texts truncated. Throws AXONIQ-2001 for a name that is too long, and AXONIQ-1900 at a limit. */
   put(
@@ -69,7 +78,15 @@ export class ProcessorReports {
     if (moreBytes > 0 && !memory.fits(moreBytes)) throw overloadError(memory, moreBytes)
     this.quota.change(client, 'event processors and segments', report.entries - (previous?.entries ?? 0))
     memory.charge(moreBytes)
-    reports.set(name, report)
+    const { info, receivedAtMs } = report
+    const steadySinceMs = isSteady(previous?.info, info) ? previous!.steadySinceMs : undefined
+    reports.set(name, { ...report, steadySinceMs: steadySinceMs ?? receivedAtMs })
+    const key = processorKey({
+      context: client.context,
+      name,
+      tokenStoreIdentifier: info.tokenStoreIdentifier
+    })
+    if (!isRestricted) this.history.record(key, info.segmentStatus, steadySinceMs !== undefined)
   }
 
   drop(client: ConnectedClient): void {
@@ -82,7 +99,9 @@ export class ProcessorReports {
     for (const [client, reports] of this.#byClient) {
       if (client.context !== (context ?? client.context)) continue
       this.#removeExpired(client, reports)
-      for (const { info, isRestricted } of reports.values()) yield { client, info, isRestricted }
+      const nowMs = this.clock.monotonicMs()
+      for (const { info, isRestricted, steadySinceMs } of reports.values())
+        yield { client, info, isRestricted, steadyMs: nowMs - steadySinceMs }
     }
   }
 

@@ -1,17 +1,9 @@
 import { groupBy } from '../../kernel/index.js'
-import type { EventProcessorInfo, EventProcessorInfo_SegmentStatus } from '../../wire/generated/control.js'
+import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
+import { isSharedStore, type ProcessorIdentity } from './processor-identity.js'
 import type { ProcessorReport } from './processor-reports.js'
-
-/** Identifies an event processor by its context, name and token store. */
-export interface ProcessorIdentity {
-  readonly context: string
-  readonly name: string
-  /** Empty if the event processor has no token store. */
-  readonly tokenStoreIdentifier: string
-}
-
-export type SegmentStatus = Readonly<EventProcessorInfo_SegmentStatus>
+import { leftoversAmong, type SegmentStatus } from './segments.js'
 
 /** The instance of an event processor that runs in one client. */
 export interface ProcessorInstance {
@@ -22,6 +14,10 @@ export interface ProcessorInstance {
   readonly availableThreads: number
   /** The segments that this instance has claimed. */
   readonly segments: readonly SegmentStatus[]
+  /** The segments that it still reports in error, although they have a new owner. */
+  readonly leftovers: readonly SegmentStatus[]
+  /** For how long its reports have shown no sign of a reset, or -1 if that is unknown. */
+  readonly steadyMs: number
   /** Maximum number of segments that this instance can claim. */
   readonly capacity: number
 }
@@ -33,21 +29,10 @@ export interface ProcessorStatus extends ProcessorIdentity {
   readonly isStreaming: boolean
   readonly loadBalancingStrategy: string
   readonly instances: readonly ProcessorInstance[]
+  /** Whether none of its clients may control event processors. */
+  readonly isRestricted: boolean
   /** Nodes that did not respond. Their clients are missing from `instances`. */
   readonly silentNodes: readonly string[]
-}
-
-export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity): boolean {
-  return (
-    one.context === other.context &&
-    one.name === other.name &&
-    one.tokenStoreIdentifier === other.tokenStoreIdentifier
-  )
-}
-
-/** Returns a string that is equal for two identities exactly if `isSameProcessor` holds. */
-export function processorKey({ context, name, tokenStoreIdentifier }: ProcessorIdentity): string {
-  return JSON.stringify([context, name, tokenStoreIdentifier])
 }
 
 /** Combines client reports into one status per event processor. */
@@ -67,7 +52,8 @@ export function processorStatuses(
 }
 
 function statusOf(reports: readonly ProcessorReport[], silentNodes: readonly string[]): ProcessorStatus {
-  const { client, info } = reports[0]!
+  const { client, info, isRestricted = false } = reports[0]!
+  const leftovers = leftoversAmong(isSharedStore(info) ? reports.flatMap(one => one.info.segmentStatus) : [])
   return {
     context: client.context,
     name: info.processorName,
@@ -75,7 +61,8 @@ function statusOf(reports: readonly ProcessorReport[], silentNodes: readonly str
     mode: reports.every(report => report.info.mode === info.mode) ? info.mode : 'Unknown',
     isStreaming: reports.every(report => isStreaming(report.info)),
     loadBalancingStrategy: info.loadBalancingStrategyName,
-    instances: reports.map(instanceOf),
+    instances: reports.map(report => instanceOf(report, leftovers)),
+    isRestricted,
     silentNodes
   }
 }
@@ -85,14 +72,19 @@ function isStreaming({ isStreamingProcessor, mode }: EventProcessorInfo): boolea
   return isStreamingProcessor || mode === 'Tracking'
 }
 
-function instanceOf({ client, info }: ProcessorReport): ProcessorInstance {
+function instanceOf(
+  { client, info, steadyMs = -1 }: ProcessorReport,
+  leftovers: ReadonlySet<SegmentStatus>
+): ProcessorInstance {
   return {
     client,
     isRunning: info.running,
     isInError: info.error,
     activeThreads: info.activeThreads,
     availableThreads: info.availableThreads,
-    segments: info.segmentStatus,
+    segments: info.segmentStatus.filter(segment => !leftovers.has(segment)),
+    leftovers: info.segmentStatus.filter(segment => leftovers.has(segment)),
+    steadyMs,
     capacity: info.availableThreads + info.segmentStatus.length
   }
 }

@@ -33,7 +33,10 @@ export interface LogResponse {
   readonly found: readonly { readonly position: number; readonly timestampMs?: number | undefined }[]
   readonly streams: readonly {
     readonly id: string
+    /** -1 if only a database knows it. */
     readonly position: number
+    /** Whether its clients keep their positions in a database (ADR 65). */
+    readonly hasDatabase?: boolean
     readonly clientIds: readonly string[]
   }[]
 }

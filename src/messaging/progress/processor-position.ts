@@ -1,12 +1,14 @@
 // Turns what Axon Framework reports into positions. test/compat/processor-progress.slow.test.ts checks these conventions.
 
-import type { ProcessorStatus, SegmentStatus } from '../processor/processor-status.js'
+import { isSharedStore } from '../processor/processor-identity.js'
+import type { ProcessorStatus } from '../processor/processor-status.js'
+import { isHealthy, provenTokenPosition, type SegmentStatus } from '../processor/segments.js'
 import type { OpenStreams } from './open-streams.js'
 
 export interface ProcessorPosition {
-  /** The position of the slowest claimed segment, or undefined if none is claimed. */
+  /** The position of the slowest segment whose position is known, or undefined if there is none. */
   readonly position: number | undefined
-  /** Whether the claimed segments cover all events. */
+  /** Whether those segments cover all events. */
   readonly isComplete: boolean
   /** Whether it is taken to read a DCB stream, and so to receive only the events that it handles. */
   readonly isFiltered: boolean
@@ -16,34 +18,43 @@ export interface ProcessorPosition {
 
 /**
  * Returns how far a processor has come. A report does not say which API the processor reads. In a DCB context, it therefore counts as a DCB
- * reader, which gives the lower position, unless its clients use only the classic API. `namesDigest` stands for the expected event names.
+ * reader, which gives the lower position, unless its clients use only the classic API. `namesDigest` stands for the expected event names,
+ * and `earlier` has reports that fill in for segments which are unclaimed or in error.
  */
 export function processorPosition(
-  { mode, instances }: ProcessorStatus,
+  status: ProcessorStatus,
   isDcb: boolean,
   streams: OpenStreams,
-  namesDigest: string
+  namesDigest: string,
+  earlier: readonly SegmentStatus[]
 ): ProcessorPosition {
+  const { mode, instances } = status
   const active = instances.filter(({ segments }) => segments.length > 0)
+  const readers = active.length > 0 || earlier.length === 0 ? active : instances
   // Only Axon Framework 4 has tracking processors.
   const isFiltered =
-    isDcb && mode !== 'Tracking' && active.some(({ client }) => !streams.isClassicReader(client))
+    isDcb && mode !== 'Tracking' && readers.some(({ client }) => !streams.isClassicReader(client))
   const segments = active.flatMap(instance => instance.segments)
-  const slowest = segments.reduce(
-    (min, segment) => Math.min(min, segmentPosition(segment, isFiltered)),
-    Number.POSITIVE_INFINITY
+  // Of two claims in one token store, the one that is behind has expired, unless it replays after a reset.
+  const proven = isSharedStore(status)
+    ? provenTokenPosition([...segments.filter(isHealthy), ...earlier])
+    : undefined
+  const binding = proven === undefined ? segments : segments.filter(one => one.replaying && isHealthy(one))
+  const slowest = binding.reduce(
+    (min, one) => Math.min(min, one.tokenPosition),
+    proven ?? Number.POSITIVE_INFINITY
   )
   return {
-    position: segments.length > 0 ? slowest : undefined,
-    isComplete: coversAllEvents(segments),
+    position: Number.isFinite(slowest) ? positionOfToken(slowest, isFiltered) : undefined,
+    isComplete: (proven ?? provenTokenPosition(segments)) !== undefined,
     isFiltered,
     readsExpectedEvents:
-      isFiltered && active.every(({ client }) => streams.dcbOf(client)?.namesDigests.has(namesDigest))
+      isFiltered && readers.every(({ client }) => streams.dcbOf(client)?.namesDigests.has(namesDigest))
   }
 }
 
 /** A DCB reader reports its position, and a classic reader the last token that it has handled. Both report 0 before their first event. */
-export function segmentPosition({ tokenPosition }: SegmentStatus, isFiltered: boolean): number {
+export function positionOfToken(tokenPosition: number, isFiltered: boolean): number {
   return Math.max(0, isFiltered || tokenPosition === 0 ? tokenPosition : tokenPosition + 1)
 }
 
@@ -53,13 +64,4 @@ export function mayHaveHandledOnlyEvent(
   head: number
 ): boolean {
   return head === 1 && position === 0 && !isFiltered
-}
-
-/** Adding up the shares would not do: around a split or a merge, the reports can hold both a segment and its halves. */
-function coversAllEvents(segments: readonly SegmentStatus[]): boolean {
-  const claimed = new Set(segments.map(({ segmentId, onePartOf }) => `${segmentId}/${onePartOf}`))
-  const isCovered = (id: number, parts: number): boolean =>
-    claimed.has(`${id}/${parts}`) ||
-    (parts < 2 ** 30 && isCovered(id, 2 * parts) && isCovered(id + parts, 2 * parts))
-  return isCovered(0, 1)
 }

@@ -3,20 +3,20 @@ import { batched, groupBy, Mutex, SingleFlight, type Timer, withTimeout } from '
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { MessagingComponents } from '../components.js'
 import type { EventProcessors } from '../processor/event-processors.js'
-import {
-  type ProcessorIdentity,
-  type ProcessorStatus,
-  processorKey,
-  type SegmentStatus
-} from '../processor/processor-status.js'
+import { type ProcessorIdentity, processorKey } from '../processor/processor-identity.js'
+import type { ProcessorReport } from '../processor/processor-reports.js'
+import type { ProcessorStatus } from '../processor/processor-status.js'
+import { isHealthy, type SegmentStatus, segmentKey } from '../processor/segments.js'
 import { eventNamesFor } from '../rules.js'
+import type { AbsentProcessor, AbsentProcessors } from './absent-processors.js'
 import type { OpenStreams } from './open-streams.js'
-import { mayHaveHandledOnlyEvent, segmentPosition } from './processor-position.js'
+import { mayHaveHandledOnlyEvent, positionOfToken } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
 
 export interface ProgressMonitorDeps extends MessagingComponents {
   readonly processors: EventProcessors
   readonly sources: ProgressSources
+  readonly absent: AbsentProcessors
 }
 
 /** The latest measurement of a streaming event processor. */
@@ -29,6 +29,10 @@ export interface ProcessorSample extends ProcessorIdentity {
   /** The monotonic time since which it has had work at that position. */
   readonly waitingSinceMs: number | undefined
   readonly takenAtMs: number
+  /** Whether `position` goes back to a measurement of all segments. */
+  readonly isKnown: boolean
+  /** The `leftoverKey` of each segment that an instance has lost, but still reports. */
+  readonly leftovers: ReadonlySet<string>
 }
 
 type Gathered = Awaited<ReturnType<EventProcessors['gather']>>
@@ -37,8 +41,10 @@ export const INTERVAL_MS = 5000
 const MEASURE_WAIT_MS = 500
 /** How long a stall or a mismatch must last to be reported. Deployments and rebalancing cause shorter ones. */
 export const GRACE_MS = 60_000
-/** A processor that disappears keeps its sample for this long, because reconnecting does not cure a stall. */
-const SAMPLE_AGE_MS_MAX = 15_000
+/** A stall is still reported for this long after its processor has disappeared, because reconnecting does not cure it. */
+const STALL_AGE_MS_MAX = 15_000
+/** Nor does restarting, so a sample outlasts the longest pause of a crash loop in Kubernetes, which is five minutes. */
+const SAMPLE_AGE_MS_MAX = 10 * 60_000
 /** Above this count, a processor's sample is dropped as soon as it stops reporting. That bounds the memory if clients keep changing names. */
 const SAMPLES_MAX = 10_000
 
@@ -65,7 +71,30 @@ export class ProgressMonitor {
   }
 
   stalled(): ProcessorSample[] {
-    return [...this.#samples.values()].filter(({ progress }) => progress.isStalled)
+    const cutoffMs = this.deps.clock.monotonicMs() - STALL_AGE_MS_MAX
+    return [...this.#samples.values()].filter(
+      ({ progress, takenAtMs }) => progress.isStalled && takenAtMs >= cutoffMs
+    )
+  }
+
+  /** Returns the processors that have work, and have had no instance for a minute. */
+  abandoned(): AbsentProcessor[] {
+    const cutoffMs = this.deps.clock.monotonicMs() - GRACE_MS
+    return this.deps.absent.list().filter(({ work, sinceMs }) => work !== undefined && sinceMs <= cutoffMs)
+  }
+
+  /** Returns the reports of this node's clients, without the segments that the latest sample has found to be leftovers. */
+  *localReports(): Iterable<ProcessorReport> {
+    for (const report of this.deps.processors.localReports()) {
+      const { client, info } = report
+      const { processorName: name, tokenStoreIdentifier } = info
+      const leftovers = this.sampleOf({ context: client.context, name, tokenStoreIdentifier })?.leftovers
+      const isOwned = (segment: SegmentStatus) =>
+        isHealthy(segment) || !leftovers?.has(leftoverKey(client, segment))
+      yield leftovers?.size
+        ? { ...report, info: { ...info, segmentStatus: info.segmentStatus.filter(isOwned) } }
+        : report
+    }
   }
 
   /** Like `EventProcessors.gather`, and also renews the samples. If that takes long, it returns while they are still the previous ones. */
@@ -79,13 +108,20 @@ export class ProgressMonitor {
   }
 
   async #measureAll({ statuses, silent }: Gathered): Promise<void> {
+    await this.deps.scheduler.call(() => this.#expire(statuses))
+    const streaming = statuses.filter(({ isStreaming }) => isStreaming)
+    if (streaming.length > 0) await this.#measureRunning(streaming, silent)
+    // The clients of a silent node may run any processor.
+    if (silent.length > 0) return
+    await this.deps.absent.observe(streaming, status => {
+      const sample = this.sampleOf(status)
+      return sample && { ...sample, position: sample.progress.nextToken ?? sample.head }
+    })
+  }
+
+  async #measureRunning(statuses: readonly ProcessorStatus[], silent: readonly string[]): Promise<void> {
     const { sources, scheduler } = this.deps
-    await scheduler.call(() => this.#expire(statuses))
-    const byContext = groupBy(
-      statuses.filter(({ isStreaming }) => isStreaming),
-      ({ context }) => context
-    )
-    if (byContext.size === 0) return
+    const byContext = groupBy(statuses, ({ context }) => context)
     const open = await sources.streams()
     const isPartial = silent.length + open.silent.length > 0
     // A context that cannot be read has findings of its own.
@@ -108,7 +144,7 @@ export class ProgressMonitor {
     const lookups = readings.map(({ position = 0, events }) => ({ position, events }))
     const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
     await scheduler.forEach(context, statuses.entries(), ([i, status]) => {
-      const { position, isFiltered, isIdle, needsAllNodes } = readings[i]!
+      const { position, isKnown, isFiltered, isIdle, needsAllNodes } = readings[i]!
       const { name, tokenStoreIdentifier, instances } = status
       const previous = this.sampleOf(status)
       const next = isIdle ? { position: head, timestampMs: undefined } : found[i]!
@@ -120,8 +156,11 @@ export class ProgressMonitor {
       const sinceMs = hasMoved ? takenAtMs : (previous?.waitingSinceMs ?? takenAtMs)
       const waitingSinceMs = lag > 0 && !isPaused && !isUncertain ? sinceMs : undefined
       const ageMs = next.timestampMs === undefined ? undefined : Math.max(0, clock.now() - next.timestampMs)
+      // A processor that reads several contexts reports the sum of its positions.
+      const isBeyondHead = position! > head && !isIdle
       const progress = {
-        ...(position !== undefined &&
+        ...(isKnown &&
+          !isBeyondHead &&
           !isUncertain && {
             lag,
             lagMs: lag === 0 ? 0 : ageMs,
@@ -139,7 +178,11 @@ export class ProgressMonitor {
         isFiltered,
         position,
         waitingSinceMs,
-        takenAtMs
+        takenAtMs,
+        isKnown,
+        leftovers: new Set(
+          instances.flatMap(({ client, leftovers }) => leftovers.map(one => leftoverKey(client, one)))
+        )
       })
     })
   }
@@ -150,7 +193,9 @@ export class ProgressMonitor {
     const reported = this.deps.sources.positionOf(status, streams, expected)
     const { isComplete, isFiltered, readsExpectedEvents, position: claimed } = reported
     // A pooled processor releases a failing segment between attempts. The others go on, which must not look like progress.
-    const position = isComplete ? claimed : (this.sampleOf(status)?.position ?? claimed)
+    const previous = this.sampleOf(status)
+    const position = isComplete ? claimed : (previous?.position ?? claimed)
+    const isKnown = isComplete || previous?.isKnown === true
     const clients = instances.flatMap(({ client, segments }) => (segments.length > 0 ? client : []))
     // Without its event names, a DCB reader is idle if a stream of its client has sent nothing beyond its position. That stream could be
     // another processor's, so this can miss a stall, and is not good enough for queries.
@@ -163,7 +208,14 @@ export class ProgressMonitor {
     // A classic stream that was not polled may be holding back blacklisted events.
     const hasKnownStreams = readsExpectedEvents || clients.every(client => streams.isClassicReader(client))
     const needsAllNodes = !isComplete || !(isIdle || hasKnownStreams)
-    return { position, isFiltered, isIdle, needsAllNodes, events: readsExpectedEvents ? expected : [] }
+    return {
+      position,
+      isKnown,
+      isFiltered,
+      isIdle,
+      needsAllNodes,
+      events: readsExpectedEvents ? expected : []
+    }
   }
 
   #expire(statuses: readonly ProcessorStatus[]): void {
@@ -177,5 +229,12 @@ export class ProgressMonitor {
 /** Returns how many events one segment of a processor is behind, if that is known. */
 export function segmentLag(sample: ProcessorSample | undefined, segment: SegmentStatus): number | undefined {
   if (sample?.progress.lag === undefined) return undefined
-  return Math.max(0, Math.min(sample.progress.lag, sample.head - segmentPosition(segment, sample.isFiltered)))
+  return Math.max(
+    0,
+    Math.min(sample.progress.lag, sample.head - positionOfToken(segment.tokenPosition, sample.isFiltered))
+  )
+}
+
+function leftoverKey({ streamId }: ConnectedClient, segment: SegmentStatus): string {
+  return `${streamId} ${segmentKey(segment)}`
 }

@@ -5,6 +5,7 @@ import { ServerError } from '../../wire/index.js'
 import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 import type { Platform } from '../platform/platform.js'
+import { type ProcessorIdentity, processorKey } from '../processor/processor-identity.js'
 import {
   fromReportJson,
   type ProcessorReport,
@@ -13,10 +14,13 @@ import {
   toReportJson
 } from '../processor/processor-reports.js'
 import { type ProcessorStatus, processorStatuses } from '../processor/processor-status.js'
+import type { PastReports } from '../processor/segment-history.js'
+import type { SegmentStatus } from '../processor/segments.js'
 import { matchesName } from '../rules.js'
 import type { EventLogs, LogRequest, LogResponse, OpenStream } from './event-logs.js'
 import { OpenStreams } from './open-streams.js'
 import { type ProcessorPosition, processorPosition } from './processor-position.js'
+import type { ProcessorHistory } from './unclaimed-segments.js'
 
 export interface ProgressSourcesDeps {
   readonly node: string
@@ -46,6 +50,7 @@ interface PollResponse {
 
 const POLL = defineRpc<PollRequest, PollResponse>('/myelin.Progress/Poll')
 const STREAMS = defineRpc<object, readonly OpenStream[]>('/myelin.Progress/Streams')
+const HISTORY = defineRpc<ProcessorIdentity, PastReports>('/myelin.Progress/History')
 const LOG = defineRpc<LogRequest, LogResponse>('/myelin.Progress/Log')
 /** How long a poll waits for a client. It must be below the timeout of `POLL`. */
 const REPORT_TIMEOUT_MS = 1000
@@ -61,24 +66,35 @@ export class ProgressSources {
     return [
       rpcHandler(POLL, request => this.#pollLocal(request)),
       rpcHandler(STREAMS, () => this.#allLocalStreams()),
+      rpcHandler(HISTORY, async processor => this.#localHistory(processor)),
       rpcHandler(LOG, request => this.#readLocal(request))
     ]
   }
 
+  isDcb(context: string): boolean {
+    return this.#logs.isDcb(context)
+  }
+
   /** Calls `processorPosition` for a processor that is expected to read these event names. */
-  positionOf(status: ProcessorStatus, streams: OpenStreams, events: readonly string[]): ProcessorPosition {
+  positionOf(
+    status: ProcessorStatus,
+    streams: OpenStreams,
+    events: readonly string[],
+    earlier: readonly SegmentStatus[] = []
+  ): ProcessorPosition {
     return processorPosition(
       status,
-      this.#logs.isDcb(status.context),
+      this.isDcb(status.context),
       streams,
-      this.#logs.namesDigest(events)
+      this.#logs.namesDigest(events),
+      earlier
     )
   }
 
   /** Asks the clients of all nodes for new reports. An earlier one proves nothing, because its processor may have been reset since. */
   async poll(request: PollRequest) {
-    const { served, rpc, node } = this.deps
-    const others = (served.nodesOf(request.context) ?? []).flatMap(({ name }) => (name === node ? [] : name))
+    const { rpc, node } = this.deps
+    const others = this.#otherNodes(request.context)
     const [own, remote] = await Promise.all([this.#pollLocal(request), rpc?.broadcast(others, POLL, request)])
     const responses = [...(remote?.responses ?? []), [node, own] as const]
     const reports = responses.flatMap(([from, { reports }]) =>
@@ -89,6 +105,16 @@ export class ProgressSources {
       silentNodes: remote?.failed ?? [],
       silentClients: responses.flatMap(([, response]) => response.silentClients),
       streams: new OpenStreams(responses.flatMap(([, response]) => response.streams))
+    }
+  }
+
+  /** Asks all nodes what their clients have reported about a processor. */
+  async history({ context, name, tokenStoreIdentifier }: ProcessorIdentity): Promise<ProcessorHistory> {
+    const processor = { context, name, tokenStoreIdentifier }
+    const remote = await this.deps.rpc?.broadcast(this.#otherNodes(context), HISTORY, processor)
+    return {
+      nodes: [this.#localHistory(processor), ...(remote?.responses.values() ?? [])],
+      isComplete: (remote?.failed.length ?? 0) === 0
     }
   }
 
@@ -109,6 +135,15 @@ export class ProgressSources {
     const logs = this.deps.getLogs()
     if (logs === undefined) throw new ServerError('AXONIQ-1400', `${this.deps.node} is still starting`)
     return logs
+  }
+
+  #otherNodes(context: string): string[] {
+    const { served, node } = this.deps
+    return (served.nodesOf(context) ?? []).flatMap(({ name }) => (name === node ? [] : name))
+  }
+
+  #localHistory(processor: ProcessorIdentity): PastReports {
+    return this.deps.processors.history.of(processorKey(processor))
   }
 
   #readLocal(request: LogRequest): Promise<LogResponse> {
@@ -142,8 +177,8 @@ export class ProgressSources {
       })
       await Promise.all(requests)
       return {
-        reports: matching().map(({ client, info }) =>
-          toReportJson({ client, info: silent.has(client) ? { ...info, segmentStatus: [] } : info })
+        reports: matching().map(({ client, info, steadyMs }) =>
+          toReportJson({ client, steadyMs, info: silent.has(client) ? { ...info, segmentStatus: [] } : info })
         ),
         silentClients: [...silent].map(({ clientId }) => clientId),
         streams

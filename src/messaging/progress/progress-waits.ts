@@ -12,7 +12,8 @@ import { unknownContextError } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { limitExceededFailure, type MessageFailure } from '../handlers/error-response.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { type ConsumerSelector, type ConsumerView, describeConsumer, viewConsumers } from './consumer-view.js'
+import { type ConsumerView, viewConsumers } from './consumer-view.js'
+import { type ConsumerSelector, describeConsumer } from './copies.js'
 import type { ProgressSources } from './progress-sources.js'
 
 export interface Wait {
@@ -28,6 +29,8 @@ export interface Wait {
   reasonToWait(views: readonly ConsumerView[], head: number): string | undefined
   /** Called once, unless the wait is cancelled. Without a failure, it directly follows the last call of `reasonToWait`. */
   done(failure?: MessageFailure): void
+  /** If present, it is called at the timeout instead of `done`, with the last reason to wait. */
+  readonly giveUp?: ((reason: string) => void) | undefined
 }
 
 /** Estimated memory of a wait: its closures, promises and timers. */
@@ -75,10 +78,14 @@ export class ProgressWaits {
       cancel()
       wait.done(failure)
     }
-    const timer = clock.after(timeoutMs, () => {
-      const message = `The projection did not catch up within ${timeoutMs} ms: ${lastReason ?? unknown()}. Retry later, or run "myelin status".`
-      scheduler.run(memory.owner, () => finish({ code: 'AXONIQ-5006', message }))
-    })
+    const timeOut = () => {
+      const reason = lastReason ?? unknown()
+      const message = `The projection did not catch up within ${timeoutMs} ms: ${reason}. Retry later, or run "myelin status".`
+      if (wait.giveUp === undefined || isOver) return finish({ code: 'AXONIQ-5006', message })
+      cancel()
+      wait.giveUp(reason)
+    }
+    const timer = clock.after(timeoutMs, () => scheduler.run(memory.owner, timeOut))
     const check = (views: readonly ConsumerView[]) => {
       if (isOver) return
       head ??= views[0]!.head

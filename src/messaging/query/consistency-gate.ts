@@ -1,15 +1,19 @@
 import { groupBy, type Reservation } from '../../kernel/index.js'
-import { scanRequestMetaData } from '../../wire/index.js'
+import { scanRequestMetaData, withMetaDataText } from '../../wire/index.js'
 import type { MessageFailure } from '../handlers/error-response.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 import type { ConsumerView } from '../progress/consumer-view.js'
+import type { Reached } from '../progress/copies.js'
 import type { ProgressWaits } from '../progress/progress-waits.js'
 import { type ConsistencyRule, matchesName } from '../rules.js'
+import { noHandlerFailure } from './query-failure.js'
 import type { QueryHandler, QueryRegistration } from './query-handler.js'
 
 /** The metadata entry with which a caller asks for the events before a position, instead of all that have been acknowledged. */
 const POSITION_KEY = 'myelin-position'
 const POSITION_KEY_BYTES = Buffer.from(POSITION_KEY)
+/** The metadata entry of a response that may not reflect all events. Its value says why. */
+const STALE_KEY = 'myelin-stale'
 
 /** A query, or a request for the initial result of a subscription query. */
 export interface HeldQuery {
@@ -21,9 +25,14 @@ export interface HeldQuery {
   readonly heldBytes: number
   /** Returns the handlers that could receive it now. */
   candidates(): Iterable<QueryRegistration>
-  /** Receives the handlers that have caught up, which include one of every component. */
-  release(eligible: ReadonlySet<QueryHandler>): void
+  /** Receives the handlers that have caught up, which include one of every component. With a `staleReason`, they have not; see `markStale`. */
+  release(eligible: ReadonlySet<QueryHandler>, staleReason?: string): void
   fail(failure: MessageFailure): void
+}
+
+interface Ranked {
+  readonly handler: QueryHandler
+  readonly reached: Reached
 }
 
 /** Holds the queries that consistency rules name, until a handler's read model has caught up (ADR 60). */
@@ -54,28 +63,39 @@ export class ConsistencyGate {
       })
       return undefined
     }
-    let eligible: Set<QueryHandler>
+    let eligible: ReadonlySet<QueryHandler>
+    let latest: readonly ConsumerView[] = []
     const reasonToWait = (views: readonly ConsumerView[], head: number) => {
-      const behind = (handler: QueryHandler) =>
-        position === 0
-          ? undefined
-          : views.map(view => view.of(handler)).find(reached => reached.position < (position ?? head))
-      const handlers = Array.from(query.candidates(), ({ stream }) => stream)
-      if (handlers.length === 0) return `query ${name} has no handler`
-      eligible = new Set(handlers.filter(handler => behind(handler) === undefined))
-      // A query goes to every component, and leaving one out would silently drop a part of the result.
-      for (const instances of groupBy(handlers, ({ componentName }) => componentName).values())
-        if (!instances.some(handler => eligible.has(handler))) return behind(instances[0]!)!.reason
-      return undefined
+      latest = views
+      const applications = rank(query, position === 0 ? [] : views)
+      if (applications.length === 0) return `query ${name} has no handler`
+      const isCurrent = ({ reached }: Ranked) => reached.position >= (position ?? head)
+      eligible = new Set(
+        applications.flatMap(ranked => ranked.filter(isCurrent).map(({ handler }) => handler))
+      )
+      // A query goes to every application, and leaving one out would silently drop a part of the result.
+      return applications.map(([best]) => best!).find(best => !isCurrent(best))?.reached.reason
     }
+    const releaseStale = (reason: string) => {
+      const leastBehind = rank(query, latest).flatMap(ranked =>
+        ranked.filter(({ reached }) => reached.position === ranked[0]!.reached.position)
+      )
+      if (leastBehind.length === 0) query.fail(noHandlerFailure(name))
+      else query.release(new Set(leastBehind.map(({ handler }) => handler)), reason)
+    }
+    const ruleTimeoutMs = Math.min(...rules.map(rule => rule.timeoutMs))
+    const timeoutMs = Math.min(query.timeoutMs ?? ruleTimeoutMs, ruleTimeoutMs)
+    // At its own timeout, the caller no longer waits for an answer.
+    const mayBeStale = timeoutMs !== query.timeoutMs && rules.every(({ onTimeout }) => onTimeout === 'stale')
     return this.waits().start({
       context,
       selectors: rules,
-      timeoutMs: Math.min(query.timeoutMs ?? Number.POSITIVE_INFINITY, ...rules.map(rule => rule.timeoutMs)),
+      timeoutMs,
       memory,
       heldBytes,
       reasonToWait,
-      done: failure => (failure === undefined ? query.release(eligible) : query.fail(failure))
+      done: failure => (failure === undefined ? query.release(eligible) : query.fail(failure)),
+      giveUp: mayBeStale ? releaseStale : undefined
     })
   }
 
@@ -84,6 +104,25 @@ export class ConsistencyGate {
       .rules(context)
       .consistency.filter(({ queries }) => queries.some(pattern => matchesName(pattern, name)))
   }
+}
+
+/** Returns a copy of a `QueryResponse` that tells the caller why it may be stale. */
+export function markStale(response: Buffer, reason: string): Buffer {
+  return withMetaDataText(response, STALE_KEY, reason)
+}
+
+/** Returns the handlers of each application, from the most current one down. The consumer that is furthest behind counts for each. */
+function rank(query: HeldQuery, views: readonly ConsumerView[]): Ranked[][] {
+  const handlers = Array.from(query.candidates(), ({ stream }) => stream)
+  const unconstrained: Reached = { position: Number.MAX_SAFE_INTEGER, reason: '' }
+  return Array.from(groupBy(handlers, ({ componentName }) => componentName).values(), instances => {
+    const byView = views.map(view => view.of(instances))
+    const slowestOf = (i: number) =>
+      byView.reduce((min, all) => (all[i]!.position < min.position ? all[i]! : min), unconstrained)
+    return instances
+      .map((handler, i) => ({ handler, reached: slowestOf(i) }))
+      .sort((one, other) => other.reached.position - one.reached.position)
+  })
 }
 
 /** Returns NaN for an invalid position. The search for the key's bytes spares other queries the decoding of their metadata. */

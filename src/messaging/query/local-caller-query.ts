@@ -2,6 +2,7 @@ import type { Reservation } from '../../kernel/index.js'
 import { isRejection, type ScannedQuery, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type MessageFailure } from '../handlers/error-response.js'
+import { markStale } from './consistency-gate.js'
 import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
 import type { QueryHandler, QueryRegistration } from './query-handler.js'
 import { QueryTarget } from './query-target.js'
@@ -39,6 +40,8 @@ export interface LocalCallerQueryOptions {
 export class LocalCallerQuery extends RunningQuery {
   /** The handlers that had caught up when a consistency rule released the query. Undefined without a rule. */
   eligible: ReadonlySet<QueryHandler> | undefined
+  /** Set if the rule has released it although none had caught up. */
+  staleReason: string | undefined
   /** Cancels the wait for that release. */
   cancelWait: (() => void) | undefined
   readonly #output: BoundedOutput
@@ -84,11 +87,11 @@ export class LocalCallerQuery extends RunningQuery {
     if (this.isStreaming && !this.#isFromSource(stream, isError)) return false
     if (isError) {
       if (target !== undefined) target.hasFailed ||= isFault
-      this.#deferredError = this.#owner.handlerFailed(this, response)
+      this.#deferredError = this.#owner.handlerFailed(this, this.#marked(response))
       return true
     }
     this.#deferredError = undefined
-    this.#forward(response)
+    this.#forward(this.#marked(response))
     this.#forwarded++
     this.#grantMore()
     return true
@@ -204,6 +207,11 @@ export class LocalCallerQuery extends RunningQuery {
     if (this.#unfinished > 0 || this.#isEnded) return
     if (this.#deferredError !== undefined) this.#forward(this.#deferredError)
     this.#end()
+  }
+
+  /** An error can be stale too, such as one for an entity that the read model does not have yet. */
+  #marked(response: Buffer): Buffer {
+    return this.staleReason === undefined ? response : markStale(response, this.staleReason)
   }
 
   #forward(response: Buffer): void {

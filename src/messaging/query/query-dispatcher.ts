@@ -201,8 +201,10 @@ export class QueryDispatcher implements QueryOwner {
       memory: query.callerMemory,
       heldBytes,
       candidates: () => this.#candidates(head, request),
-      release: eligible => {
+      release: (eligible, staleReason) => {
         query.eligible = eligible
+        query.staleReason = staleReason
+        query.restartWait()
         query.dispatch(this.#select(head, request, eligible))
       },
       fail: failure => query.reject(failure)

@@ -12,7 +12,7 @@ export abstract class RunningQuery implements ParentQuery {
   /** Whether this streaming query has chosen the handler that supplies its responses. It chooses the first one to respond successfully. */
   abstract readonly hasSource: boolean
   protected targets: readonly QueryTarget[] = []
-  readonly #expiresAtMs: number
+  #expiresAtMs: number
 
   /** `waitMs` is how long the query may wait in a handler's queue if the request sets no timeout. */
   constructor(
@@ -20,7 +20,7 @@ export abstract class RunningQuery implements ParentQuery {
     /** The encoded `QueryRequest`. */
     readonly request: Buffer,
     private readonly clock: { now(): number },
-    waitMs: number
+    private readonly waitMs: number
   ) {
     this.receivedAtMs = clock.now()
     this.#expiresAtMs = this.receivedAtMs + (head.timeoutMs ?? waitMs)
@@ -49,6 +49,11 @@ export abstract class RunningQuery implements ParentQuery {
   /** Returns the client ids of the handlers that have not completed the query. */
   *handlers(): Iterable<string> {
     for (const { handler, isFinished } of this.targets) if (!isFinished) yield handler.clientId
+  }
+
+  /** Gives a query that sets no timeout its full time in a handler's queue, after it has been held elsewhere. */
+  restartWait(): void {
+    if (this.head.timeoutMs === undefined) this.#expiresAtMs = this.clock.now() + this.waitMs
   }
 
   /** Cancels the targets that are still queued after the query's delivery deadline. */

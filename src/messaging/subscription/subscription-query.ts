@@ -4,8 +4,10 @@ import {
   isRejection,
   peekField,
   type SubscriptionQueryResponseKind,
-  scanResponse
+  scanResponse,
+  withEmbeddedMessage
 } from '../../wire/index.js'
+import { markStale } from '../query/consistency-gate.js'
 import type { Attempt } from '../query/instance-load.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import { wrapSubscriptionRequest } from './handler-messages.js'
@@ -54,6 +56,8 @@ export class SubscriptionQuery {
   readonly handlers = new Set<QueryHandler>()
   /** Cancels the wait that a consistency rule imposes on the initial result. */
   cancelWait: (() => void) | undefined
+  /** Set if that wait has ended although no handler had caught up. */
+  staleReason: string | undefined
   /** The request for the initial result. Set only while the request is waiting for a handler. */
   #waitingRequest: Buffer | undefined
   /** The handlers that have yet to send the initial result. */
@@ -110,7 +114,7 @@ export class SubscriptionQuery {
       if (this.#attempts?.has(handler))
         this.#endAttempt(handler, isFault(peekField(response, INITIAL_RESULT_FIELD)) ? 'failed' : 'succeeded')
     }
-    const isDelivered = this.subscriber.deliver(response)
+    const isDelivered = this.subscriber.deliver(kind === 'initialResult' ? this.#marked(response) : response)
     if (kind === 'update' && isDelivered) for (const counted of this.counts) counted.updates++
   }
 
@@ -126,6 +130,12 @@ export class SubscriptionQuery {
     this.#initialResultOwedBy.clear()
     for (const counted of this.counts) counted.active--
     for (const attempt of this.#attempts?.values() ?? []) attempt.end('abandoned')
+  }
+
+  #marked(response: Buffer): Buffer {
+    if (this.staleReason === undefined) return response
+    const result = markStale(peekField(response, INITIAL_RESULT_FIELD)!, this.staleReason)
+    return withEmbeddedMessage(response, INITIAL_RESULT_FIELD, result)
   }
 
   #endAttempt(handler: QueryHandler, outcome: Parameters<Attempt['end']>[0]): void {

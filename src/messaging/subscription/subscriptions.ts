@@ -302,7 +302,10 @@ export class Subscriptions implements SubscriptionHost {
       memory: subscriber.memory,
       heldBytes: held.length + queryRequest.length,
       candidates: () => this.routes.registrations(name),
-      release: eligible => this.#sendInitialResultRequest(subscription, held, eligible),
+      release: (eligible, staleReason) => {
+        subscription.staleReason = staleReason
+        this.#sendInitialResultRequest(subscription, held, eligible)
+      },
       fail: ({ code, message }) => subscriber.initialResultFailed(code, message)
     })
     return true

@@ -12,6 +12,8 @@ const TIMESTAMP_TAG = 40
 const SNAPSHOT_TAG = 64
 /** Tag of `QueryRequest.processing_instructions` (query.proto). */
 const INSTRUCTION_TAG = 58
+/** Field number of `meta_data` in both `Command` (command.proto) and `QueryResponse` (query.proto). */
+const META_DATA_FIELD = 5
 
 const SNAPSHOT_TRUE = Buffer.of(SNAPSHOT_TAG, 1)
 const NUMBER_FIELD_BYTES_MAX = 15
@@ -92,6 +94,13 @@ export function withEmbeddedMessage(message: Buffer, field: number, embedded: Bu
     writeVarint(target, embedded.length, writeVarint(target, lengthDelimitedTag(field), at))
   )
   return target
+}
+
+/** Returns a copy of a `Command` or a `QueryResponse` with one more metadata entry, which overrides any other with that key. */
+export function withMetaDataText(message: Buffer, key: string, text: string): Buffer {
+  const value = wrapMessage(VALUE_TAGS.text >>> 3, Buffer.from(text))
+  const entry = Buffer.concat([wrapMessage(1, Buffer.from(key)), wrapMessage(2, value)])
+  return Buffer.concat([message, wrapMessage(META_DATA_FIELD, entry)])
 }
 
 export interface QueryInstructionChanges {

@@ -47,6 +47,35 @@ await t.test('SQLite', needsSqlite, async t => {
     t.strictSame([byKey(await applied(openSqlite(path))), errors], [byKey(range(200)), []])
   })
 
+  await t.test('a rule believes only what the present instances have read from their database', async t => {
+    const { name, define, append, open } = await openFixture(t, server)
+    const rule = { queries: name, stream: `${name}-v1`, timeout: '1s' }
+    const properties = Object.entries(rule).map(([key, value]) => `consistency.believing.${key}=${value}`)
+    await runInProcess(['update-context', '-c', CONTEXTS.dcb, '-S', server.url, '-prop', ...properties])
+    const caller = await open()
+    const count = () => caller.queries.first({ type: name }).then(({ data }) => data, String)
+    const deploy = async () => {
+      const [client, database] = [await open(), openSqlite()]
+      await client.queries.handle(name, () =>
+        applied(database).then(
+          ({ length }) => length,
+          () => 0
+        )
+      )
+      const start = async () => (await client.events.start(define(database, SEGMENTED))).reached()
+      return { client, start }
+    }
+    await append(20)
+    const first = await deploy()
+    await first.start()
+    const second = await deploy()
+    for (const _ of range(10)) t.equal(await count(), 20, 'an instance that has not joined gets no query')
+    await first.client.close()
+    t.match(await count(), /has not been told by a client/)
+    await second.start()
+    t.equal(await count(), 20)
+  })
+
   await t.test('a swallowed rollback loses no event, and a full disk parks none', async t => {
     const { define, append, events, errors } = await openFixture(t, server)
     const db = openSqlite()

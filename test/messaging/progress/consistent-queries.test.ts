@@ -1,6 +1,8 @@
 import t from 'tap'
 import { unlimitedReservation } from '../../../src/kernel/index.js'
 import { readerKey } from '../../../src/messaging/index.js'
+import { QueryResponse } from '../../../src/wire/generated/query.js'
+import { decodeMessage } from '../../../src/wire/index.js'
 import { smallAdmission, testOwner } from '../../support/admission.js'
 import { Caller, queryRequest, Subscriber } from '../query/fixtures.js'
 import { at, dcbStream, ProgressCluster } from './fixtures.js'
@@ -29,7 +31,10 @@ t.test('every kind of query waits for all segments, but not for later events', a
   await cluster.pass()
   t.same(handler.calls.sort(), ['getInitialResult s', 'query plain', 'query streaming', 'subscribe s'])
   subscriber.requestInitialResult('s')
-  t.match(await cluster.failure(), /5000 ms: event processor p is 1 event behind/)
+  t.match(
+    await cluster.failure(),
+    /5000 ms: event processor p has not passed event 10, so it is 1 event behind/
+  )
   t.same(subscriber.results, ['initial AXONIQ-5006'])
 })
 
@@ -164,7 +169,7 @@ t.test('all rules that name a query apply', async t => {
   const { cluster } = setUp(at(9))
   cluster.setRule('second', { queries: 'f*', processor: 'q' })
   cluster.processor('one', { ...at(7), processorName: 'q' })
-  t.match(await cluster.failure(), /processor q is 2 events behind/)
+  t.match(await cluster.failure(), /processor q .* 2 events behind/)
 })
 
 t.test('a query waits for the next leader', async t => {
@@ -175,6 +180,16 @@ t.test('a query waits for the next leader', async t => {
   await cluster.pass()
   cluster.leader = 'b'
   await cluster.pass()
+  t.same(handler.calls, ['query q'])
+})
+
+t.test("the time that a rule holds a query is not taken from its time in the handler's queue", async t => {
+  const { cluster, processor, handler } = setUp()
+  cluster.setRule('r', { timeout: '60s' })
+  cluster.query({ id: 'q' })
+  await cluster.pass(30_000)
+  processor.info = at(9, 9)
+  await cluster.pass(1000)
   t.same(handler.calls, ['query q'])
 })
 
@@ -235,3 +250,44 @@ t.test('an abandoned wait ends although the context has no leader', async t => {
   await cluster.pass(60_000)
   await rejected
 })
+
+t.test('a rule may have a query answered after its timeout, and each response then says why', async t => {
+  const cluster = new ProgressCluster({ 'on-timeout': 'stale' })
+  const processor = cluster.processor('one', at(5))
+  cluster.processor('rebuilding', { ...at(1), tokenStoreIdentifier: 'memory' })
+  const [handler, other] = [cluster.handler('one'), cluster.handler('rebuilding')]
+  const subscriber = new Subscriber(cluster.get('a').queries)
+  subscriber.subscribe('s', { numberOfPermits: 9 })
+  subscriber.requestInitialResult('s')
+  const callers = Array.from({ length: 10 }, (_, i) => cluster.query({ id: `q${i}` }))
+  await cluster.pass(4000)
+  t.same(handler.queries, [])
+  await cluster.pass(1000)
+  t.same([handler.queries.length, other.queries.length], [10, 0], 'by the instance that is least behind')
+  processor.info = at(9)
+  const current = cluster.query({ id: 'current' })
+  await cluster.pass()
+  for (const id of ['q0', 'current']) handler.respond(id)
+  handler.fail('q1')
+  handler.complete('q1')
+  handler.send('s', { $case: 'initialResult', value: decodeMessage(QueryResponse, Buffer.alloc(0)) })
+  await cluster.pass()
+  const stale = { metaData: { 'myelin-stale': { data: { value: /processor p has not passed event 6/ } } } }
+  t.match([callers[0]!.responses, callers[1]!.responses], [[stale], [stale]])
+  t.match(subscriber.responses, [{ response: { value: stale } }])
+  t.same(current.responses[0]!.metaData, {})
+})
+
+t.test(
+  'a stale answer needs no leader, but the consent of every rule, and a caller that still waits',
+  async t => {
+    const { cluster, handler } = setUp()
+    cluster.setRule('r', { 'on-timeout': 'stale' })
+    t.match(await cluster.failure({ timeoutMs: 1000 }), /within 1000 ms/)
+    cluster.leader = undefined
+    t.equal(await cluster.failure({ id: 'leaderless' }), undefined)
+    cluster.setRule('strict', {})
+    t.match(await cluster.failure(), /no leader/)
+    t.same(handler.calls, ['query leaderless'])
+  }
+)

@@ -27,5 +27,5 @@ t.test("a processor's event names are those of its own connection, also with enc
   t.match(await wait('new', 'Joined'), /must list exactly/)
   await server.events.append([joined('8')])
   await server.shred('8')
-  t.match(await wait('old', 'Joined'), /old is 1 event behind, at position 2\./)
+  t.match(await wait('old', 'Joined'), /old has not passed event 2, so it is 1 event behind\./)
 })

@@ -1,3 +1,5 @@
+import { withKnownProcessors } from '../../../src/cluster/metadata/context-changes.js'
+import type { KnownProcessor, KnownProcessors } from '../../../src/messaging/index.js'
 import type { EventLogs, OpenStream } from '../../../src/messaging/progress/event-logs.js'
 import {
   type EventProcessorInfo,
@@ -6,6 +8,7 @@ import {
 } from '../../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import type { BytesClient } from '../../support/bytes-client.js'
+import { defaultOptions } from '../fixtures.js'
 import { TestCluster } from '../peers/cluster.js'
 import { connect, type SessionOptions } from '../platform-fixtures.js'
 import { processorInfo, processorSegment } from '../processor-fixtures.js'
@@ -20,6 +23,14 @@ export function at(...tokens: (number | undefined)[]): Pick<EventProcessorInfo, 
   }
 }
 
+/** Changes all segments of a report. */
+export function withSegments(
+  { segmentStatus }: ReturnType<typeof at>,
+  changes: { errorState?: string; replaying?: boolean }
+): ReturnType<typeof at> {
+  return { segmentStatus: segmentStatus.map(segment => ({ ...segment, ...changes })) }
+}
+
 /** Returns a DCB stream of these event names. A client's connection is named after its id. */
 export function dcbStream(peer: string, position: number, events = 'Wanted'): OpenStream {
   return { context: 'default', peer, position, namesDigest: events }
@@ -32,9 +43,12 @@ export class ProgressCluster extends TestCluster {
   leader: string | undefined = 'c'
   isDcb = false
   streams: OpenStream[] = []
+  known: readonly KnownProcessor[] = []
 
   constructor(rule?: Record<string, string>) {
-    super(['a', 'b', 'c'])
+    // These clients do not follow a request to move.
+    const { peers } = defaultOptions
+    super(['a', 'b', 'c'], { peers: { ...peers, balancing: { ...peers.balancing, enabled: false } } })
     if (rule !== undefined) this.setRule('r', rule)
   }
 
@@ -56,7 +70,17 @@ export class ProgressCluster extends TestCluster {
         })
       })
     }
-    return { eventLogs }
+    const knownProcessors: KnownProcessors = {
+      of: context => (context === 'default' ? this.known : []),
+      isKeeper: () => node === this.leader,
+      save: async (_, processors) => {
+        this.known = withKnownProcessors(this.known, processors)
+      },
+      forget: async (_, { name }) => {
+        this.known = this.known.filter(one => one.name !== name)
+      }
+    }
+    return { eventLogs, knownProcessors }
   }
 
   setRule(name: string, settings: Record<string, string>): void {
@@ -79,8 +103,13 @@ export class ProgressCluster extends TestCluster {
       component: 'answers',
       ...options
     })
-    const client = { info, isHung: false, requests: 0, session }
-    const report = () => session.processorInfo(processorInfo(client.info), options)
+    const report = () => client.isHung || session.processorInfo(processorInfo(client.info), options)
+    const timer = this.clock.every(5000, report)
+    const kill = () => {
+      timer.cancel()
+      session.close('killed')
+    }
+    const client = { info, isHung: false, requests: 0, session, report, kill }
     out.onWrite = () => {
       const { instructionId } = out.instructions().at(-1)!
       client.requests++
@@ -89,7 +118,6 @@ export class ProgressCluster extends TestCluster {
       session.result({ instructionId, success: true, error: undefined })
     }
     report()
-    this.clock.every(5000, report)
     return client
   }
 

@@ -111,3 +111,65 @@ t.test('while a node cannot be polled, a stall needs a stream on another node', 
   cluster.streams = [{ context: 'default', reader: readerKey({ clientId: 'one' }), position: 10 }]
   t.match(await findingsAfter(cluster), [/processorFailing.*is stalled/])
 })
+
+t.test('a processor that has lost its instances is reported once it has work, until it returns', async t => {
+  const cluster = new ProgressCluster()
+  const processor = cluster.processor('one', at(7))
+  await cluster.pass(5000)
+  // This report is never measured.
+  processor.info = at(9)
+  processor.report()
+  processor.kill()
+  t.same(await findingsAfter(cluster), [])
+  cluster.events.push('Wanted', 'Wanted')
+  t.match(await findingsAfter(cluster, 5), [/has no instance: p\..*not passed event 10\. Events behind: 2/])
+  cluster.processor('impostor', at(11), { isRestricted: true })
+  t.equal((await findingsAfter(cluster, 3600)).length, 1)
+  cluster.processor('two', { ...at(11), tokenStoreIdentifier: 'in memory' })
+  t.same(await findingsAfter(cluster, 5), [])
+  t.same(cluster.known, [{ name: 'p', application: 'answers', tokenStoreIdentifier: 'store' }])
+})
+
+t.test(
+  'a deployment is not reported, and neither is a processor that has moved or was dismissed',
+  async t => {
+    const cluster = new ProgressCluster()
+    const processor = cluster.processor('one', at(9))
+    await cluster.pass(5000)
+    processor.kill()
+    cluster.events.push('Wanted')
+    t.same(await findingsAfter(cluster, 55), [])
+    const moved = cluster.processor('two', at(10), { component: 'renamed' })
+    cluster.events.push('Wanted')
+    t.same(await findingsAfter(cluster, 20), [])
+    const { absent } = cluster.get('a')
+    await t.rejects(absent.dismiss('default', 'p'), { code: 'AXONIQ-2800' })
+    moved.kill()
+    cluster.processor('namesake', { ...at(11), tokenStoreIdentifier: 'other' }, { component: 'other' })
+    t.match(await findingsAfter(cluster), [/has no instance/])
+    await absent.dismiss('default', 'p')
+    t.same(await findingsAfter(cluster, 0), [])
+    t.same(await findingsAfter(cluster), [])
+  }
+)
+
+t.test('a crash loop is a stall, although neither a run nor a pause lasts a minute', async t => {
+  const cluster = new ProgressCluster()
+  const findings = []
+  for (let run = 0; run < 3; run++) {
+    const processor = cluster.processor(`run ${run}`, at(4))
+    findings.push(...(await findingsAfter(cluster, 10)))
+    processor.kill()
+    await cluster.pass(30_000)
+  }
+  t.match(findings, [/is stalled.*event 5/])
+})
+
+t.test('the lag is unknown for a sum of positions, and while a segment has never been seen', async t => {
+  for (const info of [at(189), at(9, undefined)]) {
+    const cluster = new ProgressCluster()
+    cluster.processor('one', info)
+    t.same(await findingsAfter(cluster), [])
+    t.equal(progressOf(cluster)!.lag, undefined)
+  }
+})

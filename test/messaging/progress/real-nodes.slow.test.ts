@@ -90,7 +90,7 @@ await t.test(
     t.equal(await count(marker), 'count-1 1')
     t.match(
       (await wait('count-1', '--stream', '--timeout', '1s')).errors,
-      /persistent stream count-1 is 1 event behind/
+      /persistent stream count-1 has not passed event 1, so it is 1 event behind/
     )
     old.isBlocked = false
     t.equal((await initial).value.data, 'count-1 2')
@@ -111,11 +111,37 @@ await t.test('a classic stream is attributed to its client although another node
   const client = new BytesClient(address, 'shop', { token: APPLICATION })
   t.teardown(() => client.close())
   const call = reportOver(client, 'one', at(2))
-  t.match((await wait('p', '--timeout', '1s')).errors, /p is 1 event behind/)
+  t.match((await wait('p', '--timeout', '1s')).errors, /p has not passed event 2/)
   const request = { ...decodeMessage(GetEventsRequest, Buffer.alloc(0)), clientId: 'one', numberOfPermits: 9 }
   call('event.EventStore/ListEvents').write(encodeMessage(GetEventsRequest, request))
   t.match(await wait('p'), { exitCode: 0 })
 })
+
+await t.test(
+  'a processor without instances is remembered across a restart, until it is dismissed',
+  async t => {
+    const processors = (...args: string[]) =>
+      nodes.run('store', 'processors', ...args, '-c', 'shop', '-t', APPLICATION)
+    const stored = async () => JSON.parse((await processors('-o', 'json')).output)
+    const client = new BytesClient(address, 'shop', { token: APPLICATION })
+    reportOver(client, 'two', { ...at(1), processorName: 'mortal' })
+    await until('it is listed', async () => /mortal.*running/.test((await processors()).output))
+    t.match((await processors('dismiss', 'mortal')).errors, /still has an instance/)
+    client.close()
+    await until('it is absent', async () => /mortal.*no instance/.test((await processors()).output))
+    // Metadata changes are applied in order, so this one follows the processor's last position.
+    await nodes.succeed('store', 'update-context', '-t', TOKEN, '-c', 'shop', '-prop', 'team=shop')
+    await nodes.kill('store')
+    await nodes.start('store')
+    await until('it is listed again', async () => /mortal/.test((await processors()).output))
+    t.has(
+      (await stored()).find(({ name }: { name: string }) => name === 'mortal'),
+      { isAbsent: true, nextToken: 1, lag: 2 }
+    )
+    t.match(await processors('dismiss', 'mortal'), { exitCode: 0, output: 'Dismissed processor mortal' })
+    t.notMatch((await processors()).output, /mortal/)
+  }
+)
 
 await t.test('deleting a context ends its waits', async t => {
   const waiting = nodes.run('relay', 'processors', 'wait', 'absent', '-c', 'shop', '-t', TOKEN)

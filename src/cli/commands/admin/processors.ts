@@ -6,16 +6,17 @@ import type { AdminClient } from './admin-client.js'
 import { autoWidthTable, byName, timeColumns } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
-const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
+const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move', 'dismiss']
 const ACTIONS = [...LISTS, 'wait', ...CHANGES]
 /** How long the response to a wait may take after its timeout. */
 const RESPONSE_MS_MAX = 5000
 
 export const processors: AdminCommand = {
   name: 'processors',
-  summary: 'list event processors and their lag, or wait for, start, pause, split, merge or move one',
+  summary:
+    'list event processors and their lag, or wait for, start, pause, split, merge, move or dismiss one',
   description:
-    'The lag is the number of events from the first one that the slowest segment has yet to handle. "processors wait NAME" returns once the processor has handled all events that are stored now, and fails at the timeout. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
+    'The lag is the number of events from the first one that the slowest segment has yet to handle. "processors wait NAME" returns once the processor has handled all events that are stored now, and fails at the timeout. "processors segments [NAME]" lists the individual segments. "processors dismiss NAME" forgets a processor that no longer has an instance. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
   operands: {
     usage: '[action-and-name...]',
     description: `one of ${ACTIONS.join(', ')}, followed by the name of a processor (default: list)`,
@@ -56,7 +57,9 @@ export const processors: AdminCommand = {
       throw new Error(
         `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
       )
-    if (isChange) return change(requireSingle(found), args, client)
+    if (action === 'dismiss') return dismiss(found, client)
+    const running = found.filter(({ isAbsent }) => !isAbsent)
+    if (isChange) return change(requireSingle(running.length > 0 ? running : found), args, client)
     const listed = found.map(withLag)
     if (client.isJson) return `${JSON.stringify(listed)}\n`
     return action === 'segments' ? segmentTable(listed) : processorTable(listed)
@@ -100,6 +103,20 @@ async function change(
   return `${client.isJson ? message : escapeLine(message)}\n`
 }
 
+async function dismiss(found: readonly ProcessorJson[], client: AdminClient): Promise<string> {
+  const { name } = found[0]!
+  const contexts = [...new Set(found.filter(({ isAbsent }) => isAbsent).map(({ context }) => context))]
+  if (contexts.length === 0)
+    throw new Error(`${name} still has an instance, so it cannot be dismissed; stop its application first`)
+  if (contexts.length > 1)
+    throw new Error(
+      `${contexts.length} contexts have this processor, so nothing was changed; add -c ${contexts.join(' or -c ')}`
+    )
+  const query = new URLSearchParams({ context: contexts[0]! })
+  await client.change('DELETE', `/internal/processors/${encodeURIComponent(name)}?${query}`)
+  return client.isJson ? '{}\n' : `Dismissed processor ${escapeLine(name)}\n`
+}
+
 async function wait(name: string, args: ParsedArguments, client: AdminClient): Promise<string> {
   const timeoutMs = args.durationMs('timeout') ?? 30_000
   const query = new URLSearchParams({
@@ -122,7 +139,7 @@ function processorTable(processors: readonly LaggingProcessor[]): string {
       processor.components.join(','),
       stateOf(processor),
       processor.trackers.length,
-      processor.lag ?? '-',
+      processor.lag ?? (processor.isStreaming ? 'unknown' : '-'),
       ...timeColumns(processor),
       processor.warnings.map(({ message }) => message).join('; ')
     ])
@@ -140,7 +157,7 @@ function segmentTable(processors: readonly LaggingProcessor[]): string {
         `1/${segment.onePartOf}`,
         segment.clientId,
         segment.tokenPosition,
-        segment.lag ?? '-',
+        segment.lag ?? 'unknown',
         segment.errorState || (segment.replaying ? 'replaying' : 'running')
       ])
     )
@@ -153,7 +170,8 @@ function withLag(processor: ProcessorJson) {
   return { ...processor, trackers, lag: processor.lag ?? null }
 }
 
-function stateOf({ mode, canPause, canPlay, trackers, isStalled }: LaggingProcessor): string {
+function stateOf({ mode, canPause, canPlay, trackers, isStalled, isAbsent }: LaggingProcessor): string {
+  if (isAbsent) return 'no instance'
   if (canPause === undefined) return mode.toLowerCase()
   if (trackers.some(({ errorState }) => errorState !== '')) return 'error'
   if (isStalled) return 'stalled'

@@ -3,7 +3,13 @@
 // HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it.
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import { type CommandLookup, MARK_SEPARATOR, markOf, readEventContent } from '../../../wire/index.js'
+import {
+  type CommandLookup,
+  MARK_SEPARATOR,
+  markInBaggage,
+  markOf,
+  readEventContent
+} from '../../../wire/index.js'
 import { CLAIM_BYTES, type Claim, KEY_BYTES, readClaim, writeClaim } from './claim.js'
 
 const SIGNED_BYTES = CLAIM_BYTES + 5
@@ -49,12 +55,13 @@ export function mayHaveMark(event: Buffer): boolean {
 
 /**
  * Returns the mark of the command that has directly caused a valid event in stored form. Axon Framework 5 records the cause as
- * `causationId`, and the root as `correlationId`. Axon Framework 4 records them as `correlationId` and `traceId`.
+ * `causationId`, and the root as `correlationId`. Axon Framework 4 records them as `correlationId` and `traceId`, unless its tracing
+ * starter has replaced both.
  */
 export function causeOf(event: Buffer): string | undefined {
   const metaData = readEventContent(event).metaData()
   if (metaData.has('causationId')) return markOf(metaData.get('causationId'))
-  return metaData.has('traceId') ? markOf(metaData.get('correlationId')) : undefined
+  return metaData.has('traceId') ? markOf(metaData.get('correlationId')) : markInBaggage(metaData)
 }
 
 function signatureOf(secret: string, mark: Buffer): Buffer {

@@ -67,15 +67,20 @@ export class DeliveryManager implements StreamDeliveryDeps {
     return this.get(record.id)?.livePositions(record) ?? record.positions
   }
 
-  /** Returns for each selected stream the position after the events that all its segments have handled, and the ids of its clients. */
-  positions(isSelected: (id: string) => boolean): { id: string; position: number; clientIds: string[] }[] {
+  /**
+   * Returns for each selected stream the position after the events that all its segments have handled, and the ids of its clients. The
+   * position of a projection with a database is -1 unless its present clients have stated it, because they may have another database.
+   */
+  positions(isSelected: (id: string) => boolean) {
     return [...this.state.current.records.values()]
       .filter(({ id }) => isSelected(id))
-      .map(record => ({
-        id: record.id,
-        position: Math.min(...this.positionsOf(record)) + 1,
-        clientIds: this.get(record.id)?.clientIds ?? []
-      }))
+      .map(record => {
+        const delivery = this.get(record.id)
+        const hasDatabase = record.definition.isProjection === true
+        const tokens = hasDatabase ? delivery?.statedPositions(record) : this.positionsOf(record)
+        const position = tokens === undefined ? -1 : Math.min(...tokens) + 1
+        return { id: record.id, position, hasDatabase, clientIds: delivery?.clientIds ?? [] }
+      })
   }
 
   forget(id: string): void {

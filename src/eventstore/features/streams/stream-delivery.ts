@@ -175,6 +175,15 @@ export class StreamDelivery {
     return positions
   }
 
+  /** Like `livePositions`, but believes only what the connected holder of each segment has read from its database and handled since. */
+  statedPositions(record: StreamRecord): number[] | undefined {
+    const leases = record.positions.map((_, segment) => this.leaseOf(record, segment))
+    const areStated = leases.every(
+      lease => lease?.committedToken !== undefined && !lease.consumer.isDisconnected
+    )
+    return areStated ? leases.map(lease => lease!.processedToken) : undefined
+  }
+
   /** Returns a segment's lease, unless it predates the record's generation. */
   leaseOf({ generation }: StreamRecord, segment: number): Lease | undefined {
     const lease = this.leases.get(segment)

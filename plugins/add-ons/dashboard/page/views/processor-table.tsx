@@ -1,7 +1,7 @@
 import type { Processor } from '../../state.js'
 import { Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
-import { formatCount, formatDuration, formatNames, NO_VALUE } from '../format.js'
+import { formatCount, formatDuration, formatNames, formatNumber, NO_VALUE } from '../format.js'
 import { link } from '../route.js'
 
 export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
@@ -32,11 +32,15 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
         },
         { title: 'State', cell: renderProcessorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : NO_VALUE) },
-        { title: 'Events behind', value: row => row.lag },
+        { title: 'Events behind', value: row => row.lag, format: formatLag },
         { title: 'Time behind', value: row => row.lagMs, format: formatDuration }
       ]}
     />
   )
+}
+
+export function formatLag(lag: number | undefined): string {
+  return lag === undefined ? 'Unknown' : formatNumber(lag)
 }
 
 export function processorLink({ name, context, tokenStoreIdentifier }: Processor) {

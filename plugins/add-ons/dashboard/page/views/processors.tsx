@@ -5,10 +5,10 @@ import { Select } from '../components/form.js'
 import { Heading, NotFound, Status, Tile, UnresponsiveNodesWarning } from '../components/layout.js'
 import { Table } from '../components/table.js'
 import { Time } from '../components/time.js'
-import { formatDuration, formatNames, formatNumber, NO_VALUE } from '../format.js'
+import { formatDuration, formatNames, NO_VALUE } from '../format.js'
 import { encodeQueryString, link, type RouteParams, route } from '../route.js'
 import { sendMutation, url } from '../server.js'
-import { ProcessorTable, renderProcessorStatus, SegmentBar } from './processor-table.js'
+import { formatLag, ProcessorTable, renderProcessorStatus, SegmentBar } from './processor-table.js'
 
 /** Shows all event processors, or the one named in the URL. */
 export function Processors({ state }: { state: State }) {
@@ -79,7 +79,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
       </Heading>
       <div class="tiles">
         <Tile label="State" value={renderProcessorStatus(processor)} />
-        <Tile label="Events behind" value={formatNumber(processor.lag)} />
+        <Tile label="Events behind" value={formatLag(processor.lag)} />
         <Tile label="Time behind" value={formatDuration(processor.lagMs)} />
         <Tile
           label="Last advanced"
@@ -116,7 +116,7 @@ function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySt
             }
           },
           { title: 'Token', kind: 'numeric', cell: row => row.tokenPosition },
-          { title: 'Events behind', kind: 'numeric', cell: row => formatNumber(row.lag) },
+          { title: 'Events behind', kind: 'numeric', cell: row => formatLag(row.lag) },
           maySteer && {
             title: 'Actions',
             kind: 'actions',

@@ -1,0 +1,199 @@
+import { getOrCreate, groupBy, type Logger, reasonOf, SingleFlight } from '../../kernel/index.js'
+import { ServerError } from '../../wire/index.js'
+import type { MessagingComponents } from '../components.js'
+import { isSharedStore, type ProcessorIdentity, processorKey } from '../processor/processor-identity.js'
+import type { ProcessorStatus } from '../processor/processor-status.js'
+import { provenTokenPosition } from '../processor/segments.js'
+import { eventNamesFor } from '../rules.js'
+import { positionOfToken } from './processor-position.js'
+import type { ProgressSources } from './progress-sources.js'
+import { lastReports } from './unclaimed-segments.js'
+
+/** A streaming event processor that has run in a context. Its name and application identify it. The cluster metadata stores it. */
+export interface KnownProcessor {
+  readonly name: string
+  readonly application: string
+  /** The first that it has reported. A processor that moves to another application is recognized by it. */
+  readonly tokenStoreIdentifier: string
+  /** Set if its clients may not control event processors. */
+  readonly isRestricted?: true
+  /** Set while it has no instance: the position at which it has stopped. */
+  readonly position?: number
+}
+
+/** The known processors of all contexts. */
+export interface KnownProcessors {
+  of(context: string): readonly KnownProcessor[]
+  /** Returns whether this node is the one that keeps a context's list up to date. None is during the upgrade from 0.5. */
+  isKeeper(context: string): boolean
+  /** Adds or replaces processors. Those that exceed the bounds of the list are left out. */
+  save(context: string, processors: readonly KnownProcessor[]): Promise<void>
+  forget(context: string, processor: KnownProcessor): Promise<void>
+}
+
+/** A known processor that has no instance. */
+export interface AbsentProcessor extends KnownProcessor {
+  readonly context: string
+  /** The monotonic time at which this node has noticed the absence. */
+  readonly sinceMs: number
+  /** The first event that it has yet to handle, and how many events there are from that one on. */
+  readonly work: { readonly nextToken: number; readonly lag: number } | undefined
+}
+
+/** The last measurement of a processor, as far as it says where the processor would stop. */
+interface Sighting extends ProcessorIdentity {
+  readonly position: number
+  readonly isFiltered: boolean
+}
+
+interface AbsentProcessorsDeps extends Pick<MessagingComponents, 'served' | 'clock'> {
+  readonly sources: ProgressSources
+  readonly log: Logger
+  /** Returns undefined without a cluster. */
+  readonly getKnown: () => KnownProcessors | undefined
+}
+
+/** Finds the processors that have lost all their instances. Nobody reports on those, so the cluster has to remember that they exist. */
+export class AbsentProcessors {
+  /** By context, and then by `knownKey`. */
+  #contexts = new Map<string, { absent: Map<string, AbsentProcessor>; sightings: Map<string, Sighting> }>()
+  readonly #saving = new SingleFlight<void>()
+
+  constructor(private readonly deps: AbsentProcessorsDeps) {}
+
+  list(): AbsentProcessor[] {
+    return [...this.#contexts].flatMap(([context, { absent }]) =>
+      (this.deps.getKnown()?.of(context) ?? []).flatMap(known => absent.get(knownKey(known)) ?? [])
+    )
+  }
+
+  /** Forgets an absent processor, until it runs again. Rejects with AXONIQ-2800 if none has this name. */
+  async dismiss(context: string, name: string): Promise<void> {
+    const found = this.list().filter(one => one.context === context && one.name === name)
+    if (found.length === 0)
+      throw new ServerError(
+        'AXONIQ-2800',
+        `Context ${context} has no event processor ${name} without instances. Run "myelin processors" to list them.`
+      )
+    for (const processor of found) await this.deps.getKnown()!.forget(context, processor)
+  }
+
+  /** Compares the streaming processors of all nodes with the known ones. Never rejects. */
+  async observe(
+    statuses: readonly ProcessorStatus[],
+    sightingOf: (status: ProcessorStatus) => Sighting | undefined
+  ): Promise<void> {
+    const { served, log } = this.deps
+    const byContext = groupBy(statuses, ({ context }) => context)
+    const changes = new Map<string, KnownProcessor[]>()
+    this.#contexts = new Map([...this.#contexts].filter(([context]) => served.nodesOf(context)))
+    // A context that cannot be read has findings of its own.
+    await Promise.allSettled(
+      served.contexts.map(async context => {
+        const changed = await this.#observeContext(context, byContext.get(context) ?? [], sightingOf)
+        if (changed.length > 0) changes.set(context, changed)
+      })
+    )
+    // Not awaited, because `_admin` may have no leader. The next round finds the same changes.
+    void this.#saving.run(async () => {
+      for (const [context, changed] of changes)
+        await this.deps
+          .getKnown()!
+          .save(context, changed)
+          .catch(error =>
+            log.debug({ context, reason: reasonOf(error) }, 'failed to store processors; will retry')
+          )
+    })
+  }
+
+  /** Returns the processors that this node has to store. */
+  async #observeContext(
+    context: string,
+    statuses: readonly ProcessorStatus[],
+    sightingOf: (status: ProcessorStatus) => Sighting | undefined
+  ): Promise<KnownProcessor[]> {
+    const known = this.deps.getKnown()!
+    const before = this.#contexts.get(context)
+    const runsOf = indexRuns(statuses)
+    const unknown = new Set(statuses)
+    const sightings = new Map<string, Sighting>()
+    const missing: KnownProcessor[] = []
+    const changed: KnownProcessor[] = []
+    for (const processor of known.of(context)) {
+      const running = runsOf(processor)
+      const sighting = (running[0] && sightingOf(running[0])) ?? before?.sightings.get(knownKey(processor))
+      if (sighting !== undefined) sightings.set(knownKey(processor), sighting)
+      for (const status of running) unknown.delete(status)
+      const { position, ...returned } = processor
+      if (running.length === 0) missing.push(processor)
+      else if (position !== undefined) changed.push(returned)
+    }
+    const absent = new Map<string, AbsentProcessor>()
+    if (missing.length > 0) {
+      const stops = await this.#findStops(context, missing, sightings)
+      for (const [i, processor] of missing.entries()) {
+        const { position, work } = stops[i]!
+        const sinceMs = before?.absent.get(knownKey(processor))?.sinceMs ?? this.deps.clock.monotonicMs()
+        absent.set(knownKey(processor), { ...processor, context, sinceMs, work })
+        if (processor.position === undefined) changed.push({ ...processor, position })
+      }
+    }
+    this.#contexts.set(context, { absent, sightings })
+    if (!known.isKeeper(context)) return []
+    // A restricted client must not replace the record of one that is not.
+    const stored = new Set(known.of(context).map(knownKey))
+    const added = [...unknown].map(toKnown).filter(one => !one.isRestricted || !stored.has(knownKey(one)))
+    return [...changed, ...added]
+  }
+
+  /** Returns where each processor has stopped, and its work from there on. One that no node remembers has stopped at the head. */
+  async #findStops(context: string, processors: readonly KnownProcessor[], sightings: Map<string, Sighting>) {
+    const { sources, served } = this.deps
+    const lookups = []
+    for (const processor of processors) {
+      const position = processor.position ?? (await this.#lastPosition(sightings.get(knownKey(processor))))
+      lookups.push({
+        position,
+        events: sources.isDcb(context) ? eventNamesFor(served.rules(context), processor.name) : []
+      })
+    }
+    const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
+    return found.map(({ position }) => ({
+      position,
+      work: position < head ? { nextToken: position, lag: head - position } : undefined
+    }))
+  }
+
+  /** The processor may have advanced after it was last measured. */
+  async #lastPosition(sighting: Sighting | undefined): Promise<number> {
+    if (sighting === undefined) return Number.MAX_SAFE_INTEGER
+    const token = provenTokenPosition(lastReports(await this.deps.sources.history(sighting)))
+    return Math.max(sighting.position, positionOfToken(token ?? 0, sighting.isFiltered))
+  }
+}
+
+export function knownKey({ name, application }: Pick<KnownProcessor, 'name' | 'application'>): string {
+  return JSON.stringify([name, application])
+}
+
+/** Returns a function that finds the statuses of a known processor. Its application counts too, because an in-memory store changes its id. */
+function indexRuns(statuses: readonly ProcessorStatus[]): (known: KnownProcessor) => ProcessorStatus[] {
+  const byStore = groupBy(statuses.filter(isSharedStore), processorKey)
+  const byApplication = new Map<string, Set<ProcessorStatus>>()
+  for (const status of statuses)
+    for (const { client } of status.instances) {
+      const key = knownKey({ name: status.name, application: client.componentName })
+      getOrCreate(byApplication, key, () => new Set()).add(status)
+    }
+  const context = statuses[0]?.context ?? ''
+  return known =>
+    [
+      ...(byStore.get(processorKey({ ...known, context })) ?? []),
+      ...(byApplication.get(knownKey(known)) ?? [])
+    ].filter(({ isRestricted }) => !isRestricted || known.isRestricted)
+}
+
+function toKnown({ name, tokenStoreIdentifier, instances, isRestricted }: ProcessorStatus): KnownProcessor {
+  const application = instances[0]!.client.componentName
+  return { name, application, tokenStoreIdentifier, ...(isRestricted && { isRestricted }) }
+}
