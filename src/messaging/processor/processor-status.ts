@@ -3,7 +3,7 @@ import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { isSharedStore, type ProcessorIdentity } from './processor-identity.js'
 import type { ProcessorReport } from './processor-reports.js'
-import { leftoversAmong, type SegmentStatus } from './segments.js'
+import { isHealthy, leftoversAmong, provenTokenPosition, type SegmentStatus } from './segments.js'
 
 /** The instance of an event processor that runs in one client. */
 export interface ProcessorInstance {
@@ -14,8 +14,8 @@ export interface ProcessorInstance {
   readonly availableThreads: number
   /** The segments that this instance has claimed. */
   readonly segments: readonly SegmentStatus[]
-  /** The segments that it still reports in error, although they have a new owner. */
-  readonly leftovers: readonly SegmentStatus[]
+  /** Whether it still reports errors about segments that have a new owner. `isInError` and `segments` leave those out. */
+  readonly hasLeftovers: boolean
   /** For how long its reports have shown no sign of a reset, or -1 if that is unknown. */
   readonly steadyMs: number
   /** Maximum number of segments that this instance can claim. */
@@ -53,7 +53,10 @@ export function processorStatuses(
 
 function statusOf(reports: readonly ProcessorReport[], silentNodes: readonly string[]): ProcessorStatus {
   const { client, info, isRestricted = false } = reports[0]!
-  const leftovers = leftoversAmong(isSharedStore(info) ? reports.flatMap(one => one.info.segmentStatus) : [])
+  const shared = isSharedStore(info) ? reports.flatMap(one => one.info.segmentStatus) : []
+  const leftovers = leftoversAmong(shared)
+  const isCovered =
+    reports.some(one => one.info.error) && provenTokenPosition(shared.filter(isHealthy)) !== undefined
   return {
     context: client.context,
     name: info.processorName,
@@ -61,7 +64,7 @@ function statusOf(reports: readonly ProcessorReport[], silentNodes: readonly str
     mode: reports.every(report => report.info.mode === info.mode) ? info.mode : 'Unknown',
     isStreaming: reports.every(report => isStreaming(report.info)),
     loadBalancingStrategy: info.loadBalancingStrategyName,
-    instances: reports.map(report => instanceOf(report, leftovers)),
+    instances: reports.map(report => instanceOf(report, leftovers, isCovered)),
     isRestricted,
     silentNodes
   }
@@ -72,18 +75,23 @@ function isStreaming({ isStreamingProcessor, mode }: EventProcessorInfo): boolea
   return isStreamingProcessor || mode === 'Tracking'
 }
 
+/** `isCovered` says that all segments have a healthy owner. */
 function instanceOf(
   { client, info, steadyMs = -1 }: ProcessorReport,
-  leftovers: ReadonlySet<SegmentStatus>
+  leftovers: ReadonlySet<SegmentStatus>,
+  isCovered: boolean
 ): ProcessorInstance {
+  const segments = info.segmentStatus.filter(segment => !leftovers.has(segment))
+  // A pooled processor clears its error only when it next handles a segment.
+  const isErrorLeftover = info.error && info.running && segments.length === 0 && isCovered
   return {
     client,
     isRunning: info.running,
-    isInError: info.error,
+    isInError: info.error && !isErrorLeftover,
     activeThreads: info.activeThreads,
     availableThreads: info.availableThreads,
-    segments: info.segmentStatus.filter(segment => !leftovers.has(segment)),
-    leftovers: info.segmentStatus.filter(segment => leftovers.has(segment)),
+    segments,
+    hasLeftovers: isErrorLeftover || segments.length < info.segmentStatus.length,
     steadyMs,
     capacity: info.availableThreads + info.segmentStatus.length
   }

@@ -5,8 +5,8 @@ import type { MessagingComponents } from '../components.js'
 import type { EventProcessors } from '../processor/event-processors.js'
 import { type ProcessorIdentity, processorKey } from '../processor/processor-identity.js'
 import type { ProcessorReport } from '../processor/processor-reports.js'
-import type { ProcessorStatus } from '../processor/processor-status.js'
-import { isHealthy, type SegmentStatus, segmentKey } from '../processor/segments.js'
+import type { ProcessorInstance, ProcessorStatus } from '../processor/processor-status.js'
+import type { SegmentStatus } from '../processor/segments.js'
 import { eventNamesFor } from '../rules.js'
 import type { AbsentProcessor, AbsentProcessors } from './absent-processors.js'
 import type { OpenStreams } from './open-streams.js'
@@ -31,8 +31,8 @@ export interface ProcessorSample extends ProcessorIdentity {
   readonly takenAtMs: number
   /** Whether `position` goes back to a measurement of all segments. */
   readonly isKnown: boolean
-  /** The `leftoverKey` of each segment that an instance has lost, but still reports. */
-  readonly leftovers: ReadonlySet<string>
+  /** The instances that have leftovers, by their client's stream id. */
+  readonly withLeftovers: ReadonlyMap<string, ProcessorInstance>
 }
 
 type Gathered = Awaited<ReturnType<EventProcessors['gather']>>
@@ -83,17 +83,16 @@ export class ProgressMonitor {
     return this.deps.absent.list().filter(({ work, sinceMs }) => work !== undefined && sinceMs <= cutoffMs)
   }
 
-  /** Returns the reports of this node's clients, without the segments that the latest sample has found to be leftovers. */
+  /** Returns the reports of this node's clients, without the leftovers that the latest sample has found. */
   *localReports(): Iterable<ProcessorReport> {
     for (const report of this.deps.processors.localReports()) {
       const { client, info } = report
       const { processorName: name, tokenStoreIdentifier } = info
-      const leftovers = this.sampleOf({ context: client.context, name, tokenStoreIdentifier })?.leftovers
-      const isOwned = (segment: SegmentStatus) =>
-        isHealthy(segment) || !leftovers?.has(leftoverKey(client, segment))
-      yield leftovers?.size
-        ? { ...report, info: { ...info, segmentStatus: info.segmentStatus.filter(isOwned) } }
-        : report
+      const sample = this.sampleOf({ context: client.context, name, tokenStoreIdentifier })
+      const instance = sample?.withLeftovers.get(client.streamId)
+      yield instance === undefined
+        ? report
+        : { ...report, info: { ...info, error: instance.isInError, segmentStatus: [...instance.segments] } }
     }
   }
 
@@ -180,8 +179,8 @@ export class ProgressMonitor {
         waitingSinceMs,
         takenAtMs,
         isKnown,
-        leftovers: new Set(
-          instances.flatMap(({ client, leftovers }) => leftovers.map(one => leftoverKey(client, one)))
+        withLeftovers: new Map(
+          instances.filter(one => one.hasLeftovers).map(one => [one.client.streamId, one])
         )
       })
     })
@@ -233,8 +232,4 @@ export function segmentLag(sample: ProcessorSample | undefined, segment: Segment
     0,
     Math.min(sample.progress.lag, sample.head - positionOfToken(segment.tokenPosition, sample.isFiltered))
   )
-}
-
-function leftoverKey({ streamId }: ConnectedClient, segment: SegmentStatus): string {
-  return `${streamId} ${segmentKey(segment)}`
 }

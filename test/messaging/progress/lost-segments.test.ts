@@ -44,6 +44,14 @@ t.test('a leftover report in error counts neither for queries, nor in lists, nor
   }
 })
 
+t.test('nor does the error of an instance count once others have taken over all its segments', async t => {
+  const { cluster, two } = await setUp({ ...at(), error: true }, at(9, 9))
+  t.has(await processorHealth(cluster.get('b')).check(), { status: 'UP' })
+  two.info = at(9, undefined)
+  await cluster.pass(10_000)
+  t.has(await processorHealth(cluster.get('b')).check(), { status: 'WARN' })
+})
+
 t.test("a leftover report hides neither the owner's error, nor its replay, nor another store", async t => {
   const cases: [Info, Info, RegExp][] = [
     [failed(at(9)), withSegments(at(2), { replaying: true }), /not passed event 3/],
