@@ -46,6 +46,7 @@ export function builtInFeatures(options: FeatureOptions) {
   const dcb = configureFeature(dcbFeature, { conversion, transformations, retention, options: options.tags })
   const streams = configureFeature(streamFeature, {
     plugins,
+    dcb,
     options: options.streams ?? DEFAULT_STREAM_OPTIONS
   })
   const deletion = configureFeature(deletionFeature, { transformations, retention, dcb })

@@ -8,6 +8,7 @@ import {
   defineSubscription,
   Erased,
   postgres,
+  rpcs,
   Shredded,
   sqlite,
   withCorrelationId
@@ -18,7 +19,7 @@ import { testDirectory } from '../../support/test-directory.js'
 import { until } from '../../support/until.js'
 import { collect, gate, range } from '../support/helpers.js'
 import { addDcbContext, CONTEXTS, startServer } from '../support/servers.js'
-import { applied, byKey, type Database, execute, openFixture, SEGMENTED } from './fixture.js'
+import { applied, byKey, type Database, execute, KEYS, openFixture, SEGMENTED } from './fixture.js'
 import { needsPostgres, startDatabase } from './postgres-server.js'
 import { BACK_UP, RESTORE, testStore } from './store-contract.js'
 
@@ -45,6 +46,25 @@ await t.test('SQLite', needsSqlite, async t => {
     const both = await Promise.all([1, 2].map(() => events.start(define(openSqlite(path), SEGMENTED))))
     await both[0]!.reached(await append(200))
     t.strictSame([byKey(await applied(openSqlite(path))), errors], [byKey(range(200)), []])
+  })
+
+  await t.test('events that got their tag afterwards are applied in order with the later ones', async t => {
+    const { Counted, define, open, events, errors } = await openFixture(t, server)
+    const from = await events.head()
+    const isLate = (n: number) => n < 60 || n % 10 === 0
+    const { marker } = await events.append(
+      range(100).map(n =>
+        isLate(n) ? { type: Counted.type, data: { n }, tags: { old: 'x' } } : Counted({ n })
+      )
+    )
+    const client = await open()
+    for (const n of range(100).filter(isLate)) {
+      const tag = [{ key: Buffer.from('key'), value: Buffer.from(`${n % KEYS}`) }]
+      await collect(client.call(rpcs.DcbEventStore.AddTags, [{ sequence: from + n, tag }]))
+    }
+    const db = openSqlite()
+    await (await events.start(define(db, { ...SEGMENTED, batchSize: 5 }))).reached(marker!)
+    t.strictSame([byKey(await applied(db)), errors], [byKey(range(100)), []])
   })
 
   await t.test('a swallowed rollback loses no event, and a full disk parks none', async t => {

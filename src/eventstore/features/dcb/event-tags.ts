@@ -50,6 +50,11 @@ export function decodeEventTags(bytes: Buffer): EventTags {
   return { name: bytes.toString('latin1', 1, tagsAt), tags: readTags(bytes.subarray(tagsAt)) }
 }
 
+/** Returns the tags of an `encodeEventTags` result, in `TaggedEvent` format. */
+export function withoutName(bytes: Buffer): Buffer {
+  return bytes.subarray(1 + bytes.readUInt8(0))
+}
+
 function aggregateTags(event: Buffer): Map<Term, Buffer> {
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return new Map()

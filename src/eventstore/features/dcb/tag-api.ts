@@ -27,6 +27,8 @@ const COPIED_TAGS_BYTES_MAX = 4096
 const NO_TAGS = encodeEventTags({ name: '', tags: new Map() })
 /** After a call has processed an event or tags of this size, other work runs before the next call. */
 const LARGE_BYTES = 64 * 1024
+/** The tags of each event may take 1 MiB. */
+const RETAGGED_PER_PAGE = 16
 
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagApi {
@@ -66,6 +68,29 @@ export class TagApi {
   /** Returns whether the tags of any event at or after this token have been changed. */
   hasChangesFrom(token: number): boolean {
     return token < this.state.current.changes.unchangedFrom
+  }
+
+  /** The number of changes of tags that this replica has applied. */
+  get changeCount(): number {
+    return this.state.current.changes.count
+  }
+
+  /** See `TagChanges.tokenOf`. */
+  tokenOfChange(change: number): Promise<number> {
+    return this.state.read(({ changes }) => changes.tokenOf(change))
+  }
+
+  /** Yields the retagged events from `from` until before `to`, with their current tags in `TaggedEvent` format. */
+  async *retagged(from: number, to: number): AsyncIterable<{ token: number; tags: Buffer }> {
+    for (let next = from; next < to && this.hasChangesFrom(next); ) {
+      const page = await this.state.read(({ changes }) =>
+        changes.retagged({ from: next, to, limit: RETAGGED_PER_PAGE })
+      )
+      yield* page
+      if (page.length < RETAGGED_PER_PAGE) return
+      next = page.at(-1)!.token + 1
+      await yieldToEventLoop(this.store.options.clock)
+    }
   }
 
   /** Adds tags to an event (AddTags). Tags that it already has are ignored. The event must still fit in a message of `messageBytesMax`. */

@@ -5,7 +5,7 @@ import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { StateCut } from '../../core/state-cut.js'
 import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
-import { decodeEventTags, type EventTags, encodeEventTags, readTags } from './event-tags.js'
+import { decodeEventTags, type EventTags, encodeEventTags, readTags, withoutName } from './event-tags.js'
 import type { SearchRange } from './index/posting-list.js'
 import { tooManyTagsError } from './tag-limits.js'
 
@@ -63,6 +63,13 @@ export class TagChanges implements SavedTagChanges {
     if (token >= this.unchangedFrom) return undefined
     const value = await this.overlay.get(this.#bucket(TagKeyKind.current), encodeSortable(token))
     return value && decodeEventTags(value)
+  }
+
+  /** Returns the retagged events in a range, in ascending order, with their current tags in `TaggedEvent` format. */
+  async retagged({ from, to, limit }: SearchRange): Promise<{ token: number; tags: Buffer }[]> {
+    const range = { gte: encodeSortable(from), lt: encodeSortable(to), limit }
+    const items = await this.overlay.range(this.#bucket(TagKeyKind.current), range)
+    return items.map(({ suffix, value }) => ({ token: decodeSortable(suffix), tags: withoutName(value) }))
   }
 
   /** Returns the tokens of the events that this tag has ever been added to, in ascending order. */

@@ -1,6 +1,7 @@
 import type { ApiServices, LeaderTask } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
+import type { TagChangeLog } from './retagged-events.js'
 import { StreamDelivery, type StreamDeliveryDeps } from './stream-delivery.js'
 import { streamsNoLongerServedError, unknownStreamError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
@@ -25,6 +26,7 @@ export class DeliveryManager implements StreamDeliveryDeps {
     >,
     readonly state: LiveState<StreamState>,
     readonly options: StreamOptions,
+    readonly tagChanges: TagChangeLog,
     readonly propose: (change: StreamChange) => Promise<unknown>
   ) {}
 

@@ -6,8 +6,9 @@ import type { ApiServices } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from './event-partitioner.js'
 import { type EventSignal, encodeEventSignals } from './event-signals.js'
-import { BATCH_BYTES, BATCH_BYTES_MAX, FeedReader } from './feed-reader.js'
+import { BATCH_BYTES, BATCH_BYTES_MAX, BATCH_EVENTS_MAX, FeedReader } from './feed-reader.js'
 import type { Lease, LeaseHolder } from './lease.js'
+import { RetaggedEvents, type TagChangeLog } from './retagged-events.js'
 import { DELETED_TEXT } from './retained-text.js'
 import { invalidRequestError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
@@ -18,6 +19,7 @@ export interface EventFeedDeps {
   readonly store: Pick<ApiServices, 'name' | 'options' | 'lastToken' | 'contentGeneration'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
+  readonly tagChanges: TagChangeLog
 }
 
 const ROUNDS_PER_ROTATION = 4
@@ -35,8 +37,10 @@ export class EventFeed {
    * Whether erasure notices wait for the earlier events of all segments. Otherwise, an event that was sent before the erasure could store the
    * data again. It makes segments depend on each other, so it applies only to a filter that asks for the notices by name.
    */
-  readonly ordersNotices: boolean
+  readonly #ordersNotices: boolean
   readonly #partitioner: EventPartitioner
+  /** Undefined if changes of tags cannot affect the order. */
+  readonly #retagged: RetaggedEvents | undefined
   readonly #stopped = new AbortController()
   readonly #reader: FeedReader
   #rounds = 0
@@ -53,14 +57,22 @@ export class EventFeed {
     readonly record: StreamRecord
   ) {
     const { store, options } = deps
-    this.ordersNotices = NOTICE_TYPES.some(type => record.definition.filter.includes(type))
+    this.#ordersNotices = NOTICE_TYPES.some(type => record.definition.filter.includes(type))
     this.#reader = new FeedReader(deps)
     this.#partitioner = new EventPartitioner(record.definition, options.selector)
+    const segments = record.positions.length
+    if (segments > 1 && this.#partitioner.usesTags)
+      this.#retagged = new RetaggedEvents(deps.tagChanges, segments)
     this.#partitioner.onUndecided = token =>
       store.options.log.warn(
         { context: store.name, stream: record.id, token },
         'the filter or sequencing policy of a persistent stream exceeded its time or memory limit, so the event is delivered without being evaluated; simplify the paths and patterns, or raise myelin.search.step-timeout'
       )
+  }
+
+  /** Whether a segment may be waiting for the progress of others. */
+  get ordersSegments(): boolean {
+    return this.#ordersNotices || this.#retaggedIfAny !== undefined
   }
 
   readonly wake = (): void => {
@@ -80,6 +92,10 @@ export class EventFeed {
     return this.#stopped.signal.aborted
   }
 
+  get #retaggedIfAny(): RetaggedEvents | undefined {
+    return this.deps.tagChanges.hasChangesFrom(0) ? this.#retagged : undefined
+  }
+
   #round(): void {
     if (this.#isStopped) return
     const lease = this.#choose()
@@ -97,8 +113,9 @@ export class EventFeed {
   #choose(): Lease | undefined {
     const lastToken = this.deps.store.lastToken()
     const noticeTokenMax = this.#noticeTokenMax()
+    const blockedFrom = this.#retaggingLimit('blockedFrom')
     const hasEvents = ({ nextToken, noticeToken }: Lease) =>
-      nextToken <= (nextToken === noticeToken ? noticeTokenMax : lastToken)
+      nextToken < blockedFrom && nextToken <= (nextToken === noticeToken ? noticeTokenMax : lastToken)
     const due = [...this.delivery.leases.values()].filter(
       lease => lease.canReceive && (lease.retry !== undefined || hasEvents(lease))
     )
@@ -110,12 +127,23 @@ export class EventFeed {
 
   /** Returns the token up to which erasure notices may be sent: that of the first event that is unhandled, or is being retried. */
   #noticeTokenMax(): number {
-    if (!this.ordersNotices) return Number.POSITIVE_INFINITY
+    if (!this.#ordersNotices) return Number.POSITIVE_INFINITY
+    const retried = [...this.delivery.leases.values()].flatMap(({ retry }) => retry?.token ?? [])
+    return Math.min(this.#firstUnhandledToken() ?? 0, ...retried)
+  }
+
+  #retaggingLimit(limit: 'blockedFrom' | 'clearBefore'): number {
+    const retagged = this.#retaggedIfAny
+    if (retagged === undefined) return Number.POSITIVE_INFINITY
+    const first = this.#firstUnhandledToken()
+    return first === undefined ? 0 : retagged[limit](first)
+  }
+
+  /** Returns undefined while a client has yet to say where its store continues. */
+  #firstUnhandledToken(): number | undefined {
+    if ([...this.delivery.leases.values()].some(lease => lease.awaitsSeek)) return undefined
     const record = this.deps.state.current.records.get(this.record.id) ?? this.record
-    const leases = [...this.delivery.leases.values()]
-    if (leases.some(lease => lease.awaitsSeek)) return 0
-    const retried = leases.flatMap(({ retry }) => retry?.token ?? [])
-    return Math.min(Math.min(...this.delivery.livePositions(record)) + 1, ...retried)
+    return Math.min(...this.delivery.livePositions(record)) + 1
   }
 
   async #serve(lease: Lease): Promise<void> {
@@ -132,16 +160,11 @@ export class EventFeed {
 
   /** Reads the next batch of a lease, on the memory of its holder, and sends it to everyone who is ready for it. */
   async #sendBatch(lease: Lease): Promise<void> {
-    const { caller, memory } = lease.consumer
+    if (lease.retry === undefined && this.#retaggedIfAny !== undefined) await this.#scanRetagged(lease)
     const { contentGeneration } = this.deps.store
     const { retry } = lease
     const fromToken = retry?.token ?? lease.nextToken
-    const { run, hashes } = await this.#partitioner.hashEvents(
-      fromToken,
-      // A stream that waits for an evaluator should hold no events.
-      () => this.#reader.read(fromToken, this.#partitioner.needsEvaluator ? undefined : lease),
-      { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
-    )
+    const { run, hashes } = await this.#read(fromToken, lease)
     // A parked event can be ahead of its segment, after a resize or a seek.
     if (retry === undefined && run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
     // A segment that is replaying yields to live streams.
@@ -152,6 +175,30 @@ export class EventFeed {
       if (retry === undefined) this.#distribute(run, hashes)
       else if (lease.retry === retry && lease.canReceive) this.#sendParked(lease, run, hashes[0]!)
     }, isReplay)
+  }
+
+  #read(fromToken: number, lease: Lease): ReturnType<EventPartitioner['hashEvents']> {
+    const { caller, memory } = lease.consumer
+    return this.#partitioner.hashEvents(
+      fromToken,
+      // A stream that waits for an evaluator should hold no events.
+      () => this.#reader.read(fromToken, this.#partitioner.needsEvaluator ? undefined : lease),
+      { context: this.deps.store.name, caller, memory, signal: this.#stopped.signal }
+    )
+  }
+
+  /** Looks for retagged events up to the end of a lease's next batch. */
+  async #scanRetagged(lease: Lease): Promise<void> {
+    const first = this.#firstUnhandledToken()
+    if (first === undefined || !this.deps.tagChanges.hasChangesFrom(first)) return
+    const to = Math.min(lease.nextToken + BATCH_EVENTS_MAX, this.deps.store.lastToken() + 1)
+    await this.#retagged!.scan(first, to, async token => {
+      const { run, hashes } = await this.#read(token, lease)
+      const { firstToken, events } = run
+      const rehash = (i: number, tags: Buffer) =>
+        this.#partitioner.rehash(events[i]!, firstToken + i, hashes[i]!, tags)
+      return { firstToken, hashes, rehash }
+    })
   }
 
   /** Sends the parked event that a lease has to retry. It is the first of the run, unless retention has deleted it. */
@@ -219,6 +266,7 @@ export class EventFeed {
     const skipped = new Set(discarded)
     for (const { token, isRetrying } of parked) if (!isRetrying) skipped.add(token)
     const noticeTokenMax = this.#noticeTokenMax()
+    const count = Math.max(0, Math.min(hashes.length, this.#retaggingLimit('clearBefore') - firstToken))
     const batches = new Map<LeaseHolder, EventSignal[]>()
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
@@ -249,7 +297,7 @@ export class EventFeed {
       sentBytes += events[i]!.length
     }
     try {
-      for (let i = 0; i < hashes.length; i++) {
+      for (let i = 0; i < count; i++) {
         const hash = hashes[i]!
         if (hash === ALL_SEGMENTS) for (const segment of receivers.keys()) offer(segment, i)
         else if (hash !== NO_SEGMENT) offer(hash % receivers.length, i)
@@ -259,7 +307,7 @@ export class EventFeed {
       for (const [consumer, signals] of batches) consumer.send(encodeEventSignals(signals))
     }
     for (const lease of receivers)
-      if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
+      if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + count)
     this.deps.store.options.tail.scheduler.sent(sentBytes)
     this.delivery.advanced()
   }

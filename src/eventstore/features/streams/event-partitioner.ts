@@ -1,7 +1,13 @@
 import { crc32 } from 'node:zlib'
 import { type Reservation, unlimitedReservation } from '../../../kernel/index.js'
 import type { EventRun } from '../../../storage/index.js'
-import { FieldReader, readAggregateKey, taggedAggregateKeys, typedMapLookup } from '../../../wire/index.js'
+import {
+  type AggregateKey,
+  FieldReader,
+  readAggregateKey,
+  taggedAggregateKeys,
+  typedMapLookup
+} from '../../../wire/index.js'
 import { asClassicEvent, isTagged, withoutFormatByte } from '../../core/append/stored-event.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type {
@@ -56,6 +62,19 @@ export class EventPartitioner {
   /** Whether events have to wait for an evaluator process. */
   get needsEvaluator(): boolean {
     return this.#selector !== undefined
+  }
+
+  /** Whether the sequence key of an event may come from its tags. */
+  get usesTags(): boolean {
+    return this.#policy.hashOfTags !== undefined
+  }
+
+  /** Returns the hash that an event would have with the tags of a `TaggedEvent`. `hash` is the one that it has. */
+  rehash(stored: Buffer, token: number, hash: number, tags: Buffer): number {
+    const { hashOfTags } = this.#policy
+    // A key from the payload takes precedence over the tags.
+    if (hashOfTags === undefined || hash !== this.#hashOf(stored, token, true)) return hash
+    return hashOfTags(taggedAggregateKeys(tags))
   }
 
   /** Rejects with AXONIQ-2511 if the filter or a path cannot be parsed. */
@@ -137,6 +156,8 @@ export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
   /** The fallback hash function. It is used if none of the `paths` finds a value in the event. */
   readonly hashOf: HashFunction
+  /** Set if `hashOf` depends only on the event's tags. */
+  readonly hashOfTags?: (tags: readonly (AggregateKey | undefined)[]) => number
 }
 
 export const BY_PROPERTY = 'PropertySequencingPolicy'
@@ -147,22 +168,24 @@ export const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
 const META_DATA_FIELD = 7
 
-const POLICIES = new Map<string, (parameters: readonly string[]) => HashFunction>([
-  [BY_AGGREGATE, () => (event, token) => hashOfField(event, AGGREGATE_TAG) ?? byEvent(event, token)],
+type PolicyFactory = (parameters: readonly string[]) => Omit<SequencingPolicy, 'paths'>
+
+const POLICIES = new Map<string, PolicyFactory>([
+  [BY_AGGREGATE, () => ({ hashOf: byAggregate })],
   [BY_TAG, byTag],
-  ['MetaDataSequencingPolicy', byMetaData],
-  ['MetadataSequencingPolicy', byMetaData],
-  ['SequentialPolicy', () => () => 0],
-  ['FullConcurrencyPolicy', () => byEvent]
+  ['MetaDataSequencingPolicy', keys => ({ hashOf: byMetaData(keys) })],
+  ['MetadataSequencingPolicy', keys => ({ hashOf: byMetaData(keys) })],
+  ['SequentialPolicy', () => ({ hashOf: () => 0 })],
+  ['FullConcurrencyPolicy', () => ({ hashOf: byEvent })]
 ])
 
 /** Creates the named policy, by default SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid parameters. */
 function createSequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
   if (name === BY_PROPERTY) return byProperty(parameters)
-  return { paths: [], hashOf: policyNamed(name)(parameters) }
+  return { paths: [], ...policyNamed(name)(parameters) }
 }
 
-function policyNamed(name: string): (parameters: readonly string[]) => HashFunction {
+function policyNamed(name: string): PolicyFactory {
   const policy = POLICIES.get(name || BY_AGGREGATE)
   if (policy !== undefined) return policy
   throw invalidRequestError(
@@ -183,8 +206,7 @@ function byProperty(parameters: readonly string[]): SequencingPolicy {
     paths.push({ format, payloadType, path })
     if (fallback === BY_PROPERTY) continue
     const policy = policyNamed(fallback)
-    if (formatOf(parameters[next] ?? '') === undefined)
-      return { paths, hashOf: policy(parameters.slice(next)) }
+    if (formatOf(parameters[next] ?? '') === undefined) return { paths, ...policy(parameters.slice(next)) }
   }
 }
 
@@ -213,12 +235,11 @@ function byMetaData(parameters: readonly string[]): HashFunction {
 }
 
 /** The sequence key is the value of the first listed tag that the event has. An aggregate counts as a tag. Other events share one key. */
-function byTag(keys: readonly string[]): HashFunction {
+function byTag(keys: readonly string[]): ReturnType<PolicyFactory> {
   if (keys.length === 0 || keys.includes(''))
     throw invalidRequestError(`${BY_TAG} requires at least one tag key as a parameter, and none may be empty`)
   const ranks = new Map([...new Set(keys)].map((key, rank) => [key, rank]))
-  return (event, _, stored) => {
-    const tags = isTagged(stored) ? taggedAggregateKeys(withoutFormatByte(stored)) : [readAggregateKey(event)]
+  const hashOfTags = (tags: readonly (AggregateKey | undefined)[]) => {
     let best: { rank: number; value: Buffer } | undefined
     for (const tag of tags) {
       const rank = tag && ranks.get(tag.type.toString())
@@ -227,6 +248,13 @@ function byTag(keys: readonly string[]): HashFunction {
     }
     return best === undefined ? 0 : crc32(best.value)
   }
+  const hashOf: HashFunction = (event, _, stored) =>
+    hashOfTags(isTagged(stored) ? taggedAggregateKeys(withoutFormatByte(stored)) : [readAggregateKey(event)])
+  return { hashOf, hashOfTags }
+}
+
+function byAggregate(event: Buffer, token: number): number {
+  return hashOfField(event, AGGREGATE_TAG) ?? byEvent(event, token)
 }
 
 function byEvent(event: Buffer, token: number): number {

@@ -19,7 +19,7 @@ interface ReadAhead {
 }
 
 /** A read job verifies whole blocks. This is high enough for a batch of typical events to end with a block, so that none is read twice. */
-const BATCH_EVENTS_MAX = 1000
+export const BATCH_EVENTS_MAX = 1000
 export const BATCH_BYTES = 256 * 1024
 /** Whole blocks can exceed `BATCH_BYTES` up to this size. Only a batch of a single event is larger. */
 export const BATCH_BYTES_MAX = 1.25 * BATCH_BYTES

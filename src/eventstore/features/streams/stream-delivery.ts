@@ -158,7 +158,7 @@ export class StreamDelivery {
   /** Called when a segment has handled or passed over events. */
   advanced(): void {
     this.progress.watchSkipped()
-    if (this.#feed.ordersNotices) this.wake()
+    if (this.#feed.ordersSegments) this.wake()
     // Store the progress of a stalled segment at once, even without an acknowledgement, because that ends its finding.
     for (const segment in this.deps.state.current.records.get(this.id)?.stalls) {
       const lease = this.leases.get(+segment)

@@ -18,6 +18,7 @@ import { DeliveryManager } from './delivery-manager.js'
 import { BY_AGGREGATE, BY_PROPERTY, BY_TAG, EventPartitioner } from './event-partitioner.js'
 import { HEAD } from './explicit-options.js'
 import { ProgressMonitor } from './progress-monitor.js'
+import type { TagChangeLog } from './retagged-events.js'
 import { cutStreams } from './stream-cut.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
@@ -46,6 +47,7 @@ export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'
 export interface StreamDeps {
   readonly options: StreamOptions
   readonly plugins: { readonly plugins: ContextPlugins }
+  readonly dcb: { readonly tags: TagChangeLog }
 }
 
 /** Implements PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511. */
@@ -61,7 +63,9 @@ export class StreamApi {
     deps: StreamDeps
   ) {
     this.options = deps.options
-    this.deliveries = new DeliveryManager(store, state, deps.options, change => this.propose(change))
+    this.deliveries = new DeliveryManager(store, state, deps.options, deps.dcb.tags, change =>
+      this.propose(change)
+    )
     this.monitor = new ProgressMonitor(store, this.deliveries, record =>
       isPaused(record, deps.plugins.plugins)
     )
