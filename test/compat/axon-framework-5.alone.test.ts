@@ -103,7 +103,7 @@ t.test(
 
     application.send('ann new@example.com 1')
     await application.printed('done', 2, 150_000)
-    t.match(application.output, 'refused, because <> has 400 tickets')
+    t.match(application.output, 'refused, because <erased@example.invalid> has 400 tickets')
   }
 )
 

@@ -4,7 +4,9 @@ import t from 'tap'
 import { TestAuthority } from '../support/certificates.js'
 import { missingProgram, reportChecks, run } from '../support/client-checks.js'
 import { JAVA_OPTIONS, javaProject } from '../support/java-project.js'
+import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
+import { shippedServer } from '../support/shipped-server.js'
 import { testDirectory } from '../support/test-directory.js'
 
 t.test(
@@ -16,6 +18,7 @@ t.test(
     const { certificate, key } = authority.write('node')
     const server = await ServerProcess.start({
       properties: {
+        'myelin.plugins': '+encryption',
         'axoniq.axonserver.accesscontrol.enabled': 'true',
         'axoniq.axonserver.ssl.enabled': 'true',
         'axoniq.axonserver.ssl.cert-chain-file': certificate,
@@ -32,7 +35,23 @@ t.test(
       headers: { 'AxonIQ-Access-Token': systemToken, 'Content-Type': 'application/json' },
       body: JSON.stringify({ name: 'orders', roles: [{ context: 'default', roles: ['USE_CONTEXT'] }] })
     })
-    const settings = [`-Dtoken=${await created.text()}`, `-DcertFile=${authority.file}`]
+    const myelin = [
+      process.execPath,
+      shippedServer(),
+      '-S',
+      server.url,
+      '-t',
+      systemToken,
+      '--cacert',
+      authority.file
+    ]
+    const settings = [
+      `-Dtoken=${await created.text()}`,
+      `-DcertFile=${authority.file}`,
+      `-Dmyelin=${myelin.join('\n')}`,
+      // XStream reads the private fields of the JDK's classes.
+      ...['util', 'net', 'lang'].map(name => `--add-opens=java.base/java.${name}=ALL-UNNAMED`)
+    ]
     const command = [
       'java',
       ...JAVA_OPTIONS,
@@ -42,6 +61,19 @@ t.test(
       'myelin.compat.framework.Main',
       server.address
     ]
-    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 10)
+    reportChecks(t, await run(command, { deadlineMs: 300_000 }), 19)
+  }
+)
+
+t.test(
+  'the Java code in the guide to forgetting a person is the code that this application runs',
+  async t => {
+    const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
+    const sources = ['Erased', 'Shredded', 'compat/framework/Erasures']
+      .map(name => read(`test/compat/java/framework/src/main/java/myelin/${name}.java`))
+      .join()
+    const samples = [...read('docs/how-to/forget-a-person.md').matchAll(/```java\n(.*?)```/gs)]
+    t.equal(samples.length, 2)
+    for (const part of samples.flatMap(([, code]) => code!.split('\n\n'))) t.ok(sources.includes(part), part)
   }
 )

@@ -16,12 +16,11 @@ import {
   READ,
   readEventContent
 } from '../../../src/wire/index.js'
-import type { Field } from './fields.js'
+import { type Field, fieldOf } from './fields.js'
 import {
   BLANK_TYPE,
   blankEvent,
   ErasedValues,
-  fieldOf,
   isEncrypted,
   type Literal,
   literalsOf,
@@ -131,13 +130,11 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
   const isAttributed =
     subject !== undefined &&
     (item.tag.includes(`${subject.key}=${subject.id}`) || isAbout(subject, original, literals, masking))
-  const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each))
+  const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each.path))
   // Decisions may depend on an event with tags, so it is never blanked.
-  const erased =
-    isAttributed &&
-    (masking
-      ? maskEvent(original, [...masking.fields, ...copied])
-      : item.tag.length === 0 && { event: blankEvent(original) })
+  const masked = isAttributed && masking ? maskEvent(original, [...masking.fields, ...copied]) : undefined
+  const erased = masking ? masked : isAttributed && item.tag.length === 0 && { event: blankEvent(original) }
+  if (masked !== undefined) masking!.add(type, masked)
   const event = erased ? erased.event : undefined
   if (event !== undefined)
     copies.scheduled.push({ ...item, tag: [], content: { $case: 'event', value: event } })
@@ -235,7 +232,7 @@ function isOpaque(message: InterceptedMessage, { subject, masking }: CopySearch)
   return isEncrypted(message) || (subject === undefined && masking === undefined)
 }
 
-/** A number counts only under a name such as `orderId`. A payload that is not JSON counts if it contains the identifier. */
+/** A number counts only under a name such as `orderId`. A payload that cannot be parsed counts if it contains the identifier. */
 function mayIdentify({ path, value, isString }: Literal, subject: Subject | undefined): boolean {
   if (subject === undefined) return false
   if (path.length === 0) return value.includes(subject.id)

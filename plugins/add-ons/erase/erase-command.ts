@@ -21,12 +21,20 @@ import {
 } from './erasure.js'
 import { type Field, parseField } from './fields.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
-import { type Findings, formatAmount, formatPreview, list, remainderWarnings } from './preview.js'
+import {
+  describeMasking,
+  type Findings,
+  formatAmount,
+  formatPreview,
+  list,
+  objectionsTo,
+  remainderWarnings
+} from './preview.js'
 import { checkConditions, Scanner, type Selection, type Subject } from './selection.js'
-import { Masking, selectMasked, selectWhole } from './stored-events.js'
+import { Masking, sampleVersions, selectMasked, selectWhole } from './stored-events.js'
 
 const { ACTIVE, APPLYING } = TransformationState
-const EXIT_CODES = { noMatch: 3, unfinished: 4, skipped: 5, interrupted: 130 }
+const EXIT_CODES = { noMatch: 3, unfinished: 4, refused: 5, interrupted: 130 }
 const DEFAULT_TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 200
 /** How long a step is repeated after a lost connection or a change of leader. */
@@ -146,6 +154,9 @@ class EraseRun {
     const { masking, remaining } = search
     const skipped = selection.skippedTokens.length
     const warnings = remainderWarnings(plan)
+    const objections = masking ? objectionsTo(masking, args.values('allow-missing')) : []
+    // The output of a script, which must pass --yes, tends to be kept.
+    const showsValues = args.has('dry-run') || !args.has('yes')
     const counts = {
       events: selection.tokens.length,
       snapshots: copies.snapshotCount,
@@ -153,7 +164,8 @@ class EraseRun {
       [masking ? 'unreadable' : 'tagged']: skipped,
       alreadyErased: selection.erasedTokens.length,
       unattributed: [...remaining],
-      warnings
+      warnings,
+      ...(masking && { objections, ...describeMasking(masking, showsValues) })
     }
     const hasEvents = selection.allTokens.length + counts.scheduled > 0
     // A misspelled field or tag key must not pass for a success, just because the identifier has snapshots.
@@ -165,15 +177,19 @@ class EraseRun {
     const noMatch = masking?.selectedCount
       ? `No field occurs in the ${counted(masking.selectedCount, 'selected event')}`
       : 'No events match'
-    const preview = [isMatching ? formatPreview(where, plan) : `${noMatch} in ${where}.`, ...warnings].join(
-      '\n'
-    )
+    const preview = [
+      isMatching ? formatPreview(where, plan, showsValues) : `${noMatch} in ${where}.`,
+      ...warnings
+    ].join('\n')
     const skipFlag = masking ? 'skip-unreadable' : 'skip-tagged'
-    const isRefused = skipped > 0 && !args.has(skipFlag)
-    const selectionCode = isRefused ? EXIT_CODES.skipped : isMatching ? 0 : EXIT_CODES.noMatch
+    const needsSkip = skipped > 0 && !args.has(skipFlag)
+    const isRefused = needsSkip || (isMatching && objections.length > 0)
+    for (const objection of objections) warn(objection)
+    const selectionCode = isRefused ? EXIT_CODES.refused : isMatching ? 0 : EXIT_CODES.noMatch
     if (isRefused || args.has('dry-run') || (!hasWork && plan.earlier === undefined)) {
-      const advice = isRefused && hasWork ? ` Add --${skipFlag} to erase the other events.` : ''
-      return this.#result(selectionCode, [preview, `Nothing was changed.${advice}`], {
+      const reason = isRefused && !needsSkip ? ', because of the objections above' : ''
+      const advice = needsSkip && hasWork ? ` Add --${skipFlag} to erase the other events.` : ''
+      return this.#result(selectionCode, [preview, `Nothing was changed${reason}.${advice}`], {
         ...counts,
         changed: false
       })
@@ -233,6 +249,7 @@ class EraseRun {
     const scanner = await Scanner.open(client, this.#progress('Searching', 'events'))
     const masking = fields.length > 0 ? new Masking(fields, subject) : undefined
     const selection = await this.#select(scanner, conditions, masking)
+    if (masking) await sampleVersions(client, scanner.firstToken, masking)
     const hasLostEvents = scanner.firstToken > 0
     const keepsSnapshots = args.has('keep-snapshots')
     const { aggregates } = selection

@@ -1,7 +1,9 @@
-/** Parses the values of `--field`, and finds those fields in a JSON payload. */
+/** Parses the values of `--field`, and finds those fields in a payload. */
 import { isUtf8 } from 'node:buffer'
-import { type Node, type ParseError, parseTree } from 'jsonc-parser'
 import { UsageError } from '../../../src/cli/options.js'
+import { parseJson } from './json.js'
+import { type Member, type Payload, type Replacement, type Value, withDescendants } from './payload.js'
+import { parseXml } from './xml.js'
 
 /** One step of a path. Without a `name`, it selects all members or elements. */
 interface Step {
@@ -16,14 +18,16 @@ export interface Field {
   readonly text: string
   /** If set, the field exists only in events of this type. */
   readonly type: string | undefined
+  readonly path: string
   readonly steps: readonly Step[]
-  /** The JSON to store instead of the empty value of its type. */
-  readonly replacement: Node | undefined
-  readonly replacementText: string | undefined
+  /** What to store instead of the default mask. */
+  readonly replacement: Replacement | undefined
 }
 
 const STEP = /(\.\.?)([^.[\]=*\s]+)|\['([^']*)'\]|\[(\d+)\]|\[\*\]/g
-const FIELD = new RegExp(`^(?:(?<type>.+?):)??\\$(?<path>(?:${STEP.source})*)(?:=(?<json>.+))?$`, 's')
+const FIELD = new RegExp(`^(?:(?<type>.+?):)??(?<path>\\$(?:${STEP.source})*)(?:=(?<json>.+))?$`, 's')
+/** The members in which Jackson and other serializers record an object's class. */
+const TYPE_MARKERS: readonly unknown[] = ['@class', '@type', '@c', '_class', '_type', '$type', '__typename']
 
 /** Throws if `text` is not a field. */
 export function parseField(text: string): Field {
@@ -32,49 +36,51 @@ export function parseField(text: string): Field {
     throw new UsageError(
       `--field must be a path such as '$.email', not "${text}". Put it in single quotes, so that the shell leaves $ alone. The steps are .name, ..name (at any depth), ['name'], [0] and [*]`
     )
-  const replacement = json === undefined ? undefined : parseJson(Buffer.from(json))
-  if (json !== undefined && replacement === undefined)
+  const value = json === undefined ? undefined : parseJson(json)
+  if (json !== undefined && value === undefined)
     throw new UsageError(`The replacement in --field ${text} is not JSON. A string needs double quotes`)
   const steps = Array.from(path.matchAll(STEP), ([, dots, name, quoted, index]) => ({
     name: name ?? quoted ?? index,
     isDeep: dots === '..'
   }))
-  return { text, type, steps, replacement, replacementText: json }
+  return { text, type, path, steps, replacement: value && { json: json!, value } }
 }
 
-/** Parses strict JSON (RFC 8259) in UTF-8, or returns undefined. Unlike a parsed value, the tree has every occurrence of a duplicate name. */
-export function parseJson(data: Buffer): Node | undefined {
-  const errors: ParseError[] = []
-  try {
-    const root = isUtf8(data) ? parseTree(data.toString(), errors, { disallowComments: true }) : undefined
-    return errors.length === 0 ? root : undefined
-  } catch {
-    // The parser is recursive, and the payload is nested too deeply.
-    return undefined
+/** Returns the field that selects one path in events of one type. */
+export function fieldOf(type: string, names: readonly Member['name'][]): Field {
+  const path = `$${names.map(formatStep).join('')}`
+  const steps = names.map(name => ({ name: `${name}`, isDeep: false }))
+  return { text: `${type}:${path}`, type, path, steps, replacement: undefined }
+}
+
+export function formatStep(name: Member['name']): string {
+  return typeof name === 'number' ? `[${name}]` : /^\w+$/.test(name) ? `.${name}` : `['${name}']`
+}
+
+export function fieldsFor(type: string, fields: readonly Field[]): Field[] {
+  return fields.filter(field => (field.type ?? type) === type)
+}
+
+/** Parses JSON or XML in UTF-8, or returns undefined. */
+export function parsePayload(data: Buffer): Payload | undefined {
+  if (!isUtf8(data)) return undefined
+  const text = data.toString()
+  const format = /^\s*</.test(text) ? 'XML' : 'JSON'
+  const root = format === 'XML' ? parseXml(text) : parseJson(text)
+  return root && { format, text, root }
+}
+
+/** Returns the values that a path selects, including nulls. A type marker is selected only by its name. */
+export function select(root: Value, steps: readonly Step[]): Value[] {
+  const descend = (values: Value[], { name, isDeep }: Step) => {
+    const members = [...(isDeep ? withDescendants(values) : values)].flatMap(({ members }) => members)
+    const matches = (member: Member) =>
+      name === undefined ? !isTypeMarker(member) : `${member.name}` === name
+    return [...new Set(members.filter(matches).map(({ value }) => value))]
   }
+  return steps.reduce(descend, [root])
 }
 
-/** Returns the values that a path selects, except for nulls. */
-export function select(root: Node, steps: readonly Step[]): Node[] {
-  const descend = (nodes: Node[], { name, isDeep }: Step) =>
-    (isDeep ? nodes.flatMap(withDescendants) : nodes)
-      .flatMap(childrenOf)
-      .filter(child => name === undefined || child.name === name)
-      .map(({ node }) => node)
-  return steps.reduce(descend, [root]).filter(({ type }) => type !== 'null')
-}
-
-/** Returns the members of an object, or the elements of an array with their indexes as names. */
-export function childrenOf({ type, children = [] }: Node): { readonly name: string; readonly node: Node }[] {
-  return children.map((child, i) =>
-    type === 'array'
-      ? { name: `${i}`, node: child }
-      : { name: child.children![0]!.value, node: child.children![1]! }
-  )
-}
-
-export function withDescendants(root: Node): Node[] {
-  const nodes = [root]
-  for (const parent of nodes) for (const { node } of childrenOf(parent)) nodes.push(node)
-  return nodes
+export function isTypeMarker({ name, value }: Member): boolean {
+  return TYPE_MARKERS.includes(name) && value.kind === 'string'
 }

@@ -1,7 +1,9 @@
 /** Masks the fields of one event, and looks for their values elsewhere. Nothing here calls a server. */
-import type { Node } from 'jsonc-parser'
 import { type InterceptedMessage, READ, readEventContent, type TypedValue } from '../../../src/wire/index.js'
-import { childrenOf, type Field, parseJson, select, withDescendants } from './fields.js'
+import { type Field, fieldsFor, isTypeMarker, parsePayload } from './fields.js'
+import type { Member, Value } from './payload.js'
+import { type Example, PayloadMask } from './payload-mask.js'
+import { maskText } from './shapes.js'
 
 /** The payload type of an erased event or snapshot. */
 export const BLANK_TYPE = 'empty'
@@ -9,13 +11,7 @@ export const BLANK_TYPE = 'empty'
 const RESERVED_PREFIX = 'myelin.'
 /** Readers see this metadata key only while the plugin `encryption` is not there to decrypt the event. */
 const ENCRYPTED_KEY = 'myelin.encryption'
-const EMPTY_VALUES: Partial<Record<Node['type'], string>> = {
-  string: '""',
-  number: '0',
-  boolean: 'false',
-  array: '[]'
-}
-/** A shorter value occurs within other text by chance, so it counts only as a whole JSON string. */
+/** A shorter value occurs within other text by chance, so it counts only as a whole string. */
 const DISTINCTIVE_LENGTH_MIN = 6
 const VALUES_MAX = 1000
 
@@ -24,11 +20,15 @@ export interface Masked {
   readonly event: Buffer | undefined
   /** The fields that the event has, whether or not they were masked before. */
   readonly found: ReadonlySet<Field>
+  /** Undefined if the payload was not read. */
+  readonly payload: PayloadMask | undefined
+  /** Returns a value of the field that masking changes, if there is one. */
+  exampleOf(field: Field): Example | undefined
 }
 
 /** A string, a number or a member's name in a payload, or a value in the metadata. */
 export interface Literal {
-  readonly path: readonly (string | number)[]
+  readonly path: readonly Member['name'][]
   readonly value: string
   readonly isString: boolean
   /** Whether it is the name of the member at `path`. The keys of a map are data too. */
@@ -74,7 +74,8 @@ export class ErasedValues {
   }
 
   areInLiteral({ value, isString }: Omit<Literal, 'path'>): boolean {
-    return this.areIn(isString ? JSON.stringify(value) : value)
+    // A mask may contain an erased value by chance.
+    return this.areIn(isString ? JSON.stringify(value) : value) && maskText(value) !== value
   }
 
   /** Like `areIn`, for a tag value or an aggregate identifier, which may also be a short number. */
@@ -85,8 +86,8 @@ export class ErasedValues {
 
 /**
  * Masks the fields of an encoded `Event`, and leaves every other byte as it is. A path of one step also selects the metadata entry of that
- * name. Adds what it removes to `values`. Returns undefined if the event is encrypted, or may have a field but is not JSON. Throws if a
- * replacement has another JSON type than its field.
+ * name. Adds what it removes to `values`. Returns undefined if the event is encrypted, or may have a field but is neither JSON nor XML.
+ * Throws if a replacement does not fit its field.
  */
 export function maskEvent(
   event: Buffer,
@@ -96,21 +97,26 @@ export function maskEvent(
   const { message, seal } = READ.event(event)
   if (isEncrypted(message!)) return undefined
   const { type, data } = message!.payload
-  const own = fields.filter(field => (field.type ?? type) === type)
-  const found = new Set<Field>()
+  const own = fieldsFor(type, fields)
+  let payload: PayloadMask | undefined
   if (own.length > 0 && data.length > 0) {
-    const root = parseJson(data)
-    if (root === undefined) return undefined
-    const masked = maskJson(data.toString(), root, own, found, values)
+    const parsed = parsePayload(data)
+    if (parsed === undefined) return undefined
+    payload = new PayloadMask(parsed, own)
+    const masked = payload.result()
     if (masked !== undefined) message!.setPayload({ data: Buffer.from(masked) })
+    if (values !== undefined) addErased(payload.erased, values)
   }
+  const found = new Set(payload?.found)
+  const examples = new Map<Field, Example | undefined>()
   for (const [key, value] of readEventContent(event).metaData()) {
     const field = own.find(({ steps }) => steps.length === 1 && (steps[0]!.name ?? key) === key)
     if (field === undefined || value === null || key.startsWith(RESERVED_PREFIX)) continue
     found.add(field)
-    maskMetaData(message!, key, value, field, values)
+    examples.set(field, maskMetaData(message!, key, value, field, values))
   }
-  return { event: seal() === event ? undefined : seal(), found }
+  const exampleOf = (field: Field) => payload?.exampleOf(field) ?? examples.get(field)
+  return { event: seal() === event ? undefined : seal(), found, payload, exampleOf }
 }
 
 /** Returns an encoded `Event` without its payload and metadata, as a transformation leaves a deleted one. */
@@ -126,20 +132,19 @@ export function isEncrypted({ metaData }: InterceptedMessage): boolean {
 }
 
 /**
- * Returns the literals of a message. A payload that is not JSON counts as one string with an empty path. With `event`, which is the message
- * as an encoded `Event`, serialized objects in the metadata count too.
+ * Returns the literals of a message. A payload that cannot be parsed counts as one string with an empty path. With `event`, which is the
+ * message as an encoded `Event`, serialized objects in the metadata count too.
  */
 export function literalsOf({ payload: { data }, metaData }: InterceptedMessage, event?: Buffer): Literal[] {
-  const root = parseJson(data)
-  const text = data.toString()
-  const literals: Literal[] = root === undefined ? [{ path: [], value: text, isString: true }] : []
-  const nodes = root === undefined ? [] : [{ node: root, path: [] as Literal['path'] }]
-  for (const { node, path } of nodes) {
-    if (node.type === 'string' || node.type === 'number') literals.push({ path, ...toLiteral(text, node) })
-    for (const [i, { name, node: child }] of childrenOf(node).entries()) {
-      const childPath = [...path, node.type === 'array' ? i : name]
-      nodes.push({ node: child, path: childPath })
-      if (node.type === 'object')
+  const root = parsePayload(data)?.root
+  const literals: Literal[] = root === undefined ? [{ path: [], value: data.toString(), isString: true }] : []
+  const paths = new Map<Value, Literal['path']>(root && [[root, []]])
+  for (const [node, path] of paths) {
+    if (isLiteral(node)) literals.push({ path, ...toLiteral(node) })
+    for (const { name, value } of node.members) {
+      const childPath = [...path, name]
+      if (!paths.has(value)) paths.set(value, childPath)
+      if (typeof name === 'string')
         literals.push({ path: childPath, value: name, isString: true, isName: true })
     }
   }
@@ -148,85 +153,46 @@ export function literalsOf({ payload: { data }, metaData }: InterceptedMessage, 
   return literals
 }
 
-/** Returns the field that selects a literal in events of one type. */
-export function fieldOf(type: string, { path }: Pick<Literal, 'path'>): Field {
-  const format = (step: string | number) =>
-    typeof step === 'number' ? `[${step}]` : /^\w+$/.test(step) ? `.${step}` : `['${step}']`
-  const steps = path.map(step => ({ name: `${step}`, isDeep: false }))
-  const text = `${type}:$${path.map(format).join('')}`
-  return { text, type, steps, replacement: undefined, replacementText: undefined }
-}
-
-/** Returns the masked text, or undefined if it is the same. */
-function maskJson(
-  text: string,
-  root: Node,
-  fields: readonly Field[],
-  found: Set<Field>,
-  values: ErasedValues | undefined
-): string | undefined {
-  const edits = fields.flatMap(field =>
-    select(root, field.steps).flatMap(node => {
-      found.add(field)
-      if (field.replacement === undefined) return emptyingEdits(node)
-      checkReplacement(field, node.type)
-      return { node, json: field.replacementText! }
-    })
-  )
-  let masked = ''
-  let end = 0
-  for (const { node, json } of edits.sort((a, b) => a.node.offset - b.node.offset)) {
-    // The value is within one that has been replaced as a whole.
-    if (node.offset < end) continue
-    if (sourceOf(text, node) !== json)
-      for (const each of literalNodes(node)) values?.add(toLiteral(text, each))
-    masked += text.slice(end, node.offset) + json
-    end = node.offset + node.length
+/** Adds the literals in the erased values, apart from their type markers. */
+function addErased(erased: ReadonlySet<Value>, values: ErasedValues): void {
+  const all = new Set(erased)
+  for (const value of all) {
+    if (isLiteral(value)) values.add(toLiteral(value))
+    for (const member of value.members) if (!isTypeMarker(member)) all.add(member.value)
   }
-  masked += text.slice(end)
-  return masked === text ? undefined : masked
-}
-
-/** An object keeps its members, because a class may require them. */
-function emptyingEdits(node: Node): { node: Node; json: string }[] {
-  if (node.type === 'object') return childrenOf(node).flatMap(child => emptyingEdits(child.node))
-  return node.type === 'null' ? [] : [{ node, json: EMPTY_VALUES[node.type]! }]
 }
 
 function maskMetaData(
   message: InterceptedMessage,
   key: string,
   value: NonNullable<TypedValue>,
-  field: Field,
+  { text, replacement }: Field,
   values: ErasedValues | undefined
-): void {
-  const type = typeof value === 'bigint' ? 'number' : (typeof value as Node['type'])
-  checkReplacement(field, type)
-  // A serialized object has no empty value, so its entry is removed.
-  const isSerialized = message.metaData.get(key) === undefined
-  const masked = isSerialized ? undefined : JSON.parse(field.replacementText ?? EMPTY_VALUES[type]!)
-  if (!isSerialized && `${masked}` === `${value}`) return
+): Example | undefined {
+  const type = typeof value === 'bigint' ? 'number' : typeof value
+  const kind = replacement?.value.kind ?? type
+  if (kind !== type && kind !== 'null')
+    throw new Error(
+      `Nothing was changed, because --field ${text} would replace a JSON ${type} with a JSON ${kind}, which applications may be unable to load`
+    )
+  // A serialized object cannot be written back, so its entry is removed.
+  const isRemoved = kind === 'null' || message.metaData.get(key) === undefined
+  const mask = typeof value === 'string' ? maskText(value) : type === 'number' ? 0 : false
+  const masked = isRemoved ? undefined : replacement === undefined ? mask : JSON.parse(replacement.json)
+  if (!isRemoved && `${masked}` === `${value}`) return undefined
   if (type !== 'boolean') values?.add({ value: `${value}`, isString: type === 'string' })
   message.setMetaData(key, masked)
+  return {
+    before: type === 'string' ? JSON.stringify(value) : `${value}`,
+    after: JSON.stringify(masked ?? null)
+  }
 }
 
-function checkReplacement({ text, replacement }: Field, type: Node['type']): void {
-  if (replacement === undefined || replacement.type === type) return
-  throw new Error(
-    `Nothing was changed, because --field ${text} would replace a JSON ${type} with a JSON ${replacement.type}, which applications may be unable to load`
-  )
-}
-
-function literalNodes(root: Node): Node[] {
-  return withDescendants(root).filter(({ type }) => type === 'string' || type === 'number')
+function isLiteral({ kind }: Value): boolean {
+  return kind === 'string' || kind === 'number'
 }
 
 /** A number counts as written, because a parsed one may be rounded. */
-function toLiteral(text: string, node: Node): Omit<Literal, 'path'> {
-  const isString = node.type === 'string'
-  return { value: isString ? node.value : sourceOf(text, node), isString }
-}
-
-function sourceOf(text: string, { offset, length }: Node): string {
-  return text.slice(offset, offset + length)
+function toLiteral({ kind, text }: Value): Omit<Literal, 'path'> {
+  return { value: text, isString: kind === 'string' }
 }

@@ -1,12 +1,19 @@
-/** Describes what would be erased. It shows no payload, because the output of a command often ends up in a log. */
+/** Describes what would be erased. It shows values only on request, because the output of a script often ends up in a log. */
 
 import { autoWidthTable } from '../../../src/cli/commands/admin/table.js'
 import { counted, formatCount } from '../../../src/cli/progress.js'
 import { formatList } from '../../../src/kernel/index.js'
 import type { Copies, CopySearch } from './copies.js'
+import type { Field } from './fields.js'
 import type { Selection } from './selection.js'
+import type { Masking } from './stored-events.js'
+import type { Version } from './versions.js'
 
 const ROWS_MAX = 10
+const VERSION_ROWS_MAX = 30
+const EXAMPLE_LENGTH_MAX = 40
+/** A shorter word in capitals is more often an initial, or the code of a country, than the constant of an enum. */
+const CONSTANT_LENGTH_MIN = 3
 
 export interface Findings {
   readonly selection: Selection
@@ -24,31 +31,35 @@ export function formatAmount({ selection, copies }: Findings): string {
   ])
 }
 
-export function formatPreview(where: string, findings: Findings): string {
+export function formatPreview(where: string, findings: Findings, showsValues: boolean): string {
   const { selection, search } = findings
   const { masking } = search
-  const { tokens, sample, countsByType, erasedTokens } = selection
+  const { tokens, sample, erasedTokens } = selection
   const skippedCount = selection.skippedTokens.length
   const lines = [`To ${masking ? 'mask' : 'erase'} in ${where}: ${formatAmount(findings)}.`]
   if (tokens.length > 0) {
-    const types = [...countsByType].sort(([, one], [, other]) => other - one)
     const rows = sample.map(({ token, aggregateIdentifier: id, aggregateSequenceNumber, payloadType }) =>
       id === '' ? [token, '-', '-', payloadType] : [token, id, aggregateSequenceNumber, payloadType]
     )
-    const fields = Array.from(masking?.counts ?? [], ([{ text }, count]) => [text, formatCount(count)])
     lines.push(
       '',
-      ...(masking ? [autoWidthTable([['Field', 'Events'], ...fields])] : []),
-      autoWidthTable([
-        ['Type', 'Events'],
-        ...types.slice(0, ROWS_MAX).map(([type, count]) => [type, formatCount(count)])
-      ]) + (types.length > ROWS_MAX ? `and ${counted(types.length - ROWS_MAX, 'more type')}\n` : ''),
+      ...(masking ? [formatFields(masking, showsValues), formatVersions(masking)] : [formatTypes(selection)]),
       autoWidthTable([['Token', 'Aggregate', 'Sequence', 'Type'], ...rows]) +
         (tokens.length > rows.length
           ? `and ${formatCount(tokens.length - rows.length)} more, up to token ${tokens.at(-1)}\n`
           : '')
     )
   }
+  const short = [...(masking?.constants ?? [])].filter(([, length]) => length < CONSTANT_LENGTH_MIN)
+  if (short.length > 0)
+    lines.push(
+      `These fields become empty. If one is an enum, the application cannot load it without a replacement:${list(short.map(([field]) => field))}`
+    )
+  const { lookalikes = [] } = masking?.versions ?? {}
+  if (lookalikes.length > 0)
+    lines.push(
+      `These look like the addresses that are masked, and stay unless you add them with --field:${list(lookalikes)}`
+    )
   if (masking?.sharedCount)
     lines.push(
       `About others too: ${counted(masking.sharedCount, 'event')} with another value of the tag ${search.subject!.key}. The fields are masked whomever they belong to.`
@@ -57,21 +68,110 @@ export function formatPreview(where: string, findings: Findings): string {
   if (skippedCount > 0)
     lines.push(
       masking
-        ? `Cannot be masked: ${counted(skippedCount, 'event')} whose payload is not JSON, or is encrypted while the plugin encryption is not active. Limit each field to its type, as in --field 'TYPE:$.email', or activate the plugin.`
+        ? `Cannot be masked: ${counted(skippedCount, 'event')} whose payload is neither JSON nor XML, or is encrypted while the plugin encryption is not active. Limit each field to its type, as in --field 'TYPE:$.email', or activate the plugin.`
         : `Cannot be erased as a whole: ${counted(skippedCount, 'event')} with DCB tags, because decisions may depend on them. Mask their personal fields instead, as in --field '$.email'.`
     )
   return lines.join('\n').trimEnd()
 }
 
+/** Returns what the preview's tables say about the fields, for `-o json`. */
+export function describeMasking({ versions, examples }: Masking, showsValues: boolean): object {
+  const byText = <T>(map: ReadonlyMap<Field, T>) =>
+    Object.fromEntries(Array.from(map, ([{ text }, value]) => [text, value]))
+  return {
+    versions: versions.selected.map(({ type, revision, selectedCount, counts }) => ({
+      type,
+      version: revision,
+      events: selectedCount,
+      fields: byText(counts)
+    })),
+    ...(showsValues && { examples: byText(examples) })
+  }
+}
+
+function formatFields({ counts, examples }: Masking, showsValues: boolean): string {
+  const shorten = (text = '-') => {
+    const line = text.replace(/\s+/g, ' ')
+    return line.length > EXAMPLE_LENGTH_MAX ? `${line.slice(0, EXAMPLE_LENGTH_MAX - 1)}…` : line || '(empty)'
+  }
+  const rows = Array.from(counts, ([field, count]) => {
+    const { before, after } = examples.get(field) ?? {}
+    return [field.text, formatCount(count), ...(showsValues ? [shorten(before), shorten(after)] : [])]
+  })
+  return autoWidthTable([['Field', 'Events', ...(showsValues ? ['Before', 'After'] : [])], ...rows])
+}
+
+/** Lists the versions of the selected events, first those that have a field. */
+function formatVersions({ versions }: Masking): string {
+  const sorted = versions.selected.sort(
+    (a, b) =>
+      Math.sign(b.counts.size) - Math.sign(a.counts.size) ||
+      a.type.localeCompare(b.type) ||
+      a.revision.localeCompare(b.revision, 'en', { numeric: true })
+  )
+  const rows = sorted.map(({ type, revision, selectedCount, counts }) => {
+    const found = Array.from(counts, ([{ path }, count]) =>
+      count < selectedCount ? `${path} (in ${formatCount(count)})` : path
+    )
+    return [type, revision || '-', formatCount(selectedCount), found.join(', ') || '-']
+  })
+  return formatRows(['Type', 'Version', 'Events', 'Fields found'], rows)
+}
+
+function formatTypes({ countsByVersion }: Selection): string {
+  const sorted = [...countsByVersion.values()].sort((a, b) => b.count - a.count)
+  const rows = sorted.map(({ type, revision, count }) => [type, revision || '-', formatCount(count)])
+  return formatRows(['Type', 'Version', 'Events'], rows)
+}
+
+function formatRows(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+  const more = rows.length - VERSION_ROWS_MAX
+  return (
+    autoWidthTable([headings, ...rows.slice(0, VERSION_ROWS_MAX)]) +
+    (more > 0 ? `and ${formatCount(more)} more\n` : '')
+  )
+}
+
+/**
+ * Returns the reasons why masking could miss data or break an application, each with its remedy. `allowed` has the values of
+ * `--allow-missing`.
+ */
+export function objectionsTo({ versions, constants }: Masking, allowed: readonly string[]): string[] {
+  const describe = ({ revision }: Version) =>
+    revision === '' ? 'the events without a version' : `version ${revision}`
+  const gaps = versions.gaps
+    .filter(({ version }) => !allowed.includes(version.name))
+    .map(({ version, other, fields, suspects }) => {
+      const missing = formatList(fields.map(({ path }) => path))
+      const hint =
+        suspects.length > 0 ? ` Only the former has ${formatList(suspects.slice(0, ROWS_MAX))}.` : ''
+      return `${version.type}: ${missing} not found in ${describe(version)}, but in ${describe(other)}.${hint} If the data has another name there, add a --field for it. If not, add --allow-missing '${version.name}'.`
+    })
+  const unknown = versions.unknownFields
+    .map(({ type, path }) => (type === undefined ? path : `${type}:${path}`))
+    .filter(field => versions.selected.length > 0 && !allowed.includes(field))
+    .map(
+      field =>
+        `${field} was not found in any version of the events. Check its spelling, and whether stored events have it under an earlier name. If it is expected to be missing, add --allow-missing '${field}'.`
+    )
+  const enums = [...constants]
+    .filter(([, length]) => length >= CONSTANT_LENGTH_MIN)
+    .map(
+      ([field]) =>
+        `${field} may be an enum, which the application cannot load if it is empty. Give it a replacement, as in --field '${field}="UNKNOWN"'. That can be null, or "" if it is text.`
+    )
+  return [...gaps, ...unknown, ...enums]
+}
+
 /** Returns a warning for each kind of place in which the data may remain. */
-export function remainderWarnings({ copies, search: { masking, remaining } }: Findings): string[] {
-  const { remainingTags = [], remainingFields = [], counts = [], values } = masking ?? {}
-  const absent = [...counts].filter(([, count]) => count === 0).map(([{ text }]) => text)
-  const [tags, fields] = [[...remainingTags], [...remainingFields]]
+export function remainderWarnings({ search: { masking, remaining } }: Findings): string[] {
+  const { remainingTags = [], remainingFields = [], keptFields = [], values } = masking ?? {}
+  const [tags, fields, kept] = [[...remainingTags], [...remainingFields], [...keptFields]]
   return [
-    absent.length > 0 &&
-      (absent.length < masking!.fields.length || copies.snapshotCount > 0) &&
-      `No selected event has a value in these fields, so check their spelling:${list(absent)}`,
+    kept.length > 0 &&
+      `These may say which class an object has, so they stay unless you add them with --field:${list(kept)}`,
+    masking?.isSampleIncomplete === true &&
+      "Some of the context's other events could not be read, so a version with other names for the fields may have gone unnoticed.",
     tags.length > 0 &&
       `An erased value is also a tag value or an aggregate identifier, which stays. The tag keys or aggregate types are:${list(tags)}`,
     fields.length > 0 &&

@@ -11,7 +11,7 @@ const { GetFirstToken, GetTokenAt, QueryEvents } = rpcs.EventStore
 const WINDOW_TOKENS = 10_000
 const SAMPLE_EVENTS = 10
 const IS_BLANK = `payloadType = "${BLANK_TYPE}" and payloadData = "" and length(metaData) = length("{}")`
-const COLUMNS = `token, eventIdentifier, aggregateIdentifier, aggregateSequenceNumber, payloadType, transformable, ${IS_BLANK} as isBlank`
+const COLUMNS = `token, eventIdentifier, aggregateIdentifier, aggregateSequenceNumber, payloadType, payloadRevision, transformable, ${IS_BLANK} as isBlank`
 
 /** Whose data is erased: the value of `--tag` with its key, or that of `--aggregate`. */
 export interface Subject {
@@ -26,6 +26,7 @@ export interface Match {
   readonly aggregateIdentifier: string
   readonly aggregateSequenceNumber: number
   readonly payloadType: string
+  readonly payloadRevision: string
   /** False if it cannot be erased in the requested way. */
   readonly transformable: boolean
   /** Whether it has been erased before. */
@@ -37,7 +38,7 @@ export class Selection {
   /** The events to erase, in ascending order. */
   readonly tokens: number[] = []
   readonly sample: Match[] = []
-  readonly countsByType = new Map<string, number>()
+  readonly countsByVersion = new Map<string, { type: string; revision: string; count: number }>()
   /** The lowest matching sequence number of each aggregate. Snapshots from there on may hold what is erased. */
   readonly aggregates = new Map<string, number>()
   readonly erasedTokens: number[] = []
@@ -49,7 +50,7 @@ export class Selection {
   }
 
   add(match: Match): void {
-    const { aggregateIdentifier, payloadType } = match
+    const { aggregateIdentifier, payloadType: type, payloadRevision: revision } = match
     if (!match.transformable) {
       this.skippedTokens.push(match.token)
       return
@@ -61,7 +62,8 @@ export class Selection {
       return
     }
     this.tokens.push(match.token)
-    this.countsByType.set(payloadType, (this.countsByType.get(payloadType) ?? 0) + 1)
+    const key = JSON.stringify([type, revision])
+    this.countsByVersion.set(key, { type, revision, count: (this.countsByVersion.get(key)?.count ?? 0) + 1 })
     if (this.sample.length < SAMPLE_EVENTS) this.sample.push(match)
   }
 }

@@ -5,13 +5,17 @@ import type { Progress } from '../../../src/cli/progress.js'
 import { type Client, MyelinError, rpcs } from '../../../src/client/index.js'
 import { formatList } from '../../../src/kernel/index.js'
 import { READ, readEventContent } from '../../../src/wire/index.js'
-import type { Field } from './fields.js'
-import { BLANK_TYPE, ErasedValues, fieldOf, literalsOf, maskEvent } from './masking.js'
+import { type Field, fieldOf } from './fields.js'
+import { BLANK_TYPE, ErasedValues, literalsOf, type Masked, maskEvent } from './masking.js'
+import type { Example } from './payload-mask.js'
 import { type Match, Selection, type Subject } from './selection.js'
+import { Versions } from './versions.js'
 
 const TOKENS_PER_READ = 500
 /** Bounds the memory for the fields in which an erased value remains. */
 const REMAINDERS_MAX = 100
+/** The sample of a context's events has the newest ones, and windows that are spread evenly over the others. */
+const SAMPLE = { newestEvents: 2500, windows: 10, windowEvents: 250, bytesMax: 64 * 1024 * 1024 }
 
 type Tags = readonly { readonly key: string; readonly value: string }[]
 
@@ -22,6 +26,14 @@ export class Masking {
   selectedCount = 0
   /** The number of events that have each field. */
   readonly counts: Map<Field, number>
+  readonly versions: Versions
+  /** Whether some of the events that `versions` should have seen could not be read. */
+  isSampleIncomplete = false
+  readonly examples = new Map<Field, Example>()
+  /** The length of the longest string that may be the constant of an enum, by `TYPE:PATH`. */
+  readonly constants = new Map<string, number>()
+  /** The `TYPE:PATH` of each string that stays, because it may be a type marker. */
+  readonly keptFields = new Set<string>()
   /** The tag values of the events that have a field. The snapshots of those entities may hold its value. */
   readonly tagValues = new Set<string>()
   /** Where an erased value would remain in the selected events: the keys of tags, and other fields. */
@@ -35,6 +47,24 @@ export class Masking {
     readonly subject: Subject | undefined
   ) {
     this.counts = new Map(fields.map(field => [field, 0]))
+    this.versions = new Versions(fields)
+  }
+
+  /** Records what masking does to an event of this type, whether it is stored or scheduled. */
+  add(type: string, { found, payload, exampleOf }: Masked): void {
+    const { fields, examples, constants, keptFields } = this
+    this.versions.addKnown(found)
+    for (const field of fields) {
+      const example = examples.has(field) ? undefined : exampleOf(field)
+      if (example !== undefined) examples.set(field, example)
+    }
+    for (const [path, { length }] of payload?.constants ?? []) {
+      const field = `${type}:${path}`
+      if (constants.has(field) || constants.size < REMAINDERS_MAX)
+        constants.set(field, Math.max(length, constants.get(field) ?? 0))
+    }
+    for (const path of payload?.keptPaths ?? [])
+      if (keptFields.size < REMAINDERS_MAX) keptFields.add(`${type}:${path}`)
   }
 }
 
@@ -81,6 +111,11 @@ export async function selectMasked(
   const selection = new Selection()
   for await (const { token, event } of readEvents(client, tokens, progress)) {
     const masked = maskEvent(event, fields, values)
+    const { payload } = READ.event(event).message!
+    if (masked !== undefined && payload.type !== BLANK_TYPE) {
+      masking.add(payload.type, masked)
+      masking.versions.addSelected(payload, masked.found)
+    }
     if (masked?.found.size === 0) continue
     for (const field of masked?.found ?? []) counts.set(field, counts.get(field)! + 1)
     const isBlank = masked?.event === undefined
@@ -90,6 +125,33 @@ export async function selectMasked(
   if (selection.tokens.length > 0)
     await inspectChanges(client, tokens, new Set(selection.tokens), masking, progress)
   return selection
+}
+
+/** Shows `masking` a sample of the context's events, because the selected ones may all be of versions that lack a field. */
+export async function sampleVersions(client: Client, firstToken: number, masking: Masking): Promise<void> {
+  const { newestEvents, windows, windowEvents, bytesMax } = SAMPLE
+  if (masking.selectedCount === 0 || masking.versions.isConclusive) return
+  const head = await client.events.head()
+  const newestFrom = Math.max(firstToken, head - newestEvents)
+  const stride = Math.max(windowEvents, Math.floor((newestFrom - firstToken) / windows))
+  const ranges = [{ from: newestFrom, to: head }]
+  for (let from = firstToken; from < newestFrom && ranges.length <= windows; from += stride)
+    ranges.push({ from, to: Math.min(from + windowEvents, newestFrom) })
+  for (const { from, to } of ranges) {
+    let bytesLeft = bytesMax / ranges.length
+    const newestFirst = Array.from({ length: to - from }, (_, i) => to - 1 - i)
+    try {
+      for await (const { event } of readEvents(client, newestFirst)) {
+        masking.versions.addOther(READ.event(event).message!.payload)
+        bytesLeft -= event.length
+        if (bytesLeft < 0) break
+      }
+    } catch (error) {
+      // Somebody else's event that is offloaded or corrupt must not prevent the erasure.
+      if (!(error instanceof MyelinError)) throw error
+      masking.isSampleIncomplete = true
+    }
+  }
 }
 
 /** Finds where the values remain, and whom else the changes concern. Throws if an aggregate identifier stands for several entities. */
@@ -110,7 +172,7 @@ async function inspectChanges(
       if (!values.areInLiteral(literal) || remainingFields.size >= REMAINDERS_MAX) continue
       // The path is printed, so it ends before a name that is personal too.
       const end = path.findIndex(step => values.areIn(JSON.stringify(step)))
-      remainingFields.add(fieldOf(message.payload.type, { path: end < 0 ? path : path.slice(0, end) }).text)
+      remainingFields.add(fieldOf(message.payload.type, end < 0 ? path : path.slice(0, end)).text)
     }
 
     const { aggregateType, aggregateIdentifier } = readEventContent(event).event
@@ -144,12 +206,12 @@ async function tagsOf(client: Client, sequence: number): Promise<Tags | undefine
 function toMatch(token: number, stored: Buffer): Omit<Match, 'transformable' | 'isBlank'> {
   const { messageIdentifier, aggregateIdentifier, aggregateSequenceNumber, payload } =
     readEventContent(stored).event
-  const payloadType = payload?.type ?? ''
   return {
     token,
     eventIdentifier: messageIdentifier,
     aggregateIdentifier,
     aggregateSequenceNumber,
-    payloadType
+    payloadType: payload?.type ?? '',
+    payloadRevision: payload?.revision ?? ''
   }
 }

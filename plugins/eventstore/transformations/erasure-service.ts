@@ -87,8 +87,10 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
     const event = isTagged(stored)
       ? withDcbEvent(stored, toDcbEvent(content.value, { keepsEmptyVersion: true }))
       : content.value
+    // The event was accepted long ago, so a plugin should not refuse its masks as if they were new data.
+    const { context, rights, memory } = call
     const isFound = await interception.write(
-      call,
+      { context, rights, memory, isRepeated: true },
       stagedEnvelope('scheduled', event),
       [event],
       ([edited], key) => schedules.update(scheduleToken, edited!, key, digest)

@@ -41,7 +41,7 @@ export interface RequestScope {
   readonly context: string
   /** The caller's permissions. The caller's name is `rights.identity.name`. */
   readonly rights: CallRights
-  /** True if a scheduled event or a replacement is intercepted again, because the plugins have changed since it was accepted. */
+  /** True if a scheduled event or a replacement is intercepted again, because it is masked, or the plugins have changed since it was accepted. */
   readonly isRepeated: boolean
   /** Aborted when a hook misses its deadline. */
   readonly signal: AbortSignal

@@ -43,7 +43,8 @@ export async function erasureRecords(server: ServerProcess, context: string): Pr
 }
 
 function erase(server: ServerProcess, customer: string): Promise<void> {
-  return myelin(server, `erase -c ${CONTEXT} --tag customer=${customer} --field $.email --yes`)
+  // The default mask differs between releases.
+  return myelin(server, `erase -c ${CONTEXT} --tag customer=${customer} --field $.email="" --yes`)
 }
 
 function emailBecomes(server: ServerProcess, customer: string, email: string): Promise<void> {

@@ -14,6 +14,7 @@ import { until } from '../../../support/until.js'
 const { ApplyTransformation, CancelTransformation, StartTransformation, TransformEvents, Transformations } =
   rpcs.EventTransformationService
 const ADMIN_TOKEN = 'the-token-of-the-administrator'
+const ERASED = 'erased@example.invalid'
 const TOKEN = 'the-token-of-the-data-officer'
 
 // The row limits are far below the number of events that the tests select.
@@ -371,7 +372,6 @@ t.test(
       preview.output,
       new RegExp(`other fields.*Invited:\\$\\.note\n.*scheduled event ${ambiguous} \\(Due\\)`, 's')
     )
-    t.notMatch(preview.output, /masked\.example/)
     t.equal(await newest(client), undefined)
 
     await all(client.call(rpcs.DcbEventScheduler.CancelScheduledEvent, [{ token: ambiguous }]))
@@ -380,16 +380,19 @@ t.test(
       exitCode: 0,
       output: /^Erased \$\.email, .* in 2 events, 3 snapshots and 1 scheduled event/
     })
-    t.notMatch(result.errors, /Warning/)
+    t.notMatch(result.errors, /Warning|masked\.example/)
     for (const text of [email, 'ann@changed.example', 'derived-from-ann'])
       t.same(filesWith(server.directory, text), [], text)
     t.same(await contentsOf(client, { customer: '7' }), [
-      { email: '', age: 0 },
+      { email: ERASED, age: 0 },
       { cents: 5 },
-      { email: '', note: 'gone' }
+      { email: ERASED, note: 'gone' }
     ])
     t.same(await contentsOf(client, { customer: '8' }), [other])
-    t.same((await all(client.events.source([{ types: ['Joined'] }])))[0]!.metadata, { email: '', by: 'web' })
+    t.same((await all(client.events.source([{ types: ['Joined'] }])))[0]!.metadata, {
+      email: ERASED,
+      by: 'web'
+    })
     t.ok(await all(client.call(rpcs.DcbSnapshotStore.GetLast, [{ key: Buffer.from('State\x008') }])))
     t.match(await all(client.events.source([{ types: ['myelin.Erased'] }])), [
       { data: { tag: { key: 'customer', value: '7' }, fields: { 0: '$.email' }, positions: [0, 3] } }
@@ -397,7 +400,7 @@ t.test(
 
     await all(client.call(rpcs.DcbEventScheduler.RescheduleEvent, [{ token: own, instant: 0 }]))
     for await (const { data } of client.events.stream({ criteria: [{ types: ['Due'] }] })) {
-      t.same(data, { customerId: 7, email: '', copy: '' }, 'the scheduled event has kept its token')
+      t.same(data, { customerId: 7, email: ERASED, copy: ERASED }, 'the scheduled event has kept its token')
       break
     }
     t.match(await erase(...command, '--yes'), {
@@ -409,13 +412,13 @@ t.test(
 )
 
 t.test(
-  'a value that is also a tag stays, with a warning, and a payload that is not JSON is not passed over',
+  'a value that is also a tag stays, with a warning, and a payload that cannot be parsed is not passed over',
   async t => {
     const { client, erase } = await createContext('unique', true)
     const tags = { customer: '7', address: 'Ann@unique.example' }
     await client.events.append([
       { type: 'Joined', data: { email: 'ann@unique.example' }, tags },
-      { type: 'Legacy', data: Buffer.from('<email/>'), tags: { customer: '7' } }
+      { type: 'Legacy', data: Buffer.from('email='), tags: { customer: '7' } }
     ])
     const command = ['--tag', 'customer=7', '--field', '$.email', '--yes']
     t.match(await erase(...command), {
@@ -427,7 +430,7 @@ t.test(
       errors: /Warning: An erased value is also a tag value.*\n {2}address/,
       output: /Not erased: 1 event.*see the warnings/s
     })
-    t.same(await contentsOf(client, tags), [{ email: '' }])
+    t.same(await contentsOf(client, tags), [{ email: ERASED }])
   }
 )
 
@@ -461,7 +464,7 @@ t.test("an aggregate's fields are masked, and it is then loaded from its events"
     errors: /1 event and 1 snapshot.*snapshot 0 of aggregate order-1, whose events may hold it too/s
   })
   t.match(await all(client.events.aggregate('ada', { snapshot: true })), [
-    { type: 'Joined', data: { email: /^$/, city: 'Delft' } }
+    { type: 'Joined', data: { email: ERASED, city: 'Delft' } }
   ])
   t.match(await erase('payloadData contains "ada@fields"', '--field', '$.email', '--yes'), { exitCode: 0 })
   t.same(filesWith(server.directory, data.email), [])

@@ -9,6 +9,7 @@ import { MASTER } from '../encryption/fixtures.js'
 
 const ANN = 'ann@masked.example'
 const BOB = 'bob@kept.example'
+const ERASED = 'erased@example.invalid'
 const MASK = ['--tag', 'customer=7', '--field', '$.email']
 const json = (value: unknown) => Buffer.from(JSON.stringify(value))
 const joined = (data: object = { email: ANN }, tags = {}) => ({
@@ -82,8 +83,8 @@ t.test("a scheduled event is masked only if it is the subject's, and only where 
   t.equal(exitCode, 0, errors)
   for (const token of [...tokens, own]) t.match(errors, token)
   for (const [i, token] of tokens.entries()) t.same(await publish(token), others[i])
-  t.same(await publish(own), { customerId: 7, to: '', advisor: 'Martina' })
-  t.same(await publish(bare), { id: 7, email: '' })
+  t.same(await publish(own), { customerId: 7, to: ERASED, advisor: 'Martina' })
+  t.same(await publish(bare), { id: 7, email: ERASED })
 })
 
 t.test('a scheduled event that is published, or stored, after the preview is named', async t => {
@@ -113,12 +114,12 @@ t.test('the preview says what is ambiguous, misspelled or left alone', async t =
   await addSnapshot('Addresses', 'all', { taken: { [ANN]: true } })
   const token = await schedule({ to: ANN })
 
-  const { output } = await preview(...MASK, '--field', '$.nmae')
+  const { output, errors } = await preview(...MASK, '--field', '$.nmae')
   t.match(output, '2 events and 2 snapshots')
   t.match(output, 'About others too: 1 event with another value of the tag customer')
-  t.match(output, /Warning: No selected event has.*\n {2}\$\.nmae/)
+  t.match(errors, '$.nmae was not found')
   t.match(output, /other fields.*\n {2}Joined:\$\.invited\n/)
-  t.notMatch(output, ANN)
+  t.equal(output.split(ANN).length, 2, 'a value is shown only as the example')
   t.match((await preview(...MASK, '--keep-snapshots')).output, /Warning: .*DCB snapshot Addresses/s)
   t.match((await preview(`payloadData contains "${ANN}"`)).output, token)
   t.match(await preview('--tag', 'custmer=7'), { exitCode: 3 })
@@ -126,6 +127,77 @@ t.test('the preview says what is ambiguous, misspelled or left alone', async t =
     exitCode: 1,
     errors: /customer and order.*--tag/
   })
+})
+
+t.test('a version that lacks a field, or an enum, stops the erasure until the operator decides', async t => {
+  const { append, read, erase, run } = await start(t)
+  const changed = (customer: string, version: string, data: object) => ({
+    type: 'Changed',
+    version,
+    data,
+    tags: { customer }
+  })
+  await append([
+    changed('8', '2', { email: BOB }),
+    joined({ email: ANN, diet: 'VEGAN', country: 'NL' }),
+    changed('7', '1', { mail: 'old@masked.example' }),
+    changed('7', '0', { reason: 1 }),
+    { type: 'Paid', data: { cents: 5 }, tags: { customer: '7' } }
+  ])
+  const refused = await erase(...MASK, '--field', '$.diet', '--field', '$.country')
+  t.equal(refused.exitCode, 5)
+  t.match(
+    refused.errors,
+    /\$\.email not found in version 1, but in version 2\. Only the former has \$\.mail\..*'Changed@1'/
+  )
+  t.match(refused.errors, /Joined:\$\.diet may be an enum/)
+  t.match(refused.output, /If one is an enum.*\n {2}Joined:\$\.country\n/)
+  t.notMatch(refused.output + refused.errors, /masked\.example|VEGAN/, 'a script is shown no value')
+  t.match(await run('erasures'), 'None is recorded')
+
+  const complete = [...MASK, '--field', '$.mail', '--field', '$.diet=null', '--allow-missing', 'Changed@0']
+  const { output } = await erase(...complete, '--dry-run')
+  t.match(output, /\$\.email +1 +"ann@masked\.example" +"erased@example\.invalid"\n/)
+  t.match(output, /Changed +1 +1 +\$\.mail\n.*\nChanged +0 +1 +-\nPaid +0\.0\.1 +1 +-\n/)
+  t.has(JSON.parse((await erase(...complete, '--dry-run', '-o', 'json')).output), {
+    versions: { 1: { type: 'Changed', version: '1', events: 1, fields: { '$.mail': 1 } } }
+  })
+  for (const expected of [/^Erased/, /^Checked/]) {
+    const result = await erase(...complete)
+    t.match(result, { exitCode: 0, output: expected })
+    t.notMatch(result.output + result.errors, /Warning|may remain|not found/)
+  }
+  t.match(await run('erasures'), /\n1 .* yes /)
+  t.same(await read('Changed'), [{ email: BOB }, { mail: ERASED }, { reason: 1 }])
+})
+
+t.test('an address in a type that has none of the fields is pointed out', async t => {
+  const { append, erase } = await start(t)
+  await append([joined(), { ...joined({ to: 'old@masked.example', by: 'web' }), type: 'Mailed' }])
+  t.match(await erase(...MASK, '--dry-run'), {
+    exitCode: 0,
+    output: /look like.*\n {2}Mailed:\$\.to\nNothing/
+  })
+})
+
+t.test('the versions are also learned from the old events of a large context', async t => {
+  const { append, erase } = await start(t)
+  await append([{ type: 'Joined', version: '1', data: { mail: BOB }, tags: { customer: '8' } }])
+  await append([...Array(6000).fill({ type: 'Ticked', data: {} }), joined()])
+  t.match(await erase(...MASK, '--field', '$.mail', '--dry-run'), { exitCode: 0, errors: /^$/ })
+})
+
+t.test('XML is masked in events, and found in snapshots', async t => {
+  const { append, client, read, erase, directory } = await start(t)
+  const xml = (name: string) => Buffer.from(`<a.Joined><name>${name}</name></a.Joined>`)
+  await append([joined(xml('O&apos;Masked'), { course: 'c1' })])
+  const aggregate = { type: 'course', id: 'c1', sequence: 0 }
+  await client.events.saveSnapshot({ type: 'Course', data: xml('O&#39;Masked'), aggregate })
+  t.match(await erase('--tag', 'customer=7', '--field', '$.name'), {
+    exitCode: 0,
+    output: '1 event and 1 snapshot'
+  })
+  t.same([`${await read('Joined')}`, filesWith(directory, 'Masked')], [`${xml('')}`, []])
 })
 
 t.test('a value is found in serialized metadata, and quickly in a large snapshot', async t => {
@@ -188,13 +260,22 @@ t.test('what is encrypted stays encrypted, and can still be shredded', async t =
 
   t.match(await erase(...MASK), { exitCode: 0, output: /1 event, 1 snapshot and 2 scheduled events/ })
   t.same([...filesWith(directory, ANN), ...filesWith(directory, person.name)], [])
-  t.same([await read('Joined'), await hasSnapshot('List', 'all')], [[{ ...person, email: '' }], false])
-  t.same(await publish(early), { ...person, email: '' })
+  t.same([await read('Joined'), await hasSnapshot('List', 'all')], [[{ ...person, email: ERASED }], false])
+  t.same(await publish(early), { ...person, email: ERASED })
 
   await run('shred', '--yes', '7')
   t.match(await erase('--tag', 'customer=7', '--field', '$.customerId=7'), { exitCode: 0 })
   t.same(await read('Joined'), [{ customerId: 7, email: null, name: null }])
-  t.same(await publish(late), { customerId: 7, email: '', name: null })
+  t.same(await publish(late), { customerId: 7, email: ERASED, name: null })
+})
+
+t.test('a scheduled event can be masked after its subject has been shredded', async t => {
+  const { encrypt, schedule, publish, erase, run } = await start(t)
+  const token = await schedule({ customerId: 7, email: ANN })
+  await encrypt('Due:$.customerId:$.email')
+  await run('shred', '--yes', '--in-advance', '7')
+  t.notMatch((await erase(...MASK)).errors, 'Warning')
+  t.same(await publish(token), { customerId: 7, email: null })
 })
 
 t.test('what the plugin refuses is named or cancelled, and blocks no other erasure', async t => {
@@ -207,7 +288,7 @@ t.test('what the plugin refuses is named or cancelled, and blocks no other erasu
     errors: /its subject \$\.id is missing.*has been cancelled/s
   })
   t.match(await erase(...MASK), { exitCode: 0, errors: `${token} (a plugin has refused` })
-  t.same(await read('Joined'), [{ id: 'ann', email: '', name: 'Ann' }])
+  t.same(await read('Joined'), [{ id: 'ann', email: ERASED, name: 'Ann' }])
 })
 
 t.test('while the plugin is paused, nothing that is encrypted is passed over', async t => {

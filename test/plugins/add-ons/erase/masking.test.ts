@@ -1,21 +1,9 @@
 import t from 'tap'
 import { parseField } from '../../../../plugins/add-ons/erase/fields.js'
 import { ErasedValues, maskEvent } from '../../../../plugins/add-ons/erase/masking.js'
-import { Event } from '../../../../src/wire/generated/event.js'
-import { decodeMessage, encodeMessage, readEventContent, wrapMessage } from '../../../../src/wire/index.js'
-
-const eventOf = (data: string | Buffer, metaData: Event['metaData'] = {}) =>
-  encodeMessage(Event, {
-    ...decodeMessage(Event, Buffer.alloc(0)),
-    payload: { type: 'a.Api$Joined', revision: '1', data: Buffer.from(data) },
-    metaData
-  })
-
-function mask(json: string | Buffer, ...fields: string[]): string | undefined {
-  const event = eventOf(json)
-  const masked = maskEvent(event, fields.map(parseField))
-  return masked && readEventContent(masked.event ?? event).event.payload!.data.toString()
-}
+import type { Event } from '../../../../src/wire/generated/event.js'
+import { readEventContent, wrapMessage } from '../../../../src/wire/index.js'
+import { eventOf, mask } from './mask.js'
 
 t.test('a field keeps its JSON type, and every other byte stays', async t => {
   for (const [json, fields, expected] of [
@@ -35,14 +23,95 @@ t.test('a field keeps its JSON type, and every other byte stays', async t => {
     t.equal(mask(json, ...fields), expected, fields.join(' '))
 })
 
+t.test('a string keeps its shape, and nothing else', async t => {
+  for (const [value, expected] of Object.entries({
+    '7d444840-9dc0-41d1-b245-5ffdce74fad2': '00000000-0000-4000-8000-000000000000',
+    '7D444840-9DC0-F1D1-0245-5FFDCE74FAD2': '00000000-0000-0000-0000-000000000000',
+    '01ARZ3NDEKTSV4RRFFQ69G5FAV': '0'.repeat(26),
+    '507f1f77bcf86cd799439011': '0'.repeat(24),
+    '1990-05-17': '1970-01-01',
+    '17.05.1990': '01.01.1970',
+    '19900517': '19700101',
+    '1990-05': '1970-01',
+    '--05-17': '--01-01',
+    '1990-05-17T10:30:15.123Z': '1970-01-01T00:00:00.000Z',
+    '1990-05-17T10:30-06:00[America/Denver]': '1970-01-01T00:00+00:00[UTC]',
+    '1990-05-17 10:30:15.5 CEST': '1970-01-01 00:00:00.0 UTC',
+    '9:30': '00:00',
+    'Europe/Amsterdam': 'UTC',
+    PT1H30M: 'PT0S',
+    P36Y2M: 'P0D',
+    '-5200.50': '0.00',
+    '4111111111111111': '0',
+    '+31612345678': '+10000000000',
+    'ada+1@example.com': 'erased@example.invalid',
+    'https://ada:pw@example.com/me?id=7': 'https://example.invalid/',
+    'urn:user:ada': 'urn:erased:0',
+    '192.0.2.7': '0.0.0.0',
+    '192.0.2.7:443': '0.0.0.0:0',
+    '2001:db8::7': '::',
+    '00:1A:2b:3c:4d:5e': '00:00:00:00:00:00',
+    'Born on 1990-05-17': '',
+    'Note:ada': '',
+    [`${'1'.repeat(500)}x`]: ''
+  }))
+    t.equal(mask(JSON.stringify(value), '$'), JSON.stringify(expected), value.slice(0, 50))
+})
+
+t.test("Jackson's dates and type markers stay loadable, and the keys of a map go", async t => {
+  for (const [json, expected, field = '$'] of [
+    ['[1990,5,17]', '[1970,1,1]'],
+    ['[1990,5,17,10,30,15,123000000]', '[1970,1,1,0,0,0,0]'],
+    ['[10,30,"-06:00"]', '[0,0,"+00:00"]'],
+    ['[52.01,4.36]', '[0,0]'],
+    ['642940215.123000000', '0'],
+    ['["java.util.ArrayList",[1990,5,17]]', '["java.util.ArrayList",[]]'],
+    ['["java.time.LocalDate",[1990,5,17]]', '["java.time.LocalDate",[1970,1,1]]'],
+    ['["java.math.BigDecimal",5]', '["java.math.BigDecimal",0]'],
+    ['["[Ljava.lang.String;",["x"]]', '["[Ljava.lang.String;",[]]'],
+    ['["java.util.Collections$SingletonList",["x"]]', '["java.util.Collections$SingletonList",[""]]'],
+    ['["java.util.HashMap",{"Ada":1}]', '["java.util.HashMap",{}]'],
+    ['{"@class":"java.util.HashMap", "Ada":1, "Bob":2}', '{"@class":"java.util.HashMap"}'],
+    ['{"a@b.c":1, "n":2, "1990-05-17":3, "A L":4}', '{"n":0}'],
+    ['{"@type":"card","n":"x"}', '{"@type":"card","n":""}', '$[*]'],
+    [
+      '["a.E",{"l":["java.util.ArrayList",[["a.G",{"n":"x"}]]]}]',
+      '["a.E",{"l":["java.util.ArrayList",[["a.G",{"n":""}]]]}]',
+      '$.l[0].n'
+    ],
+    ['{"com.acme.Card":{"n":"x"}}', '{"com.acme.Card":{"n":""}}', '$.n'],
+    ['["java.util.ArrayList",["x"]]', '["java.util.ArrayList",["y"]]', '$=["y"]'],
+    ['["java.util.ArrayList",["x"]]', '["java.util.LinkedList",[]]', '$=["java.util.LinkedList",[]]'],
+    ['{"e":["com.acme.Diet","VEGAN"]}', '{"e":null}', '$.e=null'],
+    [
+      '{"m":{"Ada":1,"Bob":2},"p":{"Card":{"n":1}},"c":{".Card":{"n":1}}}',
+      '{"m":{},"p":{"Card":{"n":0}},"c":{".Card":{"n":0}}}'
+    ],
+    ['{"Home":{"City":"Delft"}}', '{"Home":{"City":""}}'],
+    ['["ada.Lovelace","x"]', '[]'],
+    ['[".NET","Java"]', '[]']
+  ] as [string, string, string?][])
+    t.equal(mask(json, field), expected, json)
+})
+
+t.test('what may be an enum or a type marker is reported', async t => {
+  const event = eventOf('{"o":{"type":"card","diet":"VEGAN","zone":"UTC","pair":["iban",{}],"l":["RED"]}}')
+  const { payload } = maskEvent(event, [parseField('$.o')])!
+  t.same(
+    [[...payload!.constants.keys()], [...payload!.keptPaths]],
+    [['$.o.diet'], ['$.o.type', '$.o.pair[0]']]
+  )
+  const named = maskEvent(event, ['$.o', '$.o.diet="NONE"', '$.o.type', '$.o.pair[0]'].map(parseField))!
+  t.same(
+    [named.payload!.constants.size, named.payload!.keptPaths.size],
+    [0, 0],
+    'unless the operator names it'
+  )
+  t.match(named.payload!.result(), '{"type":"","diet":"NONE"')
+})
+
 t.test('what cannot be masked safely is refused', async t => {
-  for (const payload of [
-    '<a>x</a>',
-    '{"a":1,}',
-    '{"a":1}//',
-    Buffer.of(0x22, 0xff, 0x22),
-    '['.repeat(100_000)
-  ])
+  for (const payload of ['text', '{"a":1,}', '{"a":1}//', Buffer.of(0x22, 0xff, 0x22), '['.repeat(100_000)])
     t.equal(mask(payload, '$.a'), undefined)
   t.throws(() => mask('{"a":1}', '$.a="x"'), /replace a JSON number with a JSON string/)
   for (const text of ['', '.email', 'email', '$.', '$.a b', '$[x]'])
@@ -65,7 +134,7 @@ t.test('a metadata entry is masked by its name, and the others keep their exact 
   const { event } = maskEvent(Buffer.concat([eventOf('{}', metaData), big]), fields, values)!
   t.strictSame(Object.fromEntries(readEventContent(event!).metaData()), {
     big: 2n ** 62n + 1n,
-    email: '',
+    email: 'erased@example.invalid',
     age: 0n
   })
   t.equal(maskEvent(event!, fields)!.event, undefined, 'masking again changes nothing')

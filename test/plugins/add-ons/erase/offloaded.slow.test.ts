@@ -32,6 +32,6 @@ t.test('tagged events are masked although only a SECONDARY has them', { timeout:
   )
   t.strictSame([...copiesOf(ADA, 'primary'), ...copiesOf(ADA, 'secondary')], [])
   const [ada, bob] = (await run('export')).split('\n').filter(line => line.includes('Registered'))
-  t.match(ada, /email\W+padding/)
+  t.match(ada, /email\W+erased@example.invalid\W+padding/)
   t.match(bob, BOB)
 })

@@ -15,6 +15,7 @@ import myelin.compat.framework.Api.ListOrders;
 import myelin.compat.framework.Api.PlaceOrder;
 import myelin.compat.framework.Api.ShipOrder;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.axonserver.connector.AxonServerConnectionManager;
 import org.axonframework.commandhandling.CommandExecutionException;
 import org.axonframework.commandhandling.gateway.CommandGateway;
 import org.axonframework.config.AggregateConfigurer;
@@ -24,6 +25,7 @@ import org.axonframework.config.ConfigurationScopeAwareProvider;
 import org.axonframework.config.DefaultConfigurer;
 import org.axonframework.deadline.DeadlineManager;
 import org.axonframework.deadline.SimpleDeadlineManager;
+import org.axonframework.eventhandling.EventProcessor;
 import org.axonframework.eventhandling.pooled.PooledStreamingEventProcessor;
 import org.axonframework.eventhandling.StreamingEventProcessor;
 import org.axonframework.eventhandling.TrackingEventProcessor;
@@ -98,6 +100,19 @@ public final class Main {
         check("a pooled processor replays after a reset", this::replay);
         check("a tracking processor has seen every event", this::tracking);
         check("200 aggregates updated in parallel have the correct counts", this::parallel);
+        checkErasures();
+    }
+
+    private void checkErasures() {
+        // The application's processors cannot read the events of the other serializers.
+        configuration.eventProcessingConfiguration().eventProcessors().values().forEach(EventProcessor::shutDown);
+        var erasures = new Erasures(configuration.getComponent(AxonServerConfiguration.class),
+                configuration.getComponent(AxonServerConnectionManager.class));
+        check("one command masks the same fields in JSON and XML", erasures::erase);
+        for (String name : erasures.stores.keySet()) {
+            check("an aggregate loads after its fields are masked: " + name, () -> erasures.checkAggregate(name));
+            check("the notices of an erasure and a shred are handled: " + name, () -> erasures.checkNotices(name));
+        }
     }
 
     private void createAndProject() throws Exception {
@@ -217,7 +232,7 @@ public final class Main {
         }
     }
 
-    private static void isTrue(boolean condition, String claim) {
+    static void isTrue(boolean condition, String claim) {
         if (!condition) {
             throw new AssertionError(claim);
         }

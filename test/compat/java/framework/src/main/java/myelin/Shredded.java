@@ -1,0 +1,3 @@
+package myelin;
+
+public record Shredded(String subject) {}

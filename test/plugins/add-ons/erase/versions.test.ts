@@ -1,0 +1,63 @@
+import t from 'tap'
+import { parseField } from '../../../../plugins/add-ons/erase/fields.js'
+import { Versions } from '../../../../plugins/add-ons/erase/versions.js'
+
+type Events = Record<string, object>
+
+/** Returns the versions with a gap, and the unknown fields. The events are given by `TYPE@VERSION`. */
+function missing(paths: string, selected: Events, others: Events = {}): string[] {
+  const versions = new Versions(paths.split(' ').map(parseField))
+  const payloadsOf = (events: Events) =>
+    Object.entries(events).map(([name, data]) => {
+      const [type = '', revision = ''] = name.split('@')
+      return { type, revision, data: Buffer.from(JSON.stringify(data)) }
+    })
+  for (const payload of payloadsOf(selected)) versions.addSelected(payload, [])
+  for (const payload of payloadsOf(others)) versions.addOther(payload)
+  const gaps = versions.gaps.map(({ version, suspects }) => [version.name, ...suspects].join(' '))
+  return [...gaps, ...versions.unknownFields.map(({ text }) => text)]
+}
+
+const MAIL = 'ada@example.com'
+const OLD = { 'Changed@1': { name: 'Ada', mail: MAIL } }
+const NEW = { 'Changed@2': { name: 'Ada', email: MAIL, source: 'web' } }
+
+t.test('a version that lacks a field is reported, with the place where the data may be', async t => {
+  t.same(missing('$.email', { ...OLD, ...NEW }), ['Changed@1 $.mail'])
+  t.same(missing('$.name $.email', { ...OLD, ...NEW }), ['Changed@1 $.mail'], 'although it has another field')
+  t.same(
+    missing('$.email', { ...OLD, 'Joined@': { email: MAIL } }, NEW),
+    ['Changed@1 $.mail'],
+    'by comparison with others'
+  )
+  t.same(missing('$.name $.email', OLD), ['$.email'], 'without any other version')
+  t.same(missing('Chnaged:$.mail $.name', OLD), ['Chnaged:$.mail'])
+  t.same(
+    missing('$.phone $.email', { 'A@1': { mail: MAIL, phone: 'x' }, 'A@2': { email: MAIL } }),
+    ['A@1 $.mail'],
+    'a dropped field does not pass for the former name'
+  )
+})
+
+t.test('an erasure that names the fields of all versions has no gap', async t => {
+  t.same(missing('$.mail $.email', { ...OLD, ...NEW }), [])
+  t.same(missing('$.mail $.email', NEW, OLD), [], 'even if the person has only one of them')
+  const split = { 'A@1': { name: 'Ada L' }, 'A@2': { given: 'Ada', family: 'L' } }
+  t.same(missing('$.name $.given $.family', split), [])
+  t.same(missing('$.name $.given', split), [], 'a field that nobody names cannot be missed')
+})
+
+t.test('types without the field, and optional values, are no gap', async t => {
+  t.same(missing('$.email', { ...NEW, 'Paid@1': { cents: 1 }, 'Paid@2': { euros: '1' } }), [])
+  t.same(missing('$.email $.phone', NEW, { 'Called@1': { phone: 'x' } }), [])
+  t.same(missing('$.email', { ...NEW, 'Changed@1': { email: null } }), [])
+  t.same(missing('$.email', { ...NEW, 'Changed@1': {} }, { 'Changed@1': { email: MAIL } }), [])
+  t.same(missing('$.l[*].name', { 'A@1': { l: [] }, 'A@2': { l: [{ name: 'x' }] } }), [])
+})
+
+t.test("what is learned from other people's events is bounded", async t => {
+  const many = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`T@${i}`, {}]))
+  t.same(missing('$.mail $.email', NEW, { ...many, ...OLD }), ['$.mail'])
+  const wide = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`f${i}`, 'x']))
+  t.equal(missing('$.email', { ...NEW, 'Changed@1': wide })[0]!.split(' ').length, 1 + 200)
+})
