@@ -154,6 +154,17 @@ t.test('a Spring Boot application', { skip, timeout: 540_000 }, async t => {
     )
   })
 
+  await t.test('an aggregate still handles commands after its typed fields are erased', async t => {
+    const fields = ['guest', 'born', 'phones'].flatMap(name => ['--field', `$.${name}`])
+    await nodes.succeed('one', 'erase', '--aggregate', 'c', ...fields, '--yes')
+    await send('Extend', 'c')
+    t.match((await stored('Rented'))[3]!.data, {
+      guest: /^0{8}-/,
+      born: '1970-01-01',
+      phones: ['java.util.ArrayList', { length: 0 }]
+    })
+  })
+
   await t.test('no query that follows a reset is answered from the emptied table', async t => {
     for (const round of range(5)) {
       second.send('reset')
@@ -166,7 +177,7 @@ t.test('a Spring Boot application', { skip, timeout: 540_000 }, async t => {
     'with MessageOriginProvider beside the starter, the events refer to their command again',
     async t => {
       for (const _ of range(2)) await send('Extend', 'b', 'with origin')
-      t.match((await stored('Extended')).slice(2), {
+      t.match((await stored('Extended')).slice(3), {
         length: 1,
         0: { metadata: { correlationId: /^with origin/ } }
       })
