@@ -75,6 +75,7 @@ export {
   type Principal,
   type RevocableCall
 } from './wire/access/access-gate.js'
+export type { AuditDetails } from './wire/access/audit.js'
 export type { CallRights } from './wire/access/call-rights.js'
 export type { Operation } from './wire/access/operation.js'
 export { isRole, ROLES, type Role } from './wire/access/role.js'

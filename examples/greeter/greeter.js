@@ -22,6 +22,8 @@ export class Greeter {
           anyContext: true,
           // With access control enabled, any authenticated caller may use this method.
           operation: 'AUTHENTICATED',
+          // A greeting changes nothing, so the audit log need not record it.
+          audit: false,
           handle: (request, call) => this.#greet(request, call)
         }
       ]

@@ -2,6 +2,7 @@ import {
   type AccessAdministration,
   type ApplicationRecord,
   findApplication,
+  formatGrants,
   mergeGrants,
   requireRemainingAdministrator
 } from '../../src/access/index.js'
@@ -14,17 +15,41 @@ import {
   Token,
   UserOverview
 } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listStreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
+import {
+  type AuditTable,
+  type GrpcService,
+  listStreamMethod,
+  unaryMethod,
+  withAudit
+} from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 
 const APPLICATIONS = '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService'
 
 const USERS = '/io.axoniq.axonserver.grpc.admin.UserAdminService'
 
+const AUDIT: AuditTable = {
+  CreateOrUpdateApplication(request) {
+    const { applicationName, token, rolesPerContext } = decodeMessage(ApplicationRequest, request)
+    return {
+      application: applicationName,
+      roles: formatGrants(mergeGrants(rolesPerContext)),
+      setsToken: token !== ''
+    }
+  },
+  RefreshToken: request => ({ application: nameIn(request) }),
+  DeleteApplication: request => ({ application: nameIn(request) }),
+  CreateOrUpdateUser(request) {
+    const { name, password, grants } = userIn(request)
+    return { user: name, roles: formatGrants(grants), setsPassword: password !== '' }
+  },
+  DeleteUser: request => ({ user: decodeMessage(DeleteUserRequest, request).userName })
+}
+
 /** Implements `io.axoniq.axonserver.grpc.admin.ApplicationAdminService`, which manages applications and their tokens. */
 export function applicationAdminService(access: AccessAdministration): GrpcService {
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       unaryMethod(
         `${APPLICATIONS}/CreateOrUpdateApplication`,
         async (request, { rights }) => {
@@ -70,7 +95,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         async () => access.state.applications.map(overview),
         methodOptions('LIST_APPS')
       )
-    ]
+    ])
   }
 }
 
@@ -80,6 +105,12 @@ function methodOptions(operation: Operation) {
 
 function nameIn(request: Buffer): string {
   return decodeMessage(ApplicationId, request).applicationName
+}
+
+function userIn(request: Buffer) {
+  const { userName, password, userRoles } = decodeMessage(CreateOrUpdateUserRequest, request)
+  const grants = mergeGrants(userRoles.map(({ role, context }) => ({ context, roles: [role] })))
+  return { name: userName, password, grants }
 }
 
 function overview({ name, description, grants, metaData }: ApplicationRecord): Buffer {
@@ -94,13 +125,11 @@ function overview({ name, description, grants, metaData }: ApplicationRecord): B
 /** Implements `io.axoniq.axonserver.grpc.admin.UserAdminService`, which manages users and their roles. */
 export function userAdminService(access: AccessAdministration): GrpcService {
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       listStreamMethod(
         `${USERS}/CreateOrUpdateUser`,
         async request => {
-          const { userName, password, userRoles } = decodeMessage(CreateOrUpdateUserRequest, request)
-          const grants = mergeGrants(userRoles.map(({ role, context }) => ({ context, roles: [role] })))
-          await access.saveUser({ name: userName, password, grants })
+          await access.saveUser(userIn(request))
           return []
         },
         methodOptions('MERGE_USER')
@@ -125,6 +154,6 @@ export function userAdminService(access: AccessAdministration): GrpcService {
           ),
         methodOptions('LIST_USERS')
       )
-    ]
+    ])
   }
 }

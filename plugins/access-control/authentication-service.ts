@@ -11,7 +11,7 @@ import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Identity, ServerError } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.AuthenticationService'
-const FOR_ADMINISTRATORS = { anyContext: true, operation: 'ADMINISTER_NODE' } as const
+const FOR_ADMINISTRATORS = { anyContext: true, operation: 'ADMINISTER_NODE', audit: false } as const
 
 /** The responses that clients expect when they verify the configured `admin-token` or `token`. Neither has registered roles. */
 const CONFIGURED = [

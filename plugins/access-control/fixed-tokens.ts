@@ -14,6 +14,9 @@ import { ROLES } from '../../src/wire/index.js'
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const CHARACTERS_MIN = 16
 
+/** `ADMIN` covers `BACKUP`, and a node of release 0.5 would refuse a forwarded call whose caller has a role that it does not know. */
+const ALL_ROLES = ROLES.filter(role => role !== 'BACKUP')
+
 const OWNER_ONLY = 0o600
 const READABLE_BY_OTHERS = 0o044
 
@@ -33,7 +36,7 @@ export class FixedTokens implements Authenticator {
     this.#readProperties(settings, log)
     const isConfigured = settings.string(`${PREFIX}.systemtokenfile`) !== undefined
     const text = await readSystemToken(systemTokenFile(settings), isConfigured, log)
-    this.#byHash.set(hashToken(text), { name: 'system', roles: ROLES })
+    this.#byHash.set(hashToken(text), { name: 'system', roles: ALL_ROLES })
   }
 
   #readProperties(settings: Settings, log: Logger): void {
@@ -45,7 +48,7 @@ export class FixedTokens implements Authenticator {
       )
     const used = [
       { name: 'User', text: token, roles: ['USE_CONTEXT'] },
-      { name: 'Admin', text: adminToken, roles: ROLES }
+      { name: 'Admin', text: adminToken, roles: ALL_ROLES }
     ]
     for (const { text, ...principal } of used) {
       if (text === undefined) continue

@@ -1,4 +1,9 @@
-import { AccessAdministration, AccessControl, Authenticator } from '../../src/access/index.js'
+import {
+  AccessAdministration,
+  AccessControl,
+  Authenticator,
+  TokenUsageRecorder
+} from '../../src/access/index.js'
 import { Administration } from '../../src/cluster/index.js'
 import {
   all,
@@ -9,7 +14,8 @@ import {
   MetricsSource,
   provide,
   type Resolved,
-  Settings
+  Settings,
+  withTimeout
 } from '../../src/kernel/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
 import { AccessGate, Interceptor } from '../../src/wire/index.js'
@@ -21,6 +27,7 @@ import { auditInterceptor } from './message-audit.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RECHECK_INTERVAL_MS = 5_000
+const TOKEN_INTERVAL_MS = 1000
 const CONTROL = {
   accounts: AccessAdministration,
   authenticators: all(Authenticator),
@@ -53,7 +60,7 @@ export default definePlugin({
     contribute(MetricsSource, AccessControl, accessMetrics)
   ],
   inject: { ...CONTROL, control: AccessControl, fixedTokens: FixedTokens, administration: Administration },
-  start: async ({ control, fixedTokens, authenticators, administration, settings, clock, log }) => {
+  start: async ({ control, accounts, fixedTokens, authenticators, administration, settings, clock, log }) => {
     if (!control.isClosed) {
       for (const { name } of authenticators.filter(other => other !== fixedTokens))
         log.warn(
@@ -64,9 +71,21 @@ export default definePlugin({
     const problem = checkInternalToken(settings, administration.nodes().length)
     if (problem !== undefined) throw new Error(problem)
     await fixedTokens.load(settings, log)
-    return clock.every(RECHECK_INTERVAL_MS, () => void control.recheck())
+    const usage = new TokenUsageRecorder(control.usedTokens, accounts, clock, log)
+    const timers = [
+      clock.every(RECHECK_INTERVAL_MS, () => void control.recheck()),
+      clock.every(TOKEN_INTERVAL_MS, () => {
+        control.checkExpiry()
+        void usage.flush()
+      })
+    ]
+    return { usage, timers }
   },
-  stop: (_injected, rechecks) => rechecks?.cancel(),
+  async stop({ clock }, running) {
+    if (running === undefined) return
+    for (const timer of running.timers) timer.cancel()
+    await withTimeout({ clock, timeoutMs: TOKEN_INTERVAL_MS }, () => running.usage.flush())
+  },
   check: async settings => {
     const isOn = settings.boolean(`${PREFIX}.accesscontrol.enabled`)
     const problem = isOn ? checkInternalToken(settings, 1) : undefined

@@ -1,3 +1,4 @@
+import { expiringTokens } from '../../src/access/index.js'
 import { ADMIN_CONTEXT, type Cluster } from '../../src/cluster/index.js'
 import {
   findMtlsBypasses,
@@ -12,7 +13,7 @@ const INSECURE = { kind: 'insecureConfiguration', severity: 'degraded' } as cons
 /** These problems would tell an attacker about weak spots, so they are attributed to `_admin`, which hides them from other callers. */
 const FOR_ADMINISTRATORS = { ...INSECURE, context: ADMIN_CONTEXT }
 
-/** Creates the `configuration` component of /actuator/health, which is WARN if this node's settings defeat a configured protection. */
+/** Creates the `configuration` component of /actuator/health, which is WARN if this node's settings defeat a configured protection, or if a token is about to expire. */
 export function configurationHealth(settings: Settings, info: KernelInfo, cluster: Cluster): HealthCheck {
   const fixed: Problem[] = [
     ...findMtlsBypasses(settings).map(exposure => ({ ...exposure, ...INSECURE })),
@@ -25,7 +26,13 @@ export function configurationHealth(settings: Settings, info: KernelInfo, cluste
   ]
   return {
     name: 'configuration',
-    check: () => healthOf([...fixed, ...missingRestrictions(cluster), ...idlePlugins(cluster)])
+    check: () =>
+      healthOf([
+        ...fixed,
+        ...missingRestrictions(cluster),
+        ...idlePlugins(cluster),
+        ...tokenProblems(settings, cluster)
+      ])
   }
 }
 
@@ -35,6 +42,11 @@ export function restrictionsOf(settings: Settings): string[] {
     ...(settings.boolean('axoniq.axonserver.accesscontrol.enabled') ? ['access control'] : []),
     ...(settings.string('axoniq.axonserver.ssl.client-auth') === 'require' ? ['mutual TLS'] : [])
   ]
+}
+
+function tokenProblems(settings: Settings, cluster: Cluster): Problem[] {
+  if (!settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return []
+  return expiringTokens(cluster.view.metadata().access, cluster.options.clock.now())
 }
 
 function missingRestrictions({ reports, options }: Cluster): Problem[] {

@@ -9,12 +9,14 @@ import {
   UpdateContextPropertiesRequest
 } from '../../src/wire/generated/admin.js'
 import {
+  type AuditTable,
   type GrpcService,
   listStreamMethod,
   type StreamCall,
   type StreamListener,
   streamClosedError,
-  unaryMethod
+  unaryMethod,
+  withAudit
 } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { clusterChangeMethod, clusterMethodOptions, toGroupOverview } from './admin-protocol.js'
@@ -22,13 +24,31 @@ import { getContextOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
+const AUDIT: AuditTable = {
+  CreateContext(request) {
+    const { name, replicationGroupName, metaData, dcbContext } = decodeMessage(CreateContextRequest, request)
+    return { context: name, replicationGroup: replicationGroupName, dcbContext, properties: metaData }
+  },
+  UpdateContextProperties(request) {
+    const { name, metaData } = decodeMessage(UpdateContextPropertiesRequest, request)
+    return { context: name, properties: metaData }
+  },
+  DeleteContext(request) {
+    const { name, preserveEventStore } = decodeMessage(DeleteContextRequest, request)
+    return { context: name, preserveEventStore }
+  },
+  GetContext: false,
+  GetContexts: false,
+  SubscribeContextUpdates: false
+}
+
 /** Implements `io.axoniq.axonserver.grpc.admin.ContextAdminService`. A change completes as soon as it is accepted. */
 export function contextAdminService(administration: Administration): GrpcService {
   const updates = new ContextUpdatePublisher(administration)
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
     clusterChangeMethod(`${SERVICE}/${method}`, operation, run)
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       change('CreateContext', 'CREATE_CONTEXT', async request => {
         const { name, replicationGroupName, metaData, dcbContext } = decodeMessage(
           CreateContextRequest,
@@ -74,7 +94,7 @@ export function contextAdminService(administration: Administration): GrpcService
         path: `${SERVICE}/SubscribeContextUpdates`,
         open: call => updates.subscribe(call)
       }
-    ],
+    ]),
     drain: () => updates.end()
   }
 }

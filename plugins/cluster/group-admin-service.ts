@@ -8,12 +8,43 @@ import {
   NodeOverview,
   ReplicationGroupOverview
 } from '../../src/wire/generated/admin.js'
-import { type GrpcService, listStreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
+import {
+  type AuditTable,
+  type GrpcService,
+  listStreamMethod,
+  unaryMethod,
+  withAudit
+} from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/index.js'
 import { clusterChangeMethod, clusterMethodOptions, roleName, toGroupOverview } from './admin-protocol.js'
 import { getGroupOrThrow } from './lookups.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
+
+const AUDIT: AuditTable = {
+  CreateReplicationGroup(request) {
+    const { name, members } = decodeMessage(CreateReplicationGroupRequest, request)
+    return {
+      replicationGroup: name,
+      members: members.map(({ nodeName, role }) => ({ node: nodeName, role: roleName(role) }))
+    }
+  },
+  DeleteReplicationGroup(request) {
+    const { name, preserveEventStore } = decodeMessage(DeleteReplicationGroupRequest, request)
+    return { replicationGroup: name, preserveEventStore }
+  },
+  AddNodeToReplicationGroup(request) {
+    const { replicationGroupName, nodeName, role } = decodeMessage(JoinReplicationGroup, request)
+    return { replicationGroup: replicationGroupName, node: nodeName, role: roleName(role) }
+  },
+  RemoveNodeFromReplicationGroup(request) {
+    const { replicationGroupName, nodeName, preserveEventStore } = decodeMessage(
+      LeaveReplicationGroup,
+      request
+    )
+    return { replicationGroup: replicationGroupName, node: nodeName, preserveEventStore }
+  }
+}
 
 /** Implements `io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService`. A change completes as soon as it is accepted. */
 export function groupAdminService(administration: Administration): GrpcService {
@@ -24,7 +55,7 @@ export function groupAdminService(administration: Administration): GrpcService {
   const groupMessage = (group: GroupInfo) =>
     encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       change('CreateReplicationGroup', 'CREATE_REPLICATION_GROUP', request => {
         const { name, members } = decodeMessage(CreateReplicationGroupRequest, request)
         const roles = members.map(({ nodeName, role }) => ({ node: nodeName, role: roleName(role) }))
@@ -54,7 +85,7 @@ export function groupAdminService(administration: Administration): GrpcService {
         },
         clusterMethodOptions('LIST_REPLICATION_GROUPS')
       )
-    ]
+    ])
   }
 }
 

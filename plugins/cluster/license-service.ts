@@ -10,7 +10,7 @@ export function licenseService(): GrpcService {
       unaryMethod(
         '/io.axoniq.axonserver.grpc.license.LicenseService/GetLicense',
         () => encodeMessage(GetLicenseResponse, { licenseContent }),
-        { anyContext: true, operation: 'AUTHENTICATED' }
+        { anyContext: true, operation: 'AUTHENTICATED', audit: false }
       )
     ]
   }

@@ -1,3 +1,4 @@
+import { MASK } from '../../src/access/index.js'
 import {
   matchesVersion,
   type PluginAdministration,
@@ -34,6 +35,7 @@ export interface PluginRouteDeps {
 const COMMON = { group: 'Plugins', anyContext: true } as const
 const CHANGE = {
   ...COMMON,
+  audit: true,
   responses: { 200: { description: 'The change is in force', schema: PluginChangeResult } },
   errors: ['AXONIQ-1302', 'AXONIQ-2107', 'AXONIQ-2700', 'AXONIQ-2701', 'AXONIQ-9301', ...CHANGE_ERRORS]
 } as const
@@ -91,6 +93,7 @@ export function pluginRoutes({
       method: 'POST',
       path: '/v1/plugins',
       operation: 'ADD_PLUGIN',
+      audit: true,
       summary: 'Not supported: plugins are installed on each node',
       responses: { 405: { description: 'Always' } },
       handle() {
@@ -153,6 +156,10 @@ export function pluginRoutes({
       method: 'POST',
       path: '/v1/plugins/configuration',
       operation: 'CONFIGURE_PLUGIN',
+      audit: ({ body }) => ({
+        ...targetOf({ ...body, targetContext: body.context }),
+        properties: withoutSecrets(body, plugins)
+      }),
       summary: "Change a plugin's configuration for a context",
       details:
         'Properties that are not given keep their values. The change takes effect at once if the plugin is active.',
@@ -189,6 +196,16 @@ function valuesOf({ name, properties }: ConfigurePluginBody): Record<string, str
         throw invalid(`an item of ${key} contains a comma`)
       return [key, items.join(',') || null]
     })
+  )
+}
+
+/** Masks all but the properties that the plugin is known to declare as not sensitive. A request may hold a secret by mistake. */
+function withoutSecrets(body: ConfigurePluginBody, plugins: readonly ContextPlugin[]) {
+  const plugin = plugins.find(({ manifest }) => manifest.name === body.name)
+  const declared = (plugin && perContextOf(plugin).config) ?? []
+  const isPublic = (key: string) => declared.some(({ name, sensitive }) => name === key && !sensitive)
+  return Object.fromEntries(
+    Object.entries(valuesOf(body)).map(([key, value]) => [key, isPublic(key) ? value : MASK])
   )
 }
 

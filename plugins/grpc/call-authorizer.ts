@@ -84,7 +84,8 @@ export class CallAuthorizer implements CallHost {
 }
 
 function grant(call: ServerCallBase, rights: CallRights, context: string | undefined): void {
-  rights.check(context)
+  // Set first, so that the audit log names a caller who is refused.
   call.rights = rights
+  rights.check(context)
   call.watchRights(context)
 }

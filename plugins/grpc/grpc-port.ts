@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { AuditLog } from '../../src/access/index.js'
 import {
   type AdmissionControl,
   counter,
@@ -19,8 +20,15 @@ import type {
   GrpcService,
   TransportCall
 } from '../../src/wire/grpc/index.js'
-import { type AccessGate, ConnectionShares, type PortTls, TcpListener } from '../../src/wire/index.js'
+import {
+  type AccessGate,
+  ConnectionShares,
+  isAuditedMethod,
+  type PortTls,
+  TcpListener
+} from '../../src/wire/index.js'
 import { BuiltInTransport } from './built-in/built-in-transport.js'
+import { auditCall } from './call-audit.js'
 import { CallAuthorizer } from './call-authorizer.js'
 import { CallerRegistry } from './caller-registry.js'
 import { ConnectionActivity } from './connection-activity.js'
@@ -108,14 +116,17 @@ export class GrpcPort implements GrpcEndpoint, MetricsSource {
       log
     })
     const services = [...contributions.services, health, new ReflectionService(() => methods.services)]
+    const audit = new AuditLog(log.child({ logger: 'AUDIT.grpc' }), clock, access !== undefined)
     for (const method of services.flatMap(service => service.methods)) {
       requireOperation(method)
+      if (method.audit === undefined && isAuditedMethod(method)) audit.reportUndeclared(method.path)
       methods.add(withContextFromMessage(forwarding?.route(method) ?? method, gate))
     }
     const authorizer = new CallAuthorizer(log, this.#callers, gate, access)
     const host: CallHost = {
       log,
       authorize: call => authorizer.authorize(call),
+      auditOf: call => auditCall(call, audit, clock),
       explain: (call, error) => authorizer.explain(call, error),
       observerOf: (peer, method) => this.#activity.observerOf(peer, method)
     }

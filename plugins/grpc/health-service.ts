@@ -33,7 +33,8 @@ export class HealthService implements GrpcService {
   readonly methods = [
     unaryMethod(`${PATH}/Check`, async request => this.#check(readServiceName(request)), {
       anyContext: true,
-      operation: 'OPEN'
+      operation: 'OPEN',
+      audit: false
     }),
     {
       kind: 'serverStream' as const,
@@ -41,6 +42,7 @@ export class HealthService implements GrpcService {
       path: `${PATH}/Watch`,
       anyContext: true,
       operation: 'OPEN' as const,
+      audit: false,
       open: (call: StreamCall) => this.#watch(call)
     }
   ]

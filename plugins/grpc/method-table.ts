@@ -7,6 +7,7 @@ import {
   serveCall,
   type TransportCall
 } from '../../src/wire/grpc/index.js'
+import { isAuditedMethod } from '../../src/wire/index.js'
 
 /** For a method that requires no token. */
 const ANONYMOUS_BYTES_MAX = 12 * 1024
@@ -65,7 +66,12 @@ export class MethodTable {
         `Two plugins serve the gRPC method ${method.path}; remove one of them from myelin.plugins`
       )
     }
-    const served = { method, counters: new MethodCounters(), requestBytesMax: requestBytesMaxOf(method) }
+    const served = {
+      method,
+      counters: new MethodCounters(),
+      requestBytesMax: requestBytesMaxOf(method),
+      isAudited: isAuditedMethod(method)
+    }
     this.#services.add(service)
     this.#byPath.set(method.path, served)
     const alias = ALIASES[service]

@@ -16,6 +16,7 @@ export class ReflectionService implements GrpcService {
     path: `/${name}.ServerReflection/ServerReflectionInfo`,
     anyContext: true,
     operation: 'AUTHENTICATED',
+    audit: false,
     open: call => this.#open(call)
   }))
 

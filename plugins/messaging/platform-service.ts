@@ -32,6 +32,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         path: `${SERVICE}/GetPlatformServer`,
         kind: 'unary',
         operation: 'AUTHENTICATED',
+        audit: false,
         /** In a cluster, any node can direct clients of any context to the right node. */
         get anyContext() {
           return messaging.served.isInCluster
@@ -50,6 +51,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         kind: 'bidiStream',
         isEndless: true,
         operation: 'AUTHENTICATED',
+        audit: false,
         open: call => openStream(call, messaging, log)
       }
     ]

@@ -21,11 +21,13 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { Component } from '../../src/wire/generated/common.js'
 import {
+  type AuditTable,
   type GrpcMethod,
   type GrpcService,
   listStreamMethod,
   type ServerCall,
-  unaryMethod
+  unaryMethod,
+  withAudit
 } from '../../src/wire/grpc/index.js'
 import { encodeMessage, type Operation, requestDecoder } from '../../src/wire/index.js'
 
@@ -36,6 +38,25 @@ const readComponent = requestDecoder('Component', Component)
 const readBalance = requestDecoder('admin.LoadBalanceRequest', LoadBalanceRequest)
 const readIdentifier = requestDecoder('admin.EventProcessorIdentifier', EventProcessorIdentifier)
 
+const describeAction = (request: Buffer, context: string) =>
+  describeProcessor(readIdentifier(request), context)
+const describeBalance = (request: Buffer, context: string) => {
+  const { processor, strategy } = readBalance(request)
+  return { ...describeProcessor(processor, context), strategy }
+}
+const AUDIT: AuditTable = {
+  PauseEventProcessor: describeAction,
+  StartEventProcessor: describeAction,
+  SplitEventProcessor: describeAction,
+  MergeEventProcessor: describeAction,
+  MoveEventProcessorSegment(request, context) {
+    const { eventProcessor, segment, targetClientId } = readMove(request)
+    return { ...describeProcessor(eventProcessor, context), segment, target: targetClientId }
+  },
+  LoadBalanceProcessor: describeBalance,
+  SetAutoLoadBalanceStrategy: describeBalance
+}
+
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.admin.EventProcessorAdminService`. */
 export function processorAdminService({ processors, processorBalancer }: Messaging): GrpcService {
   // Encodes each message only when the caller is ready for it.
@@ -43,7 +64,7 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
     for (const status of statuses) yield toMessage(status, processorBalancer.strategyOf(status))
   }
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       action('PauseEventProcessor', 'PAUSE_EVENT_PROCESSOR', processor => processors.pause(processor)),
       action('StartEventProcessor', 'START_EVENT_PROCESSOR', processor => processors.start(processor)),
       action('SplitEventProcessor', 'SPLIT_EVENT_PROCESSOR_SEGMENTS', processor =>
@@ -80,7 +101,7 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
           encodeMessage(LoadBalancingStrategy, { strategy: name, label })
         )
       )
-    ]
+    ])
   }
 }
 
@@ -134,6 +155,11 @@ function resolveProcessor(
   for (const name of [context, processorName, tokenStoreIdentifier]) checkName('name', name)
   call.rights.check(context)
   return { name: processorName, tokenStoreIdentifier, context }
+}
+
+function describeProcessor(identifier: EventProcessorIdentifier | undefined, context: string) {
+  const { processorName: processor, tokenStoreIdentifier, contextName } = identifier ?? {}
+  return { context: contextName || context, processor, tokenStoreIdentifier }
 }
 
 function toMessage(status: ProcessorStatus, storedStrategy: string): Buffer {

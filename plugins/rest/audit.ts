@@ -1,9 +1,15 @@
-import { clientNetworkKey, LogRateLimiter } from '../../src/access/index.js'
-import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
+import { type AuditLog, outcomeOf } from '../../src/access/index.js'
+import type { Logger, PropertyName, Settings } from '../../src/kernel/index.js'
+import {
+  type AuditDetails,
+  type HttpRequest,
+  type HttpRoute,
+  isAuditedRoute,
+  type RouteInput
+} from '../../src/wire/index.js'
 import { type IncomingRequest, requestPath } from './incoming-request.js'
 
 const READING_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
-const SECRET_PARAMETER = /token|password|secret|credential/i
 
 /** Logs whether TLS, access control and development mode are enabled. Called at startup. */
 export function logSecuritySettings(settings: Settings, audit: Logger): void {
@@ -16,45 +22,32 @@ export function logSecuritySettings(settings: Settings, audit: Logger): void {
   }
 }
 
-const LIMITED_PATH_MAX = 200
-
-/** The status that is logged if a handler gave up because its caller had disconnected, as in nginx. The change may have been made. */
-export const CLIENT_CLOSED_REQUEST = 499
-
-/**
- * Returns a function that logs a completed mutating request with its caller, path, address and status. If access control is enabled,
- * rejections, logins and logouts are logged at a limited rate, because anyone can trigger them.
- */
-export function requestAuditor(
-  audit: Logger,
-  isGuarded: boolean
-): (request: IncomingRequest, status: number) => void {
-  const byNetwork = new LogRateLimiter(systemClock)
-  const byIdentity = new LogRateLimiter(systemClock)
-  const limitedFields = (request: IncomingRequest) => {
-    if (!request.rights.isIdentified) return byNetwork.next(clientNetworkKey(request.ip))
-    const fields = byIdentity.next(request.rights.identity.id)
-    return fields && request.url.length <= LIMITED_PATH_MAX
-      ? { ...maskedParameters(request), ...fields }
-      : fields
-  }
-  return (request, status) => {
-    const { method, ip: from, rights, route } = request
-    // The step-down route is a GET, but it changes the leader.
-    if (READING_METHODS.has(method) && route?.operation !== 'RAFT_STEPDOWN') return
-    const isRejected = status >= 400 && status < 500 && status !== CLIENT_CLOSED_REQUEST
-    const isLimited = isGuarded && (!rights.isIdentified || isRejected || route?.operation === 'OPEN')
-    const fields = isLimited ? limitedFields(request) : maskedParameters(request)
-    if (fields === undefined) return
-    const path = requestPath(request).slice(0, isLimited ? LIMITED_PATH_MAX : undefined)
-    audit.info({ ...fields, from, status }, `[${rights.identity.name}] ${method} ${path}`)
+/** Returns what a route declares about a valid request. One that cannot be described is still recorded, and its handler refuses it. */
+export function describeRequest(
+  { audit }: HttpRoute,
+  request: HttpRequest,
+  input: RouteInput
+): AuditDetails | undefined {
+  if (!audit) return undefined
+  try {
+    return audit === true ? input.query : audit(request, input)
+  } catch {
+    return undefined
   }
 }
 
-function maskedParameters({ query }: IncomingRequest): Record<string, unknown> {
-  const masked = Object.entries(query).map(([name, value]) => [
-    name,
-    SECRET_PARAMETER.test(name) ? '******' : value
-  ])
-  return masked.length === 0 ? {} : { parameters: Object.fromEntries(masked) }
+/** Records a completed request, if its route is audited. Without a route, it is recorded unless its method is one that only reads. */
+export function auditRequest(log: AuditLog, request: IncomingRequest, status: number): void {
+  const { method, ip: from, rights, route, auditDetails: details } = request
+  if (route === undefined ? READING_METHODS.has(method) : !isAuditedRoute(route)) return
+  const action = `${method} ${requestPath(request)}`
+  log.write({
+    rights,
+    action,
+    from,
+    details,
+    outcome: outcomeOf(status),
+    status,
+    isOpen: route?.operation === 'OPEN'
+  })
 }

@@ -1,6 +1,7 @@
 // The only file that uses Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
 
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import { AuditLog } from '../../src/access/index.js'
 import {
   AdmissionControl,
   type Clock,
@@ -16,6 +17,7 @@ import {
   admit,
   type HttpResponse,
   type HttpRoute,
+  isAuditedRoute,
   NO_RIGHTS,
   OPERATIONS,
   overloadError,
@@ -29,7 +31,7 @@ import {
   rejectCrossOriginRead
 } from './access/browser-checks.js'
 import { type AuthGuard, reauthorizeAfterBody } from './access/guard.js'
-import { requestAuditor } from './audit.js'
+import { auditRequest } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
 import { HandlerQueue } from './handler-queue.js'
 import type { IncomingRequest } from './incoming-request.js'
@@ -61,7 +63,7 @@ export interface HttpServerOptions {
   readonly onAuthorized?: (request: IncomingRequest) => void
   readonly requests?: RequestMeters
   readonly limitMeters?: LimitMeters
-  /** Receives a line for every mutating request. */
+  /** Receives the records of audited requests. */
   readonly audit?: Logger
   readonly log: Logger
   /** Absent if access control is off. */
@@ -80,7 +82,7 @@ export interface HttpServerOptions {
 type StepOptions = HttpServerOptions &
   Required<Pick<HttpServerOptions, 'admission' | 'limitMeters' | 'scheduler'>> & {
     readonly handlers: HandlerQueue
-    readonly auditRequest: ReturnType<typeof requestAuditor> | undefined
+    readonly auditLog: AuditLog | undefined
   }
 
 const BODY_BYTES_MAX = 1024 * 1024
@@ -131,7 +133,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
     limitMeters,
     scheduler,
     handlers: new HandlerQueue(scheduler, limitMeters),
-    auditRequest: options.audit && requestAuditor(options.audit, options.guard !== undefined)
+    auditLog: options.audit && new AuditLog(options.audit, systemClock, options.guard !== undefined)
   }
   observeRequests(app, steps)
   protectRoutes(app, steps)
@@ -152,11 +154,12 @@ function noCompiler(): never {
 }
 
 /** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
-function observeRequests(
-  app: FastifyInstance,
-  { guard, auditRequest, requests, admission }: StepOptions
-): void {
-  app.decorateRequest('route').decorateRequest('rights').decorateRequest('memory')
+function observeRequests(app: FastifyInstance, { guard, auditLog, requests, admission }: StepOptions): void {
+  app
+    .decorateRequest('route')
+    .decorateRequest('rights')
+    .decorateRequest('memory')
+    .decorateRequest('auditDetails')
   app.addHook('onRequest', (request, reply, done) => {
     const { route } = (request.routeOptions.config ?? {}) as { route?: HttpRoute }
     const memory = reserveForRequest(admission.memory, request.socket, reply.raw)
@@ -165,7 +168,7 @@ function observeRequests(
   })
   // A caller could evade `onResponse` by disconnecting.
   app.addHook('onSend', (request, { statusCode }, payload, done) => {
-    auditRequest?.(incoming(request), statusCode)
+    if (auditLog) auditRequest(auditLog, incoming(request), statusCode)
     done(null, payload)
   })
   app.addHook('onResponse', (request, { statusCode, elapsedTime }, done) => {
@@ -247,6 +250,8 @@ function mount(app: FastifyInstance, route: HttpRoute, options: StepOptions): vo
       throw new Error(
         `its operation is ${operation}, but must be one of ${Object.keys(OPERATIONS).join(', ')}`
       )
+    if (route.audit === undefined && isAuditedRoute(route))
+      options.auditLog?.reportUndeclared(`${method} ${path}`)
     app.route({
       method,
       url: path,
@@ -263,7 +268,7 @@ function mount(app: FastifyInstance, route: HttpRoute, options: StepOptions): vo
           send(reply, response)
         })
         if (isSent) return reply
-        options.auditRequest?.(incoming(request), response.status ?? 200)
+        if (options.auditLog) auditRequest(options.auditLog, incoming(request), response.status ?? 200)
         return reply.hijack()
       }
     })

@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Reservation } from '../../src/kernel/index.js'
 import {
+  type AuditDetails,
   BadRequest,
   type CallRights,
   type HttpRequest,
@@ -28,6 +29,8 @@ export interface IncomingRequest {
   readonly route: HttpRoute | undefined
   /** The caller's rights. If access control is off, the caller has all rights. Otherwise it has none until it is authenticated. */
   rights: CallRights
+  /** What the route declares about the request. Set before its handler runs. */
+  auditDetails?: AuditDetails | undefined
 }
 
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
+import { CLIENT_CLOSED_REQUEST } from '../../src/access/index.js'
 import type { Logger, Scheduler } from '../../src/kernel/index.js'
 import {
   BadRequest,
@@ -10,7 +11,7 @@ import {
   readsContent
 } from '../../src/wire/index.js'
 import { checkPermission, contextsToCheck } from './access/guard.js'
-import { CLIENT_CLOSED_REQUEST } from './audit.js'
+import { describeRequest } from './audit.js'
 import { type IncomingRequest, parseJsonBody, requestedContextName } from './incoming-request.js'
 import { validateRequest } from './openapi/validate-request.js'
 import { chargeAfterDisconnect, chargedStream, responseHolder } from './request-memory.js'
@@ -63,7 +64,9 @@ async function callHandler(request: IncomingRequest, input: RouteInput, signal: 
   const route = request.route!
   const release = chargeAfterDisconnect(request.memory, signal)
   try {
-    const response = await route.handle(toHttpRequest(request, signal), input)
+    const httpRequest = toHttpRequest(request, signal)
+    request.auditDetails = describeRequest(route, httpRequest, input)
+    const response = await route.handle(httpRequest, input)
     if (
       response?.constructor === Object &&
       Object.keys(response).every(key => RESPONSE_MEMBERS.includes(key))

@@ -65,7 +65,7 @@ function expiryProblems(ports: readonly TlsPortState[], nowMs: number): Problem[
     const where = `the ${formatList(names)} ${names.length === 1 ? 'port' : 'ports'}`
     const date = formatDate(certificate.validTo)
     return {
-      kind: 'certificateExpiring',
+      kind: 'credentialExpiring',
       severity: hasExpired ? 'broken' : 'degraded',
       title: `The certificate of ${subjectOf(certificate)} for ${where} ${hasExpired ? 'has expired' : 'expires soon'}`,
       meaning: hasExpired

@@ -1,9 +1,19 @@
 import { token } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
-import type { AccessState } from './access-records.js'
+import type { AccessState, UserRecord } from './access-records.js'
 import { applicationId, userId } from './account-index.js'
-import { allows, type Grants } from './grants.js'
-import type { PasswordHasher } from './password-hasher.js'
+import { type Grants, isAdministrator } from './grants.js'
+import {
+  ADMINISTRATOR_PASSWORD_CHARACTERS_MIN,
+  isLongPassword,
+  type PasswordHasher
+} from './password-hasher.js'
+
+/**
+ * When a token expires: after a duration such as `90d`, at an ISO 8601 time, or `never`. If it is undefined, a token that stays the same
+ * keeps its expiry, and a new one gets the lifetime of the one that it replaces.
+ */
+export type Expires = string | undefined
 
 /** Request to create or update an application. */
 export interface SaveApplicationRequest {
@@ -11,6 +21,7 @@ export interface SaveApplicationRequest {
   readonly description: string
   /** If omitted, a new application gets a generated token and an existing one keeps its token. */
   readonly token?: string | undefined
+  readonly expires?: Expires
   readonly grants: Grants
   readonly metaData: Readonly<Record<string, string>>
 }
@@ -30,7 +41,9 @@ export interface AccessAdministration {
   /** Creates or updates an application. Resolves with its new token, or with '' if the token is unchanged. */
   saveApplication(application: SaveApplicationRequest): Promise<string>
   /** Replaces the application's token and resolves with the new one. The old token stops working. */
-  renewToken(application: string): Promise<string>
+  renewToken(application: string, expires?: Expires): Promise<string>
+  /** Records that these tokens are in use. Resolves with false, and records nothing, until all nodes support that. */
+  recordTokenUse(tokenHashes: readonly string[]): Promise<boolean>
   deleteApplication(name: string): Promise<void>
   saveUser(user: SaveUserRequest): Promise<void>
   /** Deletes a user. Succeeds even if the user does not exist. */
@@ -62,9 +75,26 @@ export function requireRemainingAdministrator(
     ...applications.filter(other => other.name !== name),
     ...users.filter(({ password }) => password !== undefined)
   ]
-  if (remaining.some(account => allows(account.grants, 'CREATE_APP', undefined))) return
+  if (remaining.some(account => isAdministrator(account.grants))) return
   throw new ServerError(
     'AXONIQ-1001',
     `${name} is the last administrator. Register another administrator first`
+  )
+}
+
+/**
+ * Throws AXONIQ-2311 if saving `user` would give an administrator a short password, or make an administrator of a user who has one. An
+ * existing administrator may keep any password. Applying a change must not check this, because the log has entries from before the rule.
+ */
+export function requireAdministratorPassword({ users }: AccessState, user: UserRecord): void {
+  const former = users.find(({ name }) => name === user.name)
+  const hash = user.password ?? (former && !isAdministrator(former.grants) ? former.password : undefined)
+  if (!isAdministrator(user.grants) || hash === undefined || isLongPassword(hash)) return
+  const rule = `An administrator's password must be at least ${ADMINISTRATOR_PASSWORD_CHARACTERS_MIN} characters long`
+  throw new ServerError(
+    'AXONIQ-2311',
+    user.password === undefined
+      ? `${rule}, and that of ${user.name} is not known to be. Set a new password together with the role ADMIN`
+      : rule
   )
 }

@@ -1,21 +1,26 @@
 import { ServerError } from '../wire/index.js'
-import type { AccessState, ApplicationRecord, UserRecord } from './access-records.js'
+import type { AccessState, ApplicationRecord, TokenExpiry, UserRecord } from './access-records.js'
 import { ALL_CONTEXTS, type Grants } from './grants.js'
 
 /** A change to applications or users, as stored in the `_admin` log. Tokens and passwords appear only as hashes. */
 export type AccessChange =
-  /** If the token is omitted, the application must already exist and keeps its token. */
+  /** If the token is omitted, the application must already exist and keeps its token. See `NewToken` for `expiry`. */
   | {
       readonly kind: 'saveApplication'
-      readonly application: Omit<ApplicationRecord, 'tokenHash' | 'tokenPrefix'> & Partial<StoredToken>
+      readonly application: Omit<ApplicationRecord, keyof NewToken | 'usage'> & Partial<NewToken>
     }
-  | ({ readonly kind: 'renewToken'; readonly name: string } & StoredToken)
+  | ({ readonly kind: 'renewToken'; readonly name: string } & NewToken)
+  /** A node has seen these tokens in use. It also starts to track all others. */
+  | { readonly kind: 'recordTokenUse'; readonly tokenHashes: readonly string[]; readonly atMs: number }
   | { readonly kind: 'deleteApplication'; readonly name: string }
   /** If the password is omitted, an existing user keeps their password. */
   | { readonly kind: 'saveUser'; readonly user: UserRecord }
   | { readonly kind: 'deleteUser'; readonly name: string }
 
 export type StoredToken = Pick<ApplicationRecord, 'tokenHash' | 'tokenPrefix'>
+
+/** Without `expiry`, a token that stays the same keeps its expiry, and another has none. Null removes it. */
+type NewToken = StoredToken & { readonly expiry?: TokenExpiry | null }
 
 export const NAME_CHARACTERS_MAX = 255
 
@@ -35,11 +40,24 @@ export function applyAccessChange(
       const found = state.applications.find(({ name }) => name === application.name)
       const { tokenHash = found?.tokenHash, tokenPrefix = found?.tokenPrefix } = application
       if (tokenHash === undefined || tokenPrefix === undefined) throw unknownApplication(application.name)
-      return withApplication(state, { ...application, tokenHash, tokenPrefix })
+      return withApplication(state, withToken({ ...application, tokenHash, tokenPrefix }, found))
     }
     case 'renewToken': {
-      const { name, tokenHash, tokenPrefix } = change
-      return withApplication(state, { ...findApplication(state, name), tokenHash, tokenPrefix })
+      const { name, tokenHash, tokenPrefix, expiry = null } = change
+      const found = findApplication(state, name)
+      return withApplication(state, withToken({ ...found, tokenHash, tokenPrefix, expiry }, found))
+    }
+    case 'recordTokenUse': {
+      const { atMs } = change
+      const used = new Set(change.tokenHashes)
+      // The latest report wins even if its time is earlier, so that the time of a wrong clock does not stick.
+      const track = (application: ApplicationRecord): ApplicationRecord => {
+        const usage = application.usage ?? { trackedSinceMs: atMs }
+        if (used.has(application.tokenHash))
+          return { ...application, usage: { ...usage, lastUsedAtMs: atMs } }
+        return usage === application.usage ? application : { ...application, usage }
+      }
+      return { ...state, applications: state.applications.map(track) }
     }
     case 'deleteApplication': {
       const found = findApplication(state, change.name)
@@ -64,6 +82,21 @@ export function removeContextGrants(state: AccessState, context: string): Access
       ? { ...record, grants: record.grants.filter(grant => grant.context !== context) }
       : record
   return { applications: state.applications.map(remaining), users: state.users.map(remaining) }
+}
+
+/** Forgets when the tokens were used. A restored cluster does not know about the uses since its backup. */
+export function withoutTokenUsage(state: AccessState): AccessState {
+  return { ...state, applications: state.applications.map(({ usage: _, ...application }) => application) }
+}
+
+/** Carries over the expiry and the usage of the former record, if it had the same token. */
+function withToken(
+  { expiry: given, usage: _, ...application }: Omit<ApplicationRecord, 'expiry'> & NewToken,
+  former: ApplicationRecord | undefined
+): ApplicationRecord {
+  const same = former?.tokenHash === application.tokenHash ? former : undefined
+  const expiry = given === undefined ? same?.expiry : given
+  return { ...application, ...(expiry && { expiry }), ...(same?.usage && { usage: same.usage }) }
 }
 
 function withApplication(state: AccessState, application: ApplicationRecord): AccessState {

@@ -10,7 +10,7 @@ import {
   ServerError
 } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
-import type { AccessState } from './access-records.js'
+import type { AccessState, ApplicationRecord } from './access-records.js'
 import { AccountIndex } from './account-index.js'
 import { AuthenticationCache } from './authentication-cache.js'
 import type { Authenticator } from './authenticator.js'
@@ -38,6 +38,7 @@ export interface AccessControlOptions {
 export type RefusalReason =
   | 'no token'
   | 'unknown token'
+  | 'expired token'
   | 'missing role'
   | 'wrong password'
   | 'too many attempts'
@@ -46,6 +47,8 @@ export type RefusalReason =
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly authenticationCache: AuthenticationCache
+  /** The hashes of the credentials that registered callers have used. `TokenUsageRecorder` empties it. */
+  readonly usedTokens = new Set<string>()
   readonly #throttle: LoginThrottle
   /** The password checks in progress, by credentials. The hash queue and the authenticators' limits bound their number. */
   readonly #pendingLogins = new Map<string, Promise<Identity>>()
@@ -56,6 +59,7 @@ export class AccessControl implements AccessGate {
   readonly #unauthorizedLog: LogRateLimiter
   readonly #passwordCache: PasswordCache
   #index: AccountIndex
+  #expiryCheckedAtMs: number
 
   constructor(private readonly options: AccessControlOptions) {
     this.#throttle = new LoginThrottle(options.clock)
@@ -64,7 +68,8 @@ export class AccessControl implements AccessGate {
     this.#passwordCache = new PasswordCache(options.clock, options.loginTtlMs)
     const chain = new AuthenticatorChain(options.authenticators ?? [], options.clock, options.audit)
     this.authenticationCache = new AuthenticationCache(chain, options.clock, options.loginTtlMs)
-    this.#index = new AccountIndex(options.state())
+    this.#index = new AccountIndex(options.state(), options.clock)
+    this.#expiryCheckedAtMs = options.clock.now()
   }
 
   get isClosed(): boolean {
@@ -80,7 +85,7 @@ export class AccessControl implements AccessGate {
     const { authenticationCache } = this
     const result =
       authenticationCache.cached(credentials) ??
-      this.#application(credentials) ??
+      this.#admit(this.#application(credentials), credentials) ??
       authenticationCache.authenticate(credentials)
     if (result instanceof Promise)
       return result.then(identity => identity ?? this.#rejectUnauthenticated(credentials))
@@ -151,11 +156,25 @@ export class AccessControl implements AccessGate {
     }
   }
 
-  /** Revalidates the caller of each open call, and terminates the call if the authenticators reject the caller. Run every few seconds. */
+  /** Terminates the open calls of the tokens that have expired since the last run. */
+  checkExpiry(): void {
+    const fromMs = this.#expiryCheckedAtMs
+    const nowMs = this.options.clock.now()
+    this.#expiryCheckedAtMs = nowMs
+    const isDue = ({ expiry }: ApplicationRecord) =>
+      expiry !== undefined && expiry.atMs <= nowMs && expiry.atMs > fromMs
+    if (this.options.state().applications.some(isDue)) this.changed()
+  }
+
+  /**
+   * Revalidates the caller of each open call, and terminates the call if the authenticators reject the caller. An open call also counts as a
+   * use of its token. Run every few seconds.
+   */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
     for (const { identity } of this.#watchedCalls.values())
-      if (identity.roles !== undefined) identities.add(identity)
+      if (identity.roles === undefined) this.#noteUse(identity)
+      else identities.add(identity)
     if (identities.size === 0) return
     // Callers that have expired, or that an unfinished round has revoked, must not wait for a slow authenticator.
     this.changed()
@@ -204,6 +223,30 @@ export class AccessControl implements AccessGate {
     return certificate === undefined ? undefined : this.#accounts().application(certificate)
   }
 
+  #admit(application: Identity | undefined, { from }: Credentials): Identity | undefined {
+    if (application === undefined) return undefined
+    const error = this.#expiryError(application, from)
+    if (error !== undefined) throw error
+    this.#noteUse(application)
+    return application
+  }
+
+  #noteUse(identity: Identity): void {
+    const hash = this.#accounts().credentialOf(identity)
+    if (hash !== undefined) this.usedTokens.add(hash)
+  }
+
+  #expiryError(identity: Identity, from?: string): ServerError | undefined {
+    const atMs = this.#accounts().expiredAtMs(identity)
+    if (atMs === undefined) return undefined
+    const { name } = identity
+    return this.#reject(
+      'expired token',
+      { user: name, ...(from !== undefined && { from }) },
+      `The access token of ${name} expired at ${new Date(atMs).toISOString()}. An administrator can issue a new one with "myelin renew-token"`
+    )
+  }
+
   #rejectUnauthenticated({ token, from }: Credentials): never {
     if (token) throw this.#reject('unknown token', { from }, 'The access token is not valid')
     throw this.#reject('no token', { from }, 'This server requires an access token', 'AXONIQ-1000')
@@ -211,17 +254,20 @@ export class AccessControl implements AccessGate {
 
   #accounts(): AccountIndex {
     const state = this.options.state()
-    if (this.#index.state !== state) this.#index = new AccountIndex(state)
+    if (this.#index.state !== state) this.#index = new AccountIndex(state, this.options.clock)
     return this.#index
   }
 
   #permissionError(identity: Identity, operation: Operation, context = 'any'): ServerError {
     const { name } = identity
     if (this.grantsOf(identity) === undefined)
-      return this.#reject(
-        'unknown token',
-        { user: name },
-        `The credentials of ${name} are no longer valid: they have expired, the account was deleted, or its token or password has changed`
+      return (
+        this.#expiryError(identity) ??
+        this.#reject(
+          'unknown token',
+          { user: name },
+          `The credentials of ${name} are no longer valid: they have expired, the account was deleted, or its token or password has changed`
+        )
       )
     const required: readonly string[] = OPERATIONS[operation]
     return this.#reject(

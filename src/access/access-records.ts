@@ -8,8 +8,25 @@ export interface ApplicationRecord {
   readonly tokenHash: string
   /** The first characters of the token, which let operators tell tokens apart. */
   readonly tokenPrefix: string
+  readonly expiry?: TokenExpiry
+  /** Absent until the nodes have begun to track the token. */
+  readonly usage?: TokenUsage
   readonly grants: Grants
   readonly metaData: Readonly<Record<string, string>>
+}
+
+export interface TokenExpiry {
+  /** From this time on, by its own clock, each node refuses the token. */
+  readonly atMs: number
+  /** How long the token was valid when its expiry was set. A token that replaces it gets the same lifetime. */
+  readonly lifetimeMs: number
+}
+
+export interface TokenUsage {
+  /** Nothing is known about the time before this. */
+  readonly trackedSinceMs: number
+  /** Up to an hour before the latest use. Absent if there has been none since `trackedSinceMs`. */
+  readonly lastUsedAtMs?: number
 }
 
 /** A registered user. Stored and replicated as JSON. */

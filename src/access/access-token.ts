@@ -1,11 +1,13 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { join } from 'node:path'
-import type { Settings } from '../kernel/index.js'
+import { parseDuration, parseTime, type Settings } from '../kernel/index.js'
 import { ServerError } from '../wire/index.js'
 import type { StoredToken } from './access-change.js'
+import type { TokenExpiry } from './access-records.js'
 
 const CHARACTERS_MIN = 16
 const PREFIX_CHARACTERS = 4
+const LIFETIME_MS_MAX = 100 * 365 * 86_400_000
 
 /** Generates a random access token. */
 export function newToken(): string {
@@ -30,4 +32,16 @@ export function toStoredToken(token: string): StoredToken {
   if (token.length < CHARACTERS_MIN)
     throw new ServerError('AXONIQ-2311', `The token must be at least ${CHARACTERS_MIN} characters long`)
   return { tokenHash: hashToken(token), tokenPrefix: token.slice(0, PREFIX_CHARACTERS) }
+}
+
+/** Parses an `Expires`, and returns null for `never`. Throws AXONIQ-2311 if it is invalid, or not in the future. */
+export function parseExpiry(text: string, nowMs: number): TokenExpiry | null {
+  if (text === 'never') return null
+  const lifetimeMs = /^\d+[smhd]$/.test(text) ? parseDuration(text, 's')! : (parseTime(text) ?? nowMs) - nowMs
+  if (lifetimeMs > 0 && lifetimeMs <= LIFETIME_MS_MAX)
+    return { atMs: Math.floor(nowMs + lifetimeMs), lifetimeMs: Math.ceil(lifetimeMs) }
+  throw new ServerError(
+    'AXONIQ-2311',
+    `The expiry must be a duration such as 90d, a time within the next 100 years such as 2030-01-31T12:00:00Z, or never. This node's clock shows ${new Date(nowMs).toISOString()}`
+  )
 }

@@ -1,3 +1,4 @@
+import type { Clock } from '../kernel/index.js'
 import type { Identity } from '../wire/index.js'
 import type { AccessState } from './access-records.js'
 import { hashToken } from './access-token.js'
@@ -5,6 +6,7 @@ import type { Grants } from './grants.js'
 
 interface Caller extends Identity {
   readonly grants: Grants
+  readonly expiresAtMs?: number | undefined
 }
 
 const CACHED_TOKENS_MAX = 10_000
@@ -16,9 +18,12 @@ export class AccountIndex {
   /** Identities by valid token, cached so that each token is hashed only once. */
   readonly #byToken = new Map<string, Caller>()
 
-  constructor(readonly state: AccessState) {
-    for (const { name, tokenHash, grants } of state.applications) {
-      const caller = { id: applicationId(name), name, grants, shown: tokenHash }
+  constructor(
+    readonly state: AccessState,
+    private readonly clock: Pick<Clock, 'now'>
+  ) {
+    for (const { name, tokenHash, grants, expiry } of state.applications) {
+      const caller = { id: applicationId(name), name, grants, shown: tokenHash, expiresAtMs: expiry?.atMs }
       this.#byHash.set(tokenHash, caller)
       this.#byId.set(caller.id, caller)
     }
@@ -46,10 +51,28 @@ export class AccountIndex {
     return this.#byId.get(userId(name))
   }
 
-  /** Returns the caller's grants, or undefined if the caller was deleted or its token or password has changed. */
+  /** Returns the caller's grants, or undefined if the caller was deleted, its token or password has changed, or its token has expired. */
   grantsOf({ id, shown }: Identity): Grants | undefined {
     const known = this.#byId.get(id)
-    return shown === undefined || shown === known?.shown ? known?.grants : undefined
+    if (shown === undefined) return known?.grants
+    return shown === known?.shown && !this.#hasExpired(known) ? known.grants : undefined
+  }
+
+  /** Returns when the token that the caller presented expired, or undefined if it has not. */
+  expiredAtMs({ id, shown }: Identity): number | undefined {
+    const known = this.#byId.get(id)
+    return known !== undefined && shown === known.shown && this.#hasExpired(known)
+      ? known.expiresAtMs
+      : undefined
+  }
+
+  /** Returns the hash of the token or password that the caller presented. A certificate stands for its application's token. */
+  credentialOf({ id, shown }: Identity): string | undefined {
+    return shown ?? this.#byId.get(id)?.shown
+  }
+
+  #hasExpired({ expiresAtMs }: Caller): boolean {
+    return expiresAtMs !== undefined && this.clock.now() >= expiresAtMs
   }
 }
 

@@ -12,7 +12,7 @@ import {
 export const ALL_CONTEXTS = '*'
 const ADMIN_CONTEXT = '_admin'
 /** Cluster-wide roles, which take effect only if they are granted in `_admin`. */
-const CLUSTER_ROLES: ReadonlySet<Role> = new Set<Role>(['ADMIN', 'VIEW_CONFIGURATION'])
+const CLUSTER_ROLES: ReadonlySet<Role> = new Set<Role>(['ADMIN', 'BACKUP', 'VIEW_CONFIGURATION'])
 
 /** The roles that a caller has in one context, or in all contexts. */
 export interface Grant {
@@ -55,10 +55,14 @@ export function allows(grants: Grants, operation: Operation, context: string | u
   return required.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
-/** Returns whether the caller may see the context in listings. That requires a role in it, or access to the cluster configuration. */
+/** Returns whether the caller may see the context in listings. That requires a role in it, or a cluster-wide one. */
 export function canViewContext(grants: Grants, context: string): boolean {
   const hasRole = grants.some(grant => grant.context === context || grant.context === ALL_CONTEXTS)
   return hasRole || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))
+}
+
+export function isAdministrator(grants: Grants): boolean {
+  return has(grants, 'ADMIN', ADMIN_CONTEXT)
 }
 
 function has(grants: Grants, role: Role, context: string | undefined): boolean {

@@ -1,17 +1,19 @@
 import type { Clock } from '../kernel/index.js'
 
 const PERIOD_MS = 60_000
-const LINES_MAX = 10
 const CALLERS_MAX = 100
 
-/** Limits each caller to 10 log lines per minute, because a caller can be rejected thousands of times per second. */
+/** Limits each caller to `linesMax` log lines per minute, because a caller can be rejected thousands of times per second. */
 export class LogRateLimiter {
   /** Number of lines logged in the current period, by caller. */
   readonly #lines = new Map<string, number>()
   #periodStartMs = Number.NEGATIVE_INFINITY
   #skipped = 0
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    private readonly linesMax = 10
+  ) {}
 
   /**
    * Returns undefined if the caller's next line must be suppressed. Otherwise returns fields to add to the line: `skipped` counts the lines
@@ -24,7 +26,7 @@ export class LogRateLimiter {
       this.#periodStartMs = nowMs
     }
     const lines = this.#lines.get(caller) ?? 0
-    if (lines >= LINES_MAX || (lines === 0 && this.#lines.size >= CALLERS_MAX)) {
+    if (lines >= this.linesMax || (lines === 0 && this.#lines.size >= CALLERS_MAX)) {
       this.#skipped++
       return undefined
     }

@@ -12,6 +12,16 @@ const WAITING_MAX = 16
 /** Longer passwords are rejected, because hashing them could be abused to exhaust the CPU. */
 const CHARACTERS_MAX = 1024
 
+/** PCI DSS 4.0, requirement 8.3.6. */
+export const ADMINISTRATOR_PASSWORD_CHARACTERS_MIN = 12
+/** Ends the hash of a password that is long enough for an administrator. Release 0.5 ignores it, and never writes it. */
+const LONG_MARK = '$long'
+
+/** Returns whether a hash is known to be that of a password which is long enough for an administrator. */
+export function isLongPassword(storedHash: string): boolean {
+  return storedHash.endsWith(LONG_MARK)
+}
+
 const deriveKey = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt)
 
 /** Hashes and verifies passwords, one at a time. A hash has the form `scrypt$N$r$p$salt$key`, with salt and key in base64. */
@@ -29,7 +39,10 @@ export class PasswordHasher {
   async hash(password: string): Promise<string> {
     const salt = randomBytes(SALT_BYTES)
     const key = await this.#derive(password, salt, COST)
-    return ['scrypt', COST.N, COST.r, COST.p, salt.toString('base64'), key.toString('base64')].join('$')
+    const hash = ['scrypt', COST.N, COST.r, COST.p, salt.toString('base64'), key.toString('base64')].join('$')
+    return [...password.normalize('NFC')].length >= ADMINISTRATOR_PASSWORD_CHARACTERS_MIN
+      ? hash + LONG_MARK
+      : hash
   }
 
   /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes just as long, and fails. */

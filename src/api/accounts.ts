@@ -5,10 +5,26 @@ import * as Type from './type.js'
 const Name = Type.String({ minLength: 1 })
 const Roles = Type.Array(Type.String({ examples: ['USE_CONTEXT'] }))
 
+export const TokenExpires = Type.String({
+  description:
+    'When the token expires: after a duration, at an ISO 8601 time, or `never`. By default, an unchanged token keeps its expiry, and a new one gets the lifetime of the old one.',
+  examples: ['90d']
+})
+
 export const ApplicationJson = Type.Object({
   name: Type.String({ examples: ['shop'] }),
   description: Type.Nullable(Type.String({ examples: ['The web shop'] })),
   tokenPrefix: Type.String({ examples: ['4e3b'] }),
+  expiresAtMs: Type.Optional(Type.Int64({ description: 'Absent if the token does not expire' })),
+  lastUsedAtMs: Type.Optional(
+    Type.Int64({ description: 'When the token was last used on any node, to within an hour' })
+  ),
+  unusedSinceMs: Type.Optional(
+    Type.Int64({
+      description:
+        'Instead of `lastUsedAtMs`: no use is known, and the cluster has tracked the token since this time'
+    })
+  ),
   roles: Type.Array(Type.Object({ context: ContextName, roles: Roles })),
   metaData: StringMap
 })
@@ -20,6 +36,7 @@ export const SaveApplicationBody = Type.Object(
     roles: Type.Array(Type.Object({ context: Name, roles: Type.Optional(Roles) })),
     description: Type.Optional(Type.String()),
     token: Type.Optional(Type.String({ description: 'At least 16 characters. Generated if omitted.' })),
+    expires: Type.Optional(TokenExpires),
     metaData: Type.Optional(Properties)
   },
   {

@@ -6,6 +6,8 @@ import type { CallRights, Role } from '../wire/index.js'
 export interface Caller {
   readonly context: string
   readonly rights: CallRights
+  /** The caller's address, for the audit log. */
+  readonly from?: string | undefined
   /** The calls' memory is charged to the owner of this reservation. */
   readonly memory: Reservation
   /** Closes the client. */

@@ -33,6 +33,7 @@ export class LocalCall implements TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
   readonly rights: CallRights
+  readonly from: string | undefined
   readonly memory: Reservation
   isAborted = false
   unsentBytes = 0
@@ -74,13 +75,14 @@ export class LocalCall implements TransportCall {
   }
 
   constructor(
-    { context, rights, memory }: CallOrigin,
+    { context, rights, from, memory }: CallOrigin,
     client: ChannelListener,
     private readonly options: LocalCallOptions
   ) {
     this.metadata = { get: name => (name === 'axoniq-context' ? context : undefined) }
     this.peer = memory.owner.client
     this.rights = rights
+    this.from = from
     this.memory = memory.fork()
     this.#callerMemory = memory
     this.#messageBytesMax = options.messageBytesMax

@@ -27,9 +27,9 @@ export class LocalClients implements Clients {
   constructor(private readonly deps: LocalClientsDeps) {}
 
   /** Does not keep the request, which may be large. A service may hold a cancelled call for minutes, without a charge. */
-  for<S extends Schema>({ context, rights, memory, signal }: Caller): Client<S> {
+  for<S extends Schema>({ context, rights, from, memory, signal }: Caller): Client<S> {
     const { transport, clock } = this.deps
-    const channel = localChannel(transport, { context, rights, memory })
+    const channel = localChannel(transport, { context, rights, from, memory })
     const client = createClient<S>(channel, {
       name: HTTP_CLIENT,
       clientId: HTTP_CLIENT,

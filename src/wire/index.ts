@@ -8,6 +8,7 @@ export {
   pluginId,
   type RevocableCall
 } from './access/access-gate.js'
+export { type AuditDetails, isAuditedMethod, isAuditedRoute } from './access/audit.js'
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { isReadOnly, OPERATIONS, type Operation, readsContent } from './access/operation.js'

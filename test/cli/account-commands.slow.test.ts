@@ -5,6 +5,7 @@ import { PasswordHasher } from '../../src/access/index.js'
 import { type Cluster, ClusterAccess } from '../../src/cluster/index.js'
 import type { MetadataChange } from '../../src/cluster/metadata/change.js'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
+import { systemClock } from '../../src/kernel/index.js'
 import { serve } from '../plugins/rest/fixtures.js'
 import { runMyelin } from '../support/command-line.js'
 import { inheritedEnvironment } from '../support/server-process.js'
@@ -18,7 +19,7 @@ async function start(t: Test) {
     if (rejection !== undefined) throw rejection
   }
   const access = new ClusterAccess(
-    { admin: { metadata }, changes: { send } } as Cluster,
+    { admin: { metadata }, changes: { send }, options: { clock: systemClock } } as Cluster,
     new PasswordHasher()
   )
   const app = await serve(t, accountRoutes(access))
@@ -44,7 +45,10 @@ t.test('applications are listed by name, get new tokens, and can be deleted', as
       grants: [{ context: '*', roles: ['READ'] }],
       metaData: {}
     })
-  t.match((await run('applications')).output, /^Name +Description +Roles +\naudit +\*\{READ\} +\nshop /)
+  t.match(
+    (await run('applications')).output,
+    /^Name +Description +Roles +Expires +Last used\naudit +\*\{READ\} +never +unknown\nshop /
+  )
   const { body: token } = await app.inject({ method: 'PATCH', url: '/v1/applications/shop' })
   t.ok(token.startsWith((await app.inject('/v1/applications/shop')).json().tokenPrefix))
   for (const kind of ['user', 'application'])

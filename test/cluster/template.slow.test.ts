@@ -23,7 +23,7 @@ const TEMPLATE = `axoniq.axonserver:
         token: a-token-that-is-long-enough
         roles: [{ context: '*', roles: [USE_CONTEXT] }]
     users:
-      - { userName: root, password: secret, roles: [{ context: _admin, roles: [ADMIN] }] }
+      - { userName: root, password: a-long-password, roles: [{ context: _admin, roles: [ADMIN] }] }
 `
 const read = (text: string) =>
   readTemplate('t.yml', text, { name: 'a', internalHost: 'a', internalPort: 8224 })
@@ -49,7 +49,7 @@ t.test('a template forms its cluster in any join order, and its export forms the
   const { access, roles, exported } = await form(TEMPLATE, ['c', 'b'])
   t.same(roles, { b: 'PRIMARY', c: 'PASSIVE_BACKUP' })
   t.equal(access.applications[0]!.tokenHash, hashToken('a-token-that-is-long-enough'))
-  t.ok(await new PasswordHasher().verify('secret', access.users[0]!.password))
+  t.ok(await new PasswordHasher().verify('a-long-password', access.users[0]!.password))
   t.match(
     exported,
     /code: "007".*a.commands: "\*Pay,Ship".*retention-time: 30d.*dcbContext: true.*MESSAGING_ONLY.*SECONDARY.*till.*USE_CONTEXT.*root.*ADMIN/s
@@ -81,7 +81,8 @@ t.test('an error in a template is reported with its line and key', async t => {
     ['name: orders', 'name: ../x', /line 11, .*is not a valid name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
     ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],
-    ['secret', `"\${PASSWORD}"`, /line 18, .*password: placeholders are not/],
+    ['a-long-password', 'short', /line 18, .*password: .*at least 12 characters/],
+    ['a-long-password', `"\${PASSWORD}"`, /line 18, .*password: placeholders are not/],
     ['[USE_CONTEXT]', 'USE_CONTEXT', /line 16, .*expected a list/],
     [
       'context: _admin',

@@ -97,7 +97,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
             })
           ).output
         await runMyelin(
-          ['register-user', '-S', server.url, '-u', name, '-p', 'secret', '-r', 'ADMIN'],
+          ['register-user', '-S', server.url, '-u', name, '-p', 'a-long-password', '-r', 'ADMIN'],
           directory
         )
         await until(`${name} responds`, async () => /Myelin is running/.test(await curl(url)), 30_000)
@@ -110,7 +110,7 @@ t.test('the samples in the documentation work with a secured node', async t => {
           '',
           ...headers,
           '-d',
-          `username=${name}&password=secret`,
+          `username=${name}&password=a-long-password`,
           `${url}/login`
         )
         t.match(page, /JSESSIONID=.*; Secure/)

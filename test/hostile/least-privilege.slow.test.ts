@@ -323,11 +323,11 @@ t.test('the last administrator cannot be removed, or be logged out by another us
     ['ann', 'ADMIN'],
     ['guest', 'MONITOR']
   ])
-    await send('POST', '/v1/users', asTool, { userName, password: 'secret', roles: [role] })
+    await send('POST', '/v1/users', asTool, { userName, password: 'a-long-password', roles: [role] })
   t.equal((await send('DELETE', '/v1/applications/tool', asTool)).status, 200)
 
   const logIn = async (name: string) => ({
-    cookie: (await send('POST', '/login', {}, `username=${name}&password=secret`)).cookie
+    cookie: (await send('POST', '/login', {}, `username=${name}&password=a-long-password`)).cookie
   })
   const [ann, guest] = [await logIn('ann'), await logIn('guest')]
   t.match(await send('DELETE', '/v1/users/ann', ann), { status: 403, text: /own account/ })

@@ -68,9 +68,9 @@ t.test('a third-party plugin declares properties and findings as an add-on does'
   })
   t.same(findings.map(({ kind, title }) => `${kind}: ${title.split(' on ')[0]}`).sort(), [
     'auditFileFull: orders.log is full',
-    'certificateExpiring: A kind of release 0.5',
     'componentUnhealthy: Reserved',
-    'componentUnhealthy: Undeclared'
+    'componentUnhealthy: Undeclared',
+    'credentialExpiring: A kind of release 0.5'
   ])
 })
 

@@ -302,6 +302,22 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     accepted: /^{"a":true,"b":true}$/,
     refused: /^$/
   },
+  ...[
+    { name: 'the expiry of a token', options: ['-r', 'MONITOR@default', '--expires', '90d'] },
+    { name: 'the role BACKUP', options: ['-r', 'BACKUP'] }
+  ].map(({ name, options }, i) => ({
+    name,
+    since: '1.0.0',
+    async attempt(server: ServerProcess) {
+      const command = ['register-application', '-a', `gated-${i}`, ...options]
+      const { exitCode, errors } = await runInProcess([...command, '-S', server.url])
+      if (exitCode !== 0) return errors
+      await rest(server, 'DELETE', `/v1/applications/gated-${i}`)
+      return 'registered'
+    },
+    accepted: /^registered$/,
+    refused: /Nothing was changed.*(expiry|the role BACKUP).*upgrade .*node-3/
+  })),
   {
     name: 'importing events',
     since: '0.4.0',

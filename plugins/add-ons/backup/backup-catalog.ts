@@ -75,11 +75,15 @@ export class BackupCatalog {
     }
   }
 
+  /** Returns whether a valid URL is `myelin.backup.destination`, or lies under it. */
+  isInDestination(url: string): boolean {
+    const { destination } = this.options
+    return destination !== undefined && `${url}/`.startsWith(`${destination}/`)
+  }
+
   /** Returns a warning if a new backup is in a part of a bucket that is not searched. */
   warningFor(folder: string): string | undefined {
-    const { destination } = this.options
-    if (!isUrl(folder) || (destination !== undefined && folder.startsWith(`${destination}/`)))
-      return undefined
+    if (!isUrl(folder) || this.isInDestination(folder)) return undefined
     return 'This backup is outside myelin.backup.destination, so "myelin erasures" will not report it when it holds erased data. Set that property to a prefix of its URL'
   }
 

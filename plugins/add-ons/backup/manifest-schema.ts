@@ -62,6 +62,7 @@ const ClusterMetadata = Type.Object({
           description: Text,
           tokenHash: Text,
           tokenPrefix: Text,
+          expiry: Optional(Type.Object({ atMs: Uint48, lifetimeMs: Uint48 })),
           grants: Grants,
           metaData: TextMap
         })

@@ -5,14 +5,20 @@ import { sha256Of } from './files.js'
 import { MANIFEST_FILES } from './manifest.js'
 import type { BackupScriptSessions } from './script-backups.js'
 
-const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups', errors: ['AXONIQ-7000'] } as const
+/** Even listing the files may create a backup. */
+const COMMON = {
+  operation: 'CREATE_CONTROLDB_BACKUP',
+  audit: true,
+  group: 'Backups',
+  errors: ['AXONIQ-7000']
+} as const
 const LIST = {
   ...COMMON,
   method: 'GET',
   operation: 'LIST_BACKUP_FILENAMES',
   anyContext: true,
   details:
-    'Lists files from the backup that one of these routes created in the last 30 minutes. A new backup is created first if there is no such backup, or if this list has already been requested from it. Callers without the ADMIN role share one backup for 30 minutes.'
+    'Lists files from the backup that one of these routes created in the last 30 minutes. A new backup is created first if there is no such backup, or if this list has already been requested from it. Callers without the role ADMIN or BACKUP share one backup for 30 minutes.'
 } as const
 const LIST_CONTEXT = {
   ...LIST,

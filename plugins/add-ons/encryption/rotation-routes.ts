@@ -62,6 +62,7 @@ export function rotationRoutes(deps: RouteDeps): HttpRoute[] {
       ...COMMON,
       method: 'POST',
       operation: 'CONFIGURE_PLUGIN',
+      audit: ({ context }) => ({ context }),
       summary: 'Start rewrapping the keys with the configured master secret',
       details: "The context's leader does the work in the background. The request can safely be repeated.",
       errors: ['AXONIQ-1302', 'AXONIQ-1400', 'AXONIQ-2311', 'AXONIQ-2701', 'AXONIQ-10003'],

@@ -45,6 +45,11 @@ export function shredRoute({ states, activations }: RouteDeps): HttpRoute {
     method: 'POST',
     path: '/internal/encryption/shred',
     operation: 'APPLY_TRANSFORMATION',
+    audit: ({ context, body: { subjects, inAdvance } }) => ({
+      context,
+      subjectCount: subjects.length,
+      inAdvance
+    }),
     summary: 'Destroy the keys of data subjects',
     details:
       'Their encrypted fields then read as null, or as their replacements. This cannot be undone, but can safely be repeated.',

@@ -111,6 +111,7 @@ export function dcbRoutes(clients: Clients, clock: Clock, scheduler: Scheduler):
       group: GROUP,
       path: '/v2/dcbEvents/source',
       operation: 'LIST_EVENTS',
+      audit: false,
       summary: 'Read the events that match criteria',
       details:
         'If the read fails after the response has begun, the connection is closed, and the JSON is incomplete.',

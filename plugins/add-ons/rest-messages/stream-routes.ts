@@ -33,6 +33,8 @@ const COMMON = {
 const CHANGE = {
   ...COMMON,
   operation: 'CHANGE_PERSISTENT_STREAM',
+  // The rpcs that these routes call are audited, in the caller's name.
+  audit: false,
   params: Type.Object({ id: Type.String({ description: 'Stream ID', examples: [EXAMPLE.streamId] }) }),
   responses: { 200: { description: 'The change was stored' } }
 } as const

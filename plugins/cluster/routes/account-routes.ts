@@ -3,6 +3,7 @@ import {
   type ApplicationRecord,
   findApplication,
   formatGrants,
+  type Grants,
   mergeGrants,
   parseGrants,
   rejectOwnAccountChange,
@@ -11,8 +12,10 @@ import {
 import {
   ApplicationJson,
   CHANGE_ERRORS,
+  type Infer,
   SaveApplicationBody,
   SaveUserBody,
+  TokenExpires,
   Type,
   UserJson
 } from '../../../src/api/index.js'
@@ -67,16 +70,23 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       method: 'POST',
       path: '/v1/applications',
       operation: 'CREATE_APP',
+      audit: ({ body: { name, roles, token, expires } }) => ({
+        application: name,
+        roles: formatGrants(grantsOf(roles)),
+        setsToken: Boolean(token),
+        expires
+      }),
       summary: 'Register or update an application',
       body: SaveApplicationBody,
       responses: TOKEN,
       errors: SAVE_ERRORS,
-      async handle({ body: { name, description = '', token, roles, metaData = {} }, rights }) {
+      async handle({ body: { name, description = '', token, expires, roles, metaData = {} }, rights }) {
         const application = {
           name,
           description,
           token: token || undefined,
-          grants: mergeGrants(roles.map(({ context, roles = [] }) => ({ context, roles }))),
+          expires: expires || undefined,
+          grants: grantsOf(roles),
           metaData: stringifyValues(metaData)
         }
         requireRemainingAdministrator(access.state, rights.identity, application)
@@ -87,14 +97,20 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       ...APPLICATION,
       method: 'PATCH',
       operation: 'RENEW_APP_TOKEN',
+      audit: true,
       summary: 'Generate a new token for an application',
+      query: Type.Object({ expires: Type.Optional(TokenExpires) }),
       responses: TOKEN,
-      handle: async ({ params }) => ({ body: await access.renewToken(params.name) })
+      errors: [...APPLICATION.errors, 'AXONIQ-2311'],
+      handle: async ({ params, query }) => ({
+        body: await access.renewToken(params.name, query.expires || undefined)
+      })
     }),
     defineRoute({
       ...APPLICATION,
       method: 'DELETE',
       operation: 'DELETE_APP',
+      audit: true,
       summary: 'Delete a registered application',
       responses: { 200: { description: 'The application was deleted' } },
       async handle({ params: { name }, rights }) {
@@ -123,6 +139,11 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       method: 'POST',
       path: '/v1/users',
       operation: 'MERGE_USER',
+      audit: ({ body: { userName, password, roles = [] } }) => ({
+        user: userName,
+        roles: formatGrants(parseGrants(roles)),
+        setsPassword: Boolean(password)
+      }),
       summary: 'Create a user, or replace their roles',
       body: SaveUserBody,
       responses: { 200: { description: 'The user was saved' } },
@@ -138,6 +159,7 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       method: 'DELETE',
       path: '/v1/users/:name',
       operation: 'DELETE_USER',
+      audit: true,
       summary: 'Delete a user',
       params: Type.Object({ name: Type.String({ description: 'User name', examples: ['operator'] }) }),
       responses: { 200: { description: 'The user was deleted' } },
@@ -162,6 +184,29 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
   ]
 }
 
-function applicationJson({ name, description, tokenPrefix, grants, metaData }: ApplicationRecord) {
-  return { name, description: description || null, tokenPrefix, roles: grants, metaData }
+function grantsOf(roles: Infer<typeof SaveApplicationBody>['roles']): Grants {
+  return mergeGrants(roles.map(({ context, roles = [] }) => ({ context, roles })))
+}
+
+function applicationJson({
+  name,
+  description,
+  tokenPrefix,
+  expiry,
+  usage,
+  grants,
+  metaData
+}: ApplicationRecord) {
+  return {
+    name,
+    description: description || null,
+    tokenPrefix,
+    ...(expiry && { expiresAtMs: expiry.atMs }),
+    ...(usage &&
+      (usage.lastUsedAtMs === undefined
+        ? { unusedSinceMs: usage.trackedSinceMs }
+        : { lastUsedAtMs: usage.lastUsedAtMs })),
+    roles: grants,
+    metaData
+  }
 }

@@ -24,6 +24,7 @@ const INIT = {
   ...COMMON,
   method: 'POST',
   operation: 'INIT_CLUSTER',
+  audit: true,
   details: 'Creates `_admin` and the first context. Repeating the request has no effect.',
   responses: ACCEPTED,
   errors: ['AXONIQ-1900', 'AXONIQ-2306', 'AXONIQ-2308', ...CHANGE_ERRORS]
@@ -64,6 +65,13 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       method: 'POST',
       path: '/v1/cluster',
       operation: 'ADD_NODE_TO_CLUSTER',
+      audit: ({ body: { internalHostName, internalGrpcPort, context, noContexts, role } }) => ({
+        host: internalHostName,
+        port: internalGrpcPort,
+        context,
+        noContexts,
+        role
+      }),
       summary: 'Make this node join a cluster',
       details: 'Send this request to the new node. By default, it joins all contexts.',
       body: JoinClusterBody,
@@ -110,6 +118,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       method: 'PUT',
       path: '/internal/cluster/:node/role',
       operation: 'ADD_NODE_TO_CLUSTER',
+      audit: ({ body: { role, futureOnly } }) => ({ role, futureOnly }),
       summary: 'Give a node one role in all replication groups',
       details:
         'A PRIMARY also joins `_admin`. A node with any other role leaves `_admin`, and joins every replication group that is created later.',
@@ -129,6 +138,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       method: 'GET',
       path: '/internal/cluster/:node/check',
       operation: 'REMOVE_NODE_FROM_CLUSTER',
+      audit: false,
       summary: 'Check whether the data of a node can be replaced',
       params: Type.Object({ node: NodeParameter }),
       responses: {
@@ -142,6 +152,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       method: 'DELETE',
       path: '/v1/cluster/:node',
       operation: 'REMOVE_NODE_FROM_CLUSTER',
+      audit: true,
       summary: 'Remove a node from all replication groups and from the cluster',
       params: Type.Object({ node: NodeParameter }),
       responses: SUCCEEDED,
@@ -179,6 +190,7 @@ export function clusterRoutes(administration: Administration, access?: AccessAdm
       method: 'POST',
       path: '/v1/cluster/upload-license',
       operation: 'UPLOAD_LICENSE',
+      audit: true,
       summary: 'Accept and ignore a license',
       details:
         'This server needs no license, but setup scripts for Axon Server upload one as the form field `licenseFile`.',

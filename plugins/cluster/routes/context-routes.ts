@@ -71,6 +71,7 @@ const READ = { method: 'GET', operation: 'AUTHENTICATED', group: 'Contexts' } as
 const CHANGE = {
   group: 'Contexts',
   adminContext: true,
+  audit: true,
   responses: ACCEPTED,
   errors: ['AXONIQ-1302', 'AXONIQ-2304', ...CHANGE_ERRORS]
 } as const
@@ -170,6 +171,14 @@ export function contextRoutes(
       method: 'POST',
       path: '/v1/context',
       operation: 'CREATE_CONTEXT',
+      audit: ({ body: { context, replicationGroup, roles, nodes, dcbContext, metaData } }) => ({
+        context,
+        replicationGroup,
+        members: roles && withDefaultRoles(roles),
+        nodes,
+        dcbContext,
+        properties: metaData
+      }),
       summary: 'Create a context',
       details:
         'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`. Nodes that have a role of their own, such as backup-only nodes, join too. In a cluster of one node, the name `axonserver` stands for that node.',
@@ -205,6 +214,7 @@ export function contextRoutes(
       method: 'PATCH',
       path: '/v1/context/:context',
       operation: 'UPDATE_CONTEXT_PROPERTIES',
+      audit: ({ body }) => ({ properties: body }),
       summary: 'Set properties of a context',
       body: {
         ...Properties,

@@ -26,6 +26,7 @@ const COMMON = { group: 'Replication groups', adminContext: true }
 const CHANGE_MEMBER = {
   ...COMMON,
   path: '/v1/replicationgroups/:group/:node',
+  audit: true,
   params: Type.Object({ group: GroupParameter, node: NodeParameter }),
   responses: ACCEPTED,
   errors: ['AXONIQ-2108', ...MEMBERSHIP_CHANGE_ERRORS]
@@ -65,6 +66,10 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       method: 'POST',
       path: '/v1/replicationgroups',
       operation: 'CREATE_REPLICATION_GROUP',
+      audit: ({ body: { name, roles = [] } }) => ({
+        replicationGroup: name,
+        members: withDefaultRoles(roles)
+      }),
       summary: 'Create a replication group',
       body: CreateGroupBody,
       responses: ACCEPTED,
@@ -79,6 +84,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       method: 'DELETE',
       path: '/v1/replicationgroups/:group',
       operation: 'DELETE_REPLICATION_GROUP',
+      audit: true,
       summary: 'Delete a replication group and its contexts',
       params: Type.Object({ group: GroupParameter }),
       query: Type.Object({ ...RemovalQuerystring.properties, all: AllContexts }),
@@ -122,6 +128,7 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
       method: 'POST',
       path: '/internal/replicationgroups/:group/transfer-leadership',
       operation: 'RAFT_STEPDOWN',
+      audit: true,
       summary: 'Transfer the leadership of every context in a replication group',
       params: Type.Object({ group: GroupParameter }),
       query: Type.Object({

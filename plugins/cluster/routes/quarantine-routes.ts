@@ -18,6 +18,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
       ...COMMON,
       method: 'GET',
       path: '/internal/quarantine',
+      audit: false,
       summary: 'List the event files in quarantine on this node',
       details:
         'Compares each entry with the members of its context, and waits up to five seconds for the result.',
@@ -29,6 +30,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
       ...COMMON,
       method: 'GET',
       path: '/internal/quarantine/:id/events',
+      audit: false,
       summary: 'Read the events of a quarantine entry that no member is known to have',
       details: "The caller must also be allowed to read the events and tags of the entry's context.",
       params: Type.Object({ id: QuarantineId }),
@@ -48,6 +50,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
       ...COMMON,
       method: 'POST',
       path: '/internal/quarantine/:id/restore',
+      audit: ({ body }) => ({ as: body.as }),
       summary: 'Restore a quarantine entry as the event store of a new context',
       details:
         "Reads all of the entry's files. To use the restored events, create the context afterwards with this node as a member.",
@@ -64,6 +67,7 @@ export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
       ...COMMON,
       method: 'DELETE',
       path: '/internal/quarantine/:id',
+      audit: true,
       summary: 'Permanently delete a quarantine entry',
       details:
         'This cannot be undone. It is refused unless the members have every event, or `lossMax` covers those that they may lack.',

@@ -65,6 +65,7 @@ export function raftRoutes(administration: Administration): HttpRoute[] {
       method: 'GET',
       path: '/internal/context/:context/stepdown',
       operation: 'RAFT_STEPDOWN',
+      audit: true,
       summary: 'Transfer the leadership of a context',
       params: Type.Object({ context: ContextName }),
       responses: SUCCEEDED,

@@ -30,6 +30,7 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
       ...COMMON,
       method: 'GET',
       path: '/internal/recoveries/preview',
+      audit: false,
       summary: 'Preview what a quorum-loss recovery on this node would keep and lose',
       query: Scope,
       responses: {
@@ -51,6 +52,12 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
       ...COMMON,
       method: 'POST',
       path: '/internal/recoveries',
+      audit: ({ body: { node, cluster, context, replicationGroup } }) => ({
+        node,
+        cluster,
+        context,
+        replicationGroup
+      }),
       summary: "Recover from a permanent loss of quorum, using this node's replicas",
       details:
         'Events that exist only on other nodes will be lost. The request is rejected if a quorum still exists.',
@@ -72,6 +79,7 @@ export function recoveryRoutes(quorumRecovery: QuorumRecovery): HttpRoute[] {
       ...COMMON,
       method: 'GET',
       path: '/internal/recoveries',
+      audit: false,
       summary: 'List past quorum-loss recoveries',
       responses: {
         200: {

@@ -24,6 +24,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
       ...COMMON,
       method: 'POST',
       path: '/internal/scrub',
+      audit: true,
       summary: 'Start verifying all data on this node',
       details: 'Returns immediately. The pass is complete when `state` is no longer `requested`.',
       query: Type.Object({
@@ -40,6 +41,12 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
       ...COMMON,
       method: 'POST',
       path: '/internal/repair',
+      audit: ({ body: { context, from, acceptLoss, forgetDirectories } }) => ({
+        context,
+        from,
+        acceptLoss,
+        forgetDirectories
+      }),
       summary: 'Repair the corrupt files of a context from a backup, or accept the loss of events',
       details:
         'With `acceptLoss`, events that are not intact on any member are replaced by placeholders. This cannot be undone.',

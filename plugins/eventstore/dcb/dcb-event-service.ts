@@ -19,7 +19,7 @@ import {
   receiptFeature
 } from '../../../src/eventstore/index.js'
 import type { Reservation } from '../../../src/kernel/index.js'
-import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
+import { AddTagsRequest, GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
 import type { GrpcMethod, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import {
   type Envelope,
@@ -45,6 +45,8 @@ import {
 import { type IncomingTransaction, TransactionCall } from '../transaction-call.js'
 
 const decodeGetSequenceAtRequest = requestDecoder('event.dcb.GetSequenceAtRequest', GetSequenceAtRequest)
+/** `RemoveTagsRequest` has the same fields. */
+const decodeTagChange = requestDecoder('event.dcb.AddTagsRequest', AddTagsRequest)
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
 const SERVICE = `${PACKAGE}.DcbEventStore`
@@ -76,8 +78,12 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
         store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
       )
     )
-  const changeMethod = (name: string, change: (request: Buffer, call: ServerCall) => Promise<void>) =>
-    leaderMethod(
+  const changeMethod = (
+    name: string,
+    change: (request: Buffer, call: ServerCall) => Promise<void>
+  ): GrpcMethod => ({
+    audit: describeTagChange,
+    ...leaderMethod(
       `${SERVICE}/${name}`,
       'CHANGE_TAGS',
       async (request, call) => {
@@ -88,6 +94,7 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       },
       options.messageBytesMax
     )
+  })
   return [
     {
       path: `${SERVICE}/Append`,
@@ -326,4 +333,10 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   encodeResponse({ firstToken, count }: AppendResult): Buffer {
     return encodeInt64Fields([firstToken, count, firstToken + count])
   }
+}
+
+/** Leaves out the values of the tags, which identify people. */
+function describeTagChange(request: Buffer) {
+  const { sequence, tag } = decodeTagChange(request)
+  return { token: sequence, keys: tag.map(({ key }) => String(key)) }
 }

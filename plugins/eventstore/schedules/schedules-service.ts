@@ -14,7 +14,12 @@ import {
   SchedulerStatus,
   SetSchedulerModeRequest
 } from '../../../src/wire/generated/schedules.js'
-import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
+import {
+  type AuditTable,
+  type GrpcService,
+  type ServerCall,
+  withAudit
+} from '../../../src/wire/grpc/index.js'
 import { encodeMessage, READ, requestDecoder, ServerError } from '../../../src/wire/index.js'
 import {
   type EventServiceOptions,
@@ -28,6 +33,11 @@ import { admitEvent } from './new-events.js'
 const decodeScheduledEvent = requestDecoder('myelin.ScheduledEvent', ScheduledEvent)
 const decodeListRequest = requestDecoder('myelin.ListSchedulesRequest', ListSchedulesRequest)
 const decodeModeRequest = requestDecoder('myelin.SetSchedulerModeRequest', SetSchedulerModeRequest)
+
+const AUDIT: AuditTable = {
+  SetMode: request => ({ mode: SchedulerMode[decodeModeRequest(request).mode] }),
+  ArmCopy: true
+}
 
 const SERVICE = '/myelin.Schedules'
 const EMPTY = Buffer.alloc(0)
@@ -113,7 +123,7 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
 
   const flow = { ...options, snapshotsIn: 'everyBatch' } as const
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       leaderMethod(`${SERVICE}/Schedule`, 'SCHEDULE_EVENT', schedule),
       leaderMethod(`${SERVICE}/Import`, 'SCHEDULE_EVENT', importEvent),
       replicaMethod(`${SERVICE}/GetStatus`, 'GET_LAST_TOKEN', getStatus),
@@ -124,6 +134,6 @@ export function schedulesService(eventStore: EventStore, options: EventServiceOp
         READ.scheduledEvent,
         flowControlledMethod(`${SERVICE}/List`, 'LIST_EVENTS', flow, list)
       )
-    ]
+    ])
   }
 }

@@ -34,6 +34,7 @@ import {
   type ServerCall,
   type StreamCall,
   type StreamListener,
+  withAudit,
   writeBatch
 } from '../../../src/wire/grpc/index.js'
 import {
@@ -48,6 +49,7 @@ import {
 import { withHistory } from '../history-stream.js'
 import { type EventServiceOptions, emptyResponseMethod, leaderMethod, withReadHooks } from '../methods.js'
 import { StreamMemory } from '../stream-memory.js'
+import { STREAM_AUDIT } from './stream-audit.js'
 
 const decodeCreateStreamRequest = requestDecoder('streams.CreateStreamRequest', CreateStreamRequest)
 const decodeUpdateStreamRequest = requestDecoder('streams.UpdateStreamRequest', UpdateStreamRequest)
@@ -78,7 +80,7 @@ export function streamService(
       make(streamsOf(call), decode(request))
     )
   return {
-    methods: [
+    methods: withAudit(STREAM_AUDIT, [
       withHistory(
         eventStore,
         decodeStreamRequest,
@@ -129,7 +131,7 @@ export function streamService(
           operation: 'LIST_PERSISTENT_STREAMS'
         }
       )
-    ],
+    ]),
     async leave(timeoutMs) {
       const all = eventStore.stores().map(store => store.feature(streamFeature).deliveries)
       const limit = { clock, timeoutMs: Math.min(REVOKE_TIMEOUT_MS, timeoutMs / 2) }

@@ -14,7 +14,12 @@ import {
 } from '../../../src/eventstore/index.js'
 import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { ListCopiesRequest, ReadEventsRequest, StoredItem } from '../../../src/wire/generated/erasure.js'
-import type { GrpcService, ServerCall } from '../../../src/wire/grpc/index.js'
+import {
+  type AuditTable,
+  type GrpcService,
+  type ServerCall,
+  withAudit
+} from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
   messageSchema,
@@ -36,6 +41,14 @@ const EMPTY = Buffer.alloc(0)
 const DEFAULTS = { isTagged: false, token: 0, scheduleToken: '', keyHash: EMPTY, scheduleDigest: '', tag: [] }
 const HASH_BYTES = 32
 const SLICE_MS = 2
+
+/** The key of a schedule or a snapshot may be the subject of the erasure, so no record names it. */
+const AUDIT: AuditTable = {
+  ReadEvents: false,
+  ListCopies: false,
+  UpdateScheduledEvent: true,
+  DeleteDcbSnapshots: true
+}
 
 /** Creates the gRPC service `myelin.Erasure` (erasure.proto). */
 export function erasureService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
@@ -102,12 +115,12 @@ export function erasureService(eventStore: EventStore, options: EventServiceOpti
   }
 
   return {
-    methods: [
+    methods: withAudit(AUDIT, [
       reading('ReadEvents', readEvents),
       reading('ListCopies', listCopies),
       writing('UpdateScheduledEvent', updateScheduledEvent),
       writing('DeleteDcbSnapshots', deleteDcbSnapshots)
-    ]
+    ])
   }
 }
 

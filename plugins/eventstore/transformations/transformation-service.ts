@@ -17,7 +17,14 @@ import {
   TransformRequest,
   TransformRequestAck
 } from '../../../src/wire/generated/event.js'
-import type { GrpcService, ServerCall, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
+import {
+  type AuditTable,
+  type GrpcService,
+  type ServerCall,
+  type StreamCall,
+  type StreamListener,
+  withAudit
+} from '../../../src/wire/grpc/index.js'
 import {
   encodeMessage,
   GrpcStatus,
@@ -49,6 +56,19 @@ const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
 const Field = { replaceEvent: 3, event: 2 } as const
 const TAGGED_REPLACEMENT = inStoredEvent(WRITTEN.taggedReplacement)
 
+const AUDIT: AuditTable = {
+  Transformations: false,
+  // The description is free text, and may name the subject of an erasure.
+  StartTransformation: true,
+  TransformEvents: request => ({ transformation: decodeTransformRequest(request).transformationId?.id }),
+  CancelTransformation: request => ({ transformation: decodeTransformationId(request).id }),
+  ApplyTransformation(request) {
+    const { transformationId, lastSequence } = decodeApplyTransformationRequest(request)
+    return { transformation: transformationId?.id, lastSequence }
+  },
+  Compact: true
+}
+
 interface TransformationOptions extends Omit<EventServiceOptions, 'limits'> {
   readonly isEnabled: boolean
 }
@@ -76,7 +96,7 @@ export function transformationService(eventStore: EventStore, options: Transform
           )
         )
     },
-    methods: [
+    methods: withAudit(AUDIT, [
       flowControlledMethod(
         `${SERVICE}/Transformations`,
         'PREPARE_TRANSFORMATION',
@@ -126,7 +146,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         return calls(call).apply(transformationId?.id ?? '', lastSequence, call.rights.identity.name)
       }),
       emptyResponseMethod(`${SERVICE}/Compact`, 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
-    ]
+    ])
   }
 }
 

@@ -104,6 +104,7 @@ export function clientRoutes(messaging: Messaging): HttpRoute[] {
       method: 'PATCH',
       path: '/v1/instructions',
       operation: 'RECONNECT_CLIENT',
+      audit: true,
       anyContext: true,
       group: 'Clients',
       summary: 'Ask a client to reconnect',

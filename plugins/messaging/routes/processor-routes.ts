@@ -70,6 +70,7 @@ const FAILED = {
 }
 const INSTRUCTION = {
   ...COMMON,
+  audit: true,
   method: 'PATCH',
   params: ComponentParams,
   query: ProcessorQuery,
@@ -119,6 +120,7 @@ export function processorRoutes({
       method: 'PATCH',
       path,
       operation: 'REBALANCE_PROCESSOR',
+      audit: true,
       summary: 'Balance the segments of a processor once',
       details: 'An unknown strategy has no effect.',
       params,
@@ -136,6 +138,7 @@ export function processorRoutes({
       method: 'PUT',
       path,
       operation: 'SET_EVENT_PROCESSOR_STRATEGY',
+      audit: true,
       summary: 'Keep the segments of a processor balanced',
       details:
         'The cluster stores the strategy, even if the processor is not running yet. `disabled` and `default` turn balancing off.',

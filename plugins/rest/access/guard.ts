@@ -148,7 +148,13 @@ async function ambientIdentity(
   try {
     return await options.gate.identify(credentials)
   } catch (error) {
-    if (error instanceof ServerError && ['AXONIQ-1000', 'AXONIQ-1001'].includes(error.code)) return undefined
+    // A challenge would not tell the holder of a bearer token that it has expired.
+    if (
+      error instanceof ServerError &&
+      error.cause !== 'expired token' &&
+      ['AXONIQ-1000', 'AXONIQ-1001'].includes(error.code)
+    )
+      return undefined
     throw error
   }
 }

@@ -63,6 +63,8 @@ export function loginRoutes(
       ...COMMON,
       method: 'POST',
       path: '/login',
+      // The gate records logins. The status would not tell whether this one has succeeded.
+      audit: false,
       summary: 'Log in',
       bodyType: 'application/x-www-form-urlencoded',
       body: Type.Object(
@@ -93,6 +95,7 @@ export function loginRoutes(
         ...COMMON,
         method,
         path: '/logout',
+        audit: true,
         summary: 'Log out',
         responses: {
           302: {

@@ -1,5 +1,11 @@
 import { LoggerJson, LoggersJson, Type } from '../../../src/api/index.js'
-import { LOG_LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
+import {
+  isAuditLogger,
+  LOG_LEVELS,
+  type LoggerControl,
+  type LoggerLevel,
+  parseLevel
+} from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACTUATOR_ROUTE_DEFAULTS, actuatorMediaType, describeActuatorResponse } from './actuator-json.js'
 
@@ -55,6 +61,7 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Http
         { configuredLevel: Type.Optional(Type.String()) },
         { description: `${OFFERED.join(', ')}, or null to inherit`, examples: [{ configuredLevel: 'INFO' }] }
       ),
+      audit: ({ body }) => ({ level: body.configuredLevel ?? null }),
       responses: { 204: { description: 'The level was set' } },
       handle({ params: { name }, body: { configuredLevel } }) {
         if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is not a valid logger name`)
@@ -65,7 +72,9 @@ export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Http
           )
         if (!logging.setLevel(name, level))
           throw new BadRequest(
-            'Too many loggers have their own level. Reset some with {"configuredLevel":null}'
+            isAuditLogger(name)
+              ? 'The audit log cannot be turned down while the node runs. Set logging.level.AUDIT, and restart the node'
+              : 'Too many loggers have their own level. Reset some with {"configuredLevel":null}'
           )
         log.info({ name, configured: level ?? 'inherited' }, 'changed a log level until the next restart')
         return { status: 204 }

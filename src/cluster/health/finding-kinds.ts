@@ -204,11 +204,11 @@ export const PROBLEM_KINDS = {
     remedy:
       '[Replace the node](../how-to/replace-a-node.md) with one that runs Node.js 24. For a single node, take a backup, and restore it into a new directory. To keep LevelDB, set `myelin.storage.engine=classic-level`.'
   },
-  certificateExpiring: {
+  credentialExpiring: {
     meaning:
-      "A port's certificate, an intermediate certificate in its chain, or a trusted CA expires within 30 days, or within a third of its lifetime if that is shorter. Critical once it has expired, because new connections then fail.",
+      "A port's certificate, an intermediate certificate in its chain, a trusted CA or an application's token expires within 30 days, or within a third of its lifetime if that is shorter. Critical once a certificate has expired, because new connections then fail.",
     remedy:
-      '[Replace the file](../how-to/renew-certificates.md) that the finding names. By default, the node loads it within a minute, without a restart.'
+      'Renew the [certificate](../how-to/renew-certificates.md) or the [token](../how-to/enable-access-control.md#rotate-tokens) that the finding names. Neither needs a restart of the node.'
   },
   certificateRejected: {
     meaning:
@@ -316,7 +316,8 @@ export type FindingKind = keyof typeof CLUSTER_FINDING_KINDS | keyof typeof PROB
 
 /** The kinds of problem that nodes and plugins of release 0.5 report, and the kinds into which they have been merged. */
 export const MERGED_INTO: Readonly<Record<string, FindingKind>> = {
-  certificateExpired: 'certificateExpiring',
+  certificateExpired: 'credentialExpiring',
+  certificateExpiring: 'credentialExpiring',
   commandUnprotected: 'ruleIneffective',
   directoryUnreadable: 'storageFailed',
   peerDisconnected: 'nodeCutOff',

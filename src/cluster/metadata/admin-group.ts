@@ -23,7 +23,7 @@ import { metadataDigest } from './metadata-digest.js'
 import { ADMIN_GROUP } from './names.js'
 import { joiningMembership } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
-import { type FieldVersions, fieldsNewerThan, newestFeatureVersion } from './schema.js'
+import { type FieldVersions, fieldsNewerThan, newestFeatureVersion, rolesNewerThan } from './schema.js'
 
 /** The persisted state of a node that is joining a cluster, is leaving one, or has left one. Regular members have none. */
 export type JoinLeaveState =
@@ -140,6 +140,7 @@ export class AdminGroup {
   unsupportedFieldsIn(change: MetadataChange): readonly string[] {
     return [
       ...fieldsNewerThan(this.#featureVersion, change, this.options.schema),
+      ...rolesNewerThan(this.#featureVersion, change),
       ...('metaData' in change ? propertiesNewerThan(this.#featureVersion, change.metaData) : [])
     ]
   }

@@ -1,4 +1,4 @@
-import type { AccessState, Grants } from '../../access/index.js'
+import { type AccessState, type Grants, withoutTokenUsage } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
 import type { AdminCheckpointPayload } from './admin-group.js'
@@ -58,6 +58,7 @@ export class BackedUpMetadata {
     for (const [from, to] of names) if (from !== to) state = renameContext(state, from, to)
     const withoutNodes: MetadataState = {
       ...state,
+      ...(state.access && { access: withoutTokenUsage(state.access) }),
       nodes: [],
       ...(state.planned && { planned: [] }),
       ...(state.preserved && { preserved: [] }),

@@ -36,7 +36,9 @@ export function metadataDigest({
         dcb === true,
         Object.entries(metaData).sort()
       ]),
-      digestOfAll(access?.applications ?? [], ({ name, tokenHash, grants }) => [name, tokenHash, grants]),
+      digestOfAll(access?.applications ?? [], ({ name, tokenHash, grants, expiry }) =>
+        expiry === undefined ? [name, tokenHash, grants] : [name, tokenHash, grants, expiry.atMs]
+      ),
       digestOfAll(access?.users ?? [], ({ name, password, grants }) => [name, password, grants])
     ])
   )

@@ -24,6 +24,9 @@ export type FieldVersions = number | { readonly [word: string]: FieldVersions }
 /** The feature version of the previous release. A node that supports less cannot be in a cluster with this one (ADR 51). */
 export const PEER_FEATURE_VERSION_MIN = 4
 
+/** The feature version that introduced the role `BACKUP`, and the expiry and usage of tokens. */
+export const ACCOUNTS_FEATURE_VERSION = 5
+
 const NODE = {
   name: 1,
   host: 1,
@@ -36,7 +39,7 @@ const NODE = {
 }
 const ROLE = { node: 1, role: 1 }
 const GRANT = { context: 1, roles: 1 }
-const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
+const TOKEN = { tokenHash: 1, tokenPrefix: 1, expiry: { atMs: 5, lifetimeMs: 5 } }
 const APPLICATION = { name: 1, description: 1, grants: GRANT, metaData: 1, ...TOKEN }
 const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const PLUGINS = { revision: 3, records: { name: 3, version: 3, isActive: 3, intercepts: 3, config: 3 } }
@@ -56,7 +59,10 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     template: {
       groups: { name: 2, roles: ROLE },
       contexts: { name: 2, replicationGroup: 2, metaData: 2, dcb: 2 },
-      access: { applications: APPLICATION, users: USER },
+      access: {
+        applications: { ...APPLICATION, usage: { trackedSinceMs: 5, lastUsedAtMs: 5 } },
+        users: USER
+      },
       adminMetaData: 4
     }
   },
@@ -101,6 +107,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     change: {
       saveApplication: { kind: 1, application: APPLICATION },
       renewToken: { kind: 1, name: 1, ...TOKEN },
+      recordTokenUse: { kind: 5, tokenHashes: 5, atMs: 5 },
       deleteApplication: { kind: 1, name: 1 },
       saveUser: { kind: 1, user: USER },
       deleteUser: { kind: 1, name: 1 }
@@ -138,6 +145,14 @@ export function fieldsNewerThan(
     if (oldestFeatureVersion(since) <= featureVersion) return fieldsNewerThan(featureVersion, content, since)
     return [field === 'kind' ? String(content) : field]
   })
+}
+
+/** Returns the roles that a change grants and that were introduced after `featureVersion`. An older node would store and ignore them. */
+export function rolesNewerThan(featureVersion: number, change: MetadataChange): string[] {
+  if (featureVersion >= ACCOUNTS_FEATURE_VERSION || change.kind !== 'access') return []
+  const { change: saved } = change
+  const account = 'application' in saved ? saved.application : 'user' in saved ? saved.user : undefined
+  return account?.grants.some(({ roles }) => roles.includes('BACKUP')) ? ['the role BACKUP'] : []
 }
 
 function oldestFeatureVersion(schema: FieldVersions): number {

@@ -1,3 +1,4 @@
+import { requireAdministratorPassword } from '../../access/index.js'
 import { formatList, sleep } from '../../kernel/index.js'
 import { NodeCallError } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
@@ -105,8 +106,16 @@ export class MetadataWriter {
   }
 
   #validate(change: MetadataChange): void {
-    const rejection = this.options.admin.metadata.check(change)
+    const { metadata } = this.options.admin
+    const rejection = metadata.check(change)
     if (rejection !== undefined) throw rejection
+    // The sender has checked a new password, but may not know the one that the user keeps.
+    if (
+      change.kind === 'access' &&
+      change.change.kind === 'saveUser' &&
+      change.change.user.password === undefined
+    )
+      requireAdministratorPassword(metadata.access, change.change.user)
   }
 
   /** Waits until the removal would leave every context with a quorum. Rejects with AXONIQ-2107 on timeout. */

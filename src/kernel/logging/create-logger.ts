@@ -6,7 +6,7 @@ import type { Logger, LogMethod } from '../logger.js'
 import type { Settings } from '../settings.js'
 import { ConsoleOutput, type LogStream } from './console-output.js'
 import { sanitizeFields, sanitizeText } from './fields.js'
-import { LevelTable, type LogLevel, levelRank, parseLevel } from './level-table.js'
+import { isAuditLogger, LevelTable, type LogLevel, levelRank, parseLevel } from './level-table.js'
 import { type LogFiles, openLogFiles, type WarningReporter } from './log-files.js'
 import type { LoggerControl } from './logger-control.js'
 import { formatTextLine, type LogRecord } from './text-layout.js'
@@ -71,7 +71,7 @@ function writer(
     // Serialize again, because pino writes a key twice if it is both a binding and a field.
     const line = escapeControls(isJson ? `${JSON.stringify(record)}\n` : formatTextLine(record, pid))
     console.write(line)
-    files.write(line, /^audit(\.|$)/i.test(record.logger))
+    files.write(line, isAuditLogger(record.logger))
   }
 }
 

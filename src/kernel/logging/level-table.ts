@@ -34,6 +34,11 @@ const DEFAULTS: readonly Entry[] = [
 
 const NAMES_MAX = 1000
 
+/** Returns whether a logger is `AUDIT` or one of its descendants. */
+export function isAuditLogger(name: string): boolean {
+  return /^audit(\.|$)/i.test(name)
+}
+
 /** Log levels by case-insensitive logger name. A logger without a level inherits from its nearest ancestor (`a.b` for `a.b.c`). */
 export class LevelTable {
   /** Incremented on every level change, so that loggers know when to refresh their cached level. */
@@ -42,11 +47,22 @@ export class LevelTable {
   readonly #names = new Map<string, string>()
 
   constructor(configured: Iterable<readonly [name: string, level: LogLevel]>) {
-    for (const [name, level] of configured) this.set(name, level)
+    for (const [name, level] of configured) this.#put(name, level)
   }
 
-  /** Sets a logger's level, or clears it if `level` is undefined. Returns false, and changes nothing, if the table is full. */
+  /**
+   * Sets a logger's level, or clears it if `level` is undefined. Returns false, and changes nothing, if the table is full or an audit logger
+   * would be left without its INFO records. The root cannot silence those, because `AUDIT` follows it only to a more verbose level.
+   */
   set(name: string, level: LogLevel | undefined): boolean {
+    const before = this.#configured.get(keyOf(name))?.level
+    if (!this.#put(name, level)) return false
+    if (!isAuditLogger(name) || this.rank(name) <= levelRank('INFO')) return true
+    this.#put(name, before)
+    return false
+  }
+
+  #put(name: string, level: LogLevel | undefined): boolean {
     const key = keyOf(name)
     if (level === undefined) this.#configured.delete(key)
     else if (this.#configured.size >= NAMES_MAX && !this.#configured.has(key)) return false

@@ -7,7 +7,7 @@ export interface LoggerControl {
   readonly logger: Logger
   /**
    * Sets the level of a logger, or clears it if `level` is undefined. Descendants inherit the level unless they have their own. Returns
-   * false if too many loggers already have a level.
+   * false if too many loggers already have a level, or if the change would turn down the audit log.
    */
   setLevel(name: string, level: LogLevel | undefined): boolean
   /** Returns the levels of all configured and known loggers by name, `ROOT` first. */

@@ -67,9 +67,10 @@ export const OPERATIONS = {
   REMOVE_NODE_FROM_CLUSTER: ADMINISTRATION,
   UPLOAD_LICENSE: ADMINISTRATION,
   DOWNLOAD_TEMPLATE: ADMINISTRATION,
-  CREATE_CONTROLDB_BACKUP: ADMINISTRATION,
-  LIST_BACKUP_FILENAMES: PROCESSOR_LISTS,
-  LIST_BACKUP_LOGFILES: PROCESSOR_LISTS,
+  /** Also covers listing backups. Sending one to any bucket needs ADMINISTER_NODE as well. */
+  CREATE_CONTROLDB_BACKUP: ['ADMIN', 'BACKUP'],
+  LIST_BACKUP_FILENAMES: [...PROCESSOR_LISTS, 'BACKUP'],
+  LIST_BACKUP_LOGFILES: [...PROCESSOR_LISTS, 'BACKUP'],
   LOCAL_GET_LAST_EVENT: PROCESSORS,
   LOCAL_GET_LAST_SNAPSHOT: PROCESSORS,
   CREATE_CONTEXT: ADMINISTRATION,
@@ -118,6 +119,24 @@ const READ_ONLY = /^((LOCAL_|RAFT_)?(GET|LIST|READ|SEARCH|DOWNLOAD)_.*|DISPATCH_
 /** Returns whether an operation changes nothing. One with an unfamiliar name is assumed to change something, which is the safe side. */
 export function isReadOnly(operation: Operation): boolean {
   return READ_ONLY.test(operation)
+}
+
+const MESSAGING: readonly Operation[] = [
+  'APPEND_EVENT',
+  'APPEND_SNAPSHOT',
+  'SCHEDULE_EVENT',
+  'RESCHEDULE_EVENT',
+  'CANCEL_SCHEDULED_EVENT',
+  'DISPATCH_COMMAND',
+  'HANDLE_COMMANDS',
+  'DISPATCH_QUERY',
+  'DISPATCH_SUBSCRIPTION_QUERY',
+  'HANDLE_QUERIES'
+]
+
+/** Returns whether an operation is the ordinary work of an application: sending or handling messages, or appending. */
+export function isMessaging(operation: Operation): boolean {
+  return MESSAGING.includes(operation)
 }
 
 /** Returns whether the responses of an operation may contain stored events or snapshots. */

@@ -8,9 +8,17 @@ export {
 } from './call-status.js'
 export { ContextGate, contextRefusal, type TrafficKind, unknownContextError } from './context-gate.js'
 export { MESSAGE_PREFIX_BYTES, releaseBatch, splitBatch, writeBatch, writeEach } from './message-batch.js'
-export { HANDLER_BYTES, isWrite, listStreamMethod, unaryMethod } from './methods.js'
+export {
+  type AuditTable,
+  HANDLER_BYTES,
+  isWrite,
+  listStreamMethod,
+  unaryMethod,
+  withAudit
+} from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {
+  type CallAudit,
   type CallHost,
   type CallObserver,
   MethodCounters,

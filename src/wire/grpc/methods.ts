@@ -11,7 +11,7 @@ import type {
   UnaryMethod
 } from './service-api.js'
 
-type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'route' | 'place' | 'operation'>
+type MethodOptions = Pick<GrpcMethod, 'anyContext' | 'route' | 'place' | 'operation' | 'audit'>
 
 interface UnaryOptions extends MethodOptions {
   /** Set if the handler may load much more than it receives. Calls then wait until this many bytes can be borrowed. */
@@ -25,6 +25,17 @@ interface UnaryOptions extends MethodOptions {
 export function isWrite({ kind, route, operation }: GrpcMethod): boolean {
   if (kind === 'bidiStream' || route === 'store') return false
   return kind === 'clientStream' || (operation !== undefined && !isReadOnly(operation))
+}
+
+/** The `audit` of a service's methods, by method name. */
+export type AuditTable = Readonly<Record<string, NonNullable<GrpcMethod['audit']>>>
+
+/** Sets the `audit` of the methods that the table names. */
+export function withAudit(table: AuditTable, methods: readonly GrpcMethod[]): GrpcMethod[] {
+  return methods.map(method => {
+    const audit = table[method.path.slice(method.path.lastIndexOf('/') + 1)]
+    return audit === undefined ? method : { ...method, audit }
+  })
 }
 
 type UnaryHandler = (request: Buffer, call: UnaryCall) => Buffer | Promise<Buffer>

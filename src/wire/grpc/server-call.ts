@@ -44,6 +44,8 @@ export interface ServedMethod {
   readonly counters: MethodCounters
   /** The maximum size of a request message, if it is lower than the transport's. */
   readonly requestBytesMax?: number | undefined
+  /** Set where the calls arrive, and not on a node that they are forwarded to, so that each is recorded once. */
+  readonly isAudited?: boolean
 }
 
 /** Follows the calls of one connection. */
@@ -54,6 +56,16 @@ export interface CallObserver {
   closed(method: GrpcMethod): void
 }
 
+/** Follows one audited call. Only the first outcome counts. */
+export interface CallAudit {
+  /** Called with each request message, before the service gets it. */
+  received(message: Buffer): void
+  succeeded(): void
+  failed(error: unknown): void
+  /** Called if the caller has gone, and the service will not report an outcome. */
+  abandoned(): void
+}
+
 /** The port on which a call has arrived. */
 export interface CallHost {
   readonly log: Logger
@@ -62,6 +74,7 @@ export interface CallHost {
   /** Returns the error to send for a call that has failed with `error`. */
   explain?(call: ServerCall, error: unknown): unknown
   observerOf?(peer: string, method: GrpcMethod): CallObserver | undefined
+  auditOf?(call: ServerCallBase): CallAudit
 }
 
 /** Serves a call from a client, a peer or a plugin. */
@@ -71,7 +84,7 @@ export function serveCall(transport: TransportCall, served: ServedMethod, host: 
     method.kind === 'unary'
       ? new UnaryServerCall(transport, method, counters, host)
       : new StreamingServerCall(transport, method, counters, host)
-  call.open(served.requestBytesMax)
+  call.open(served)
 }
 
 /** The state machine of a call, between its transport and its service. It ends exactly once: either with a status, or by an abort. */
@@ -85,7 +98,10 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   readonly memory: Reservation
   /** `CallHost.authorize` sets them, unless the transport knows them. */
   rights: CallRights
+  /** Whether the call has failed for a reason other than its service's answer. */
+  isBrokenOff = false
   protected readonly observer: CallObserver | undefined
+  protected audit: CallAudit | undefined
   protected isPaused = false
   /** Whether the service has received the whole request. */
   protected hasRequest = false
@@ -125,7 +141,8 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   }
 
   /** Authorizes the call before any message is read, then hands it to the service. */
-  open(requestBytesMax: number | undefined): void {
+  open({ requestBytesMax, isAudited }: ServedMethod): void {
+    if (isAudited) this.audit = this.host.auditOf?.(this)
     this.memory.onEvict(reason => this.#evict(reason))
     if (readsContent(this.method.operation)) this.memory.holder = this
     try {
@@ -181,13 +198,17 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
     this.#isAborted = true
     this.#close()
     this.counters.cancelled++
-    return this.#release()
+    const isWorking = this.#release()
+    if (!isWorking) this.audit?.abandoned()
+    return isWorking
   }
 
   protected finish(status: GrpcStatus, description: string, errorCode?: string, cause?: unknown): void {
     if (this.#isEnded) return
     this.#close()
     if (status !== GrpcStatus.OK) this.counters.errors++
+    if (status === GrpcStatus.OK) this.audit?.succeeded()
+    else this.audit?.failed(cause)
     this.transport.finish(status, description, errorCode, cause)
     if (!this.memory.isClosed) detachFromService(this.transport)
   }
@@ -195,6 +216,7 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   /** Fails the call for a reason that did not originate in the service, then notifies the service. */
   protected abort(error: unknown): void {
     if (this.#isEnded) return
+    this.isBrokenOff = true
     this.fail(error)
     this.#release()
   }
@@ -287,6 +309,7 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
   reply(message: Buffer): void {
     this.#isHandling = false
     if (this.isEnded) {
+      this.audit?.succeeded()
       this.transport.release?.()
       return
     }
@@ -300,8 +323,10 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
 
   override fail(error: unknown): void {
     this.#isHandling = false
-    if (this.isEnded) this.transport.release?.()
-    else super.fail(error)
+    if (this.isEnded) {
+      this.audit?.failed(error)
+      this.transport.release?.()
+    } else super.fail(error)
   }
 
   onCancel(listener: () => void): void {
@@ -336,6 +361,7 @@ class UnaryServerCall extends ServerCallBase<UnaryMethod> implements UnaryCall {
   #handle(request: Buffer): void {
     this.#isHandling = true
     this.hasRequest = true
+    this.audit?.received(request)
     try {
       this.method.handle(request, this)
     } catch (error) {
@@ -369,6 +395,7 @@ class StreamingServerCall extends ServerCallBase<StreamMethod> implements Stream
   onMessage(message: Buffer): void {
     this.counters.messagesReceived++
     this.#received++
+    this.audit?.received(message)
     this.observer?.progressed()
     if (this.#received > 1 && this.method.kind === 'serverStream') {
       this.abort(messageCountError('more than one'))

@@ -1,4 +1,5 @@
 import { extensionPoint, type Reservation, token } from '../../kernel/index.js'
+import type { AuditDetails } from '../access/audit.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { ServerError } from '../server-error.js'
@@ -97,6 +98,12 @@ interface MethodBase {
   readonly place?: CallRoute
   /** The operation that the caller must be authorized for. The server refuses to start if a client-facing method has none. */
   readonly operation?: Operation
+  /**
+   * What the audit log records about a call, besides its caller, context and outcome. A function describes the request, `true` adds
+   * nothing, and `false` marks a method that changes nothing. By default, calls are audited unless `operation` is a read or messaging.
+   * In a bidirectional stream, the function gets each message, and returns undefined for one that needs no record.
+   */
+  readonly audit?: boolean | ((request: Buffer, context: string) => AuditDetails | undefined)
 }
 
 export interface UnaryMethod extends MethodBase {

@@ -31,6 +31,8 @@ export interface TransportCall extends ContentHolder {
   /** Set for a call from a plugin or a peer, whose caller has already been authenticated. */
   readonly rights?: CallRights
   readonly isFromPeer?: boolean
+  /** The caller's address, if that is not the one in `peer`. */
+  readonly from?: string | undefined
   /** See `ServerCall.memory`. Over HTTP/2, it starts out charged to the unauthenticated owner of the connection. */
   readonly memory: Reservation
   /** Whether the stream has closed, so that further writes are discarded. */

@@ -1,5 +1,6 @@
 import type { Infer } from '../../api/index.js'
-import type { HttpRequest, HttpResponse, HttpRoute } from './http-routes.js'
+import type { AuditDetails } from '../access/audit.js'
+import type { HttpRequest, HttpResponse, HttpRoute, RouteInput } from './http-routes.js'
 import type { JsonSchema, ParameterDescription, RouteDescription } from './route-description.js'
 
 type Responses = RouteDescription['answers']
@@ -24,7 +25,7 @@ type RouteResponse<Declared> = HttpResponse<
  * shows the `description` and the first example of each parameter and of `body`.
  */
 export interface RouteDefinition<Params, Query, Body, Declared>
-  extends Omit<HttpRoute, 'description' | 'handle'>,
+  extends Omit<HttpRoute, 'audit' | 'description' | 'handle'>,
     Omit<RouteDescription, 'parameters' | 'body' | 'answers'> {
   readonly params?: Params
   /**
@@ -40,6 +41,8 @@ export interface RouteDefinition<Params, Query, Body, Declared>
   readonly bodyType?: string
   /** The responses by HTTP status. They are documented and type-checked, but not validated at run time. */
   readonly responses: Declared
+  /** See `HttpRoute.audit`. */
+  readonly audit?: boolean | ((request: RouteRequest<Params, Query, Body>) => AuditDetails)
   /** May throw a `BadRequest` or a `ServerError`. The code of a `ServerError` determines the HTTP status. */
   handle(
     request: RouteRequest<Params, Query, Body>
@@ -56,15 +59,32 @@ export function defineRoute<
   Body extends JsonSchema,
   Declared extends Responses
 >(definition: RouteDefinition<Params, Query, Body, Declared>): HttpRoute {
-  const { summary, details, group, errors, params, query, headers, body, bodyType, responses, ...route } =
-    definition
+  const {
+    summary,
+    details,
+    group,
+    errors,
+    params,
+    query,
+    headers,
+    body,
+    bodyType,
+    responses,
+    audit,
+    ...route
+  } = definition
   const parameters = [
     ...describeParameters('path', params),
     ...describeParameters('query', query),
     ...describeParameters('header', headers)
   ]
+  const typed = (request: HttpRequest, input: RouteInput) =>
+    ({ ...request, ...input }) as unknown as RouteRequest<Params, Query, Body>
   return {
     ...route,
+    ...(audit !== undefined && {
+      audit: typeof audit === 'boolean' ? audit : (request, input) => audit(typed(request, input))
+    }),
     description: {
       summary,
       details,
@@ -74,8 +94,7 @@ export function defineRoute<
       answers: { ...responses },
       errors
     },
-    handle: (request, input) =>
-      route.handle({ ...request, ...input } as unknown as RouteRequest<Params, Query, Body>)
+    handle: (request, input) => route.handle(typed(request, input))
   }
 }
 

@@ -1,4 +1,5 @@
 import { extensionPoint, type Reservation, token } from '../../kernel/index.js'
+import type { AuditDetails } from '../access/audit.js'
 import type { CallRights } from '../access/call-rights.js'
 import type { Operation } from '../access/operation.js'
 import type { RouteDescription } from './route-description.js'
@@ -39,6 +40,12 @@ export interface HttpRoute {
    * and other requests need it in `_admin`. A `:context` in the path is ignored.
    */
   readonly adminContext?: boolean
+  /**
+   * What the audit log records about a request, besides its caller, path and outcome. A function describes a valid request, `true` adds the
+   * query parameters that the route declares, and `false` marks a route that changes nothing itself. By default, requests are audited unless
+   * they are reads or messaging.
+   */
+  readonly audit?: boolean | ((request: HttpRequest, input: RouteInput) => AuditDetails)
   readonly description?: RouteDescription
   /** May throw a `BadRequest` or a `ServerError`, which determines the HTTP status. Any other error is logged and results in status 500. */
   handle(request: HttpRequest, input: RouteInput): HttpResponse | Promise<HttpResponse>

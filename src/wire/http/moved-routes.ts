@@ -19,7 +19,9 @@ export function formerPathOf(path: string): string | undefined {
 export function goneRoutes(routes: readonly HttpRoute[]): HttpRoute[] {
   return routes.flatMap(({ method, path }) => {
     const former = path === '/v1/public/health-report' ? '/v1/public/verdict' : formerPathOf(path)
-    return former === undefined ? [] : { method, path: former, operation: 'AUTHENTICATED', handle: refuse }
+    return former === undefined
+      ? []
+      : { method, path: former, operation: 'AUTHENTICATED', audit: false, handle: refuse }
   })
 }
 

@@ -128,7 +128,7 @@ else {
     await start(3, 'megacorp.com')
     await ready(nodes, 'axonserver-3')
     await until('all nodes have joined', async () => have(await contexts(), 3))
-    const registered = ['register-user', '-u', 'admin', '-p', 'test', '-r', 'ADMIN']
+    const registered = ['register-user', '-u', 'admin', '-p', 'a-long-password', '-r', 'ADMIN']
     const secure = ['-S', 'https://axonserver-1.megacorp.com:8024', '--cacert', '../rootCA.crt']
     await nodes.runLocally('axonserver-1', ...registered, ...secure)
     t.match(await nodes.runLocally('axonserver-1', 'users', ...secure), /^admin/m)

@@ -64,7 +64,9 @@ export function leastRoleFor(operation: Operation): Attacker {
   if (operation === 'OPEN') return 'NONE'
   const grants = Object.values(OPERATIONS).flat()
   const power = (role: Role) => grants.filter(other => other === role).length
-  return [...OPERATIONS[operation]].sort((a, b) => power(a) - power(b))[0] ?? 'ANY'
+  // `BACKUP` is an operator's role, and would take the place of the tenants, for whom the backup routes work differently.
+  const roles: Role[] = [...OPERATIONS[operation]].filter(role => role !== 'BACKUP')
+  return roles.sort((a, b) => power(a) - power(b))[0] ?? 'ANY'
 }
 
 /** Waits for a promise, but for at most `timeoutMs`. Returns whether it was fulfilled in time. */

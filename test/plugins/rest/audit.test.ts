@@ -37,7 +37,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
   t.equal(lines.length, 1, 'a read-only request is not logged')
   t.match(
     lines[0],
-    /\[<anonymous>\] POST \/v1\/context\/init parameters=.*a\\nb.* from=127\.0\.0\.1 status=202\n$/
+    /\[<anonymous>\] POST \/v1\/context\/init request=\{"context":"a"\} from=127\.0\.0\.1 outcome=succeeded status=202\n$/
   )
   t.notMatch(lines[0], /geheim/)
   await inject(app, '/internal/context/default/stepdown')
@@ -52,7 +52,7 @@ t.test('a change is audited even if its caller disconnects before the response',
   const { scheduler, clock, iterate } = manualScheduler()
   const lines: string[] = []
   const { logger } = createLogger(createSettings({}), { write: line => lines.push(line) > 0 }, t.testdir())
-  const { gate } = accessControl({ app: ['PUBLISH_EVENTS@default'] })
+  const { gate } = accessControl({ app: ['ADMIN'] })
   const guard = createAuthGuard({ gate, sessions: new Sessions(clock, 1000), clientOf: () => undefined })
   const http = listener(t, { scheduler, guard, audit: logger })
   let started = 0
@@ -66,7 +66,7 @@ t.test('a change is audited even if its caller disconnects before the response',
     if (outcome === 'failed') throw new BadRequest('refused')
     return { status: 202 }
   }
-  await http.listen([{ method: 'POST', path: '/:outcome', operation: 'APPEND_EVENT', handle }])
+  await http.listen([{ method: 'POST', path: '/:outcome', operation: 'DELETE_CONTEXT', audit: true, handle }])
   // More requests are aborted than the rate limit for rejections would let through.
   const aborted = Array<[string, number]>(12).fill(['aborted', 499])
   for (const [outcome, status] of [['done', 202], ['failed', 400], ...aborted, ['waiting', 202]]) {
@@ -78,8 +78,8 @@ t.test('a change is audited even if its caller disconnects before the response',
     await until(`the ${outcome} request is audited`, () => lines.length > 0)
     await iterate()
     t.same(
-      lines.splice(0).map(line => /\[app\] .*/.exec(line)?.[0]),
-      [`[app] POST /${outcome} from=127.0.0.1 status=${status}`]
+      lines.splice(0).map(line => /\[app\] .*/.exec(line)?.[0].replace(/ outcome=\w+/, '')),
+      [`[app] POST /${outcome} caller=application/app from=127.0.0.1 status=${status}`]
     )
   }
 })

@@ -23,7 +23,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const user = (userName: string, password: string, roles: string[]) =>
     JSON.stringify({ userName, password, roles })
   const asSystem = { 'AxonIQ-Access-Token': token, ...json }
-  t.equal((await send('/v1/users', asSystem, 'POST', user('ann', 'secret', ['ADMIN']))).status, 200)
+  t.equal((await send('/v1/users', asSystem, 'POST', user('ann', 'a-long-password', ['ADMIN']))).status, 200)
 
   for (const method of ['GET', 'HEAD', 'OPTIONS']) {
     const response = await send('/', {}, method)
@@ -44,7 +44,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const wrong = await send('/login', form, 'POST', 'username=ann&password=wrong')
   t.same([wrong.headers.get('location'), wrong.headers.get('set-cookie')], ['login?error', null])
 
-  const right = await send('/login', form, 'POST', 'username=ann&password=secret')
+  const right = await send('/login', form, 'POST', 'username=ann&password=a-long-password')
   const cookie = right.headers.get('set-cookie') ?? ''
   t.match(cookie, /^JSESSIONID=[\w-]{32}; Path=\/; HttpOnly; SameSite=Strict$/)
   const session = { Cookie: cookie.split(';')[0]! }
@@ -57,8 +57,8 @@ t.test('users can log in with the login page or with basic authentication', { ti
     readOnlyAdminUser: false
   })
   const roles = ['ADMIN@default', 'VIEW_CONFIGURATION@_admin']
-  await send('/v1/users', asSystem, 'POST', user('viewer', 'secret', roles))
-  const viewer = await send('/v1/public/user', { Authorization: `Basic ${btoa('viewer:secret')}` })
+  await send('/v1/users', asSystem, 'POST', user('viewer', 'a-long-password', roles))
+  const viewer = await send('/v1/public/user', { Authorization: `Basic ${btoa('viewer:a-long-password')}` })
   t.same(await viewer.json(), { user: 'viewer', roles, adminUser: false, readOnlyAdminUser: true })
 
   const create = (headers: Record<string, string>) =>
@@ -73,7 +73,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
 
   const own = await send('/v1/users', { ...json, ...session }, 'POST', user('ann', 'other', []))
   t.same([own.status, /own account/.test(await own.text())], [403, true])
-  const basic = { Authorization: `Basic ${Buffer.from('ann:secret').toString('base64')}` }
+  const basic = { Authorization: `Basic ${Buffer.from('ann:a-long-password').toString('base64')}` }
   t.equal((await send('/v1/public/users', basic)).status, 200)
   const foreign = await send('/v1/users', { ...basic, ...json, 'Sec-Fetch-Site': 'cross-site' }, 'POST')
   t.equal(foreign.status, 403, 'browsers also attach Basic credentials automatically')
@@ -96,7 +96,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
       const next = (await send('/login', { ...form, ...headers }, 'POST', body)).headers.get('location')
       return next === './' ? 'logged in' : (await send(`/${next}`)).text()
     }
-    const ann = 'username=ann&password=secret'
+    const ann = 'username=ann&password=a-long-password'
     const proxied = { Origin: 'http://proxy.example' }
     t.match(await logIn(ann, proxied), /a proxy has changed the Host header/)
     t.match(await logIn(ann, { Origin: 'null' }), /Cross-origin request rejected/)

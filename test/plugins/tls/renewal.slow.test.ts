@@ -156,7 +156,7 @@ t.test('also reports a CA that expires soon', async t => {
   await eventually(() => logLines.some(line => /"Old","days":24,.*expires soon/.test(line)), 'the log warns')
   t.match(await health.check(), {
     status: 'WARN',
-    problems: [{ kind: 'certificateExpiring', severity: 'degraded', title: /Old/, remedy: /clients\.pem/ }]
+    problems: [{ kind: 'credentialExpiring', severity: 'degraded', title: /Old/, remedy: /clients\.pem/ }]
   })
 })
 
@@ -180,7 +180,7 @@ t.test(
     const later = { ...systemClock, now: () => Date.now() + 11 * day }
     t.match(await tlsHealth(ports, later).check(), {
       status: 'WARN',
-      problems: [{ kind: 'certificateExpiring', severity: 'broken', title: /Authority ca/ }]
+      problems: [{ kind: 'credentialExpiring', severity: 'broken', title: /Authority ca/ }]
     })
   }
 )
@@ -208,8 +208,8 @@ t.test('reports an intermediate certificate that expires before the certificate 
   const problemsAfter = async (days: number) =>
     (await tlsHealth(ports, { ...systemClock, now: () => Date.now() + days * day }).check()).problems ?? []
   const expected = { title: /Intermediate for the grpc and internal ports/, remedy: /node\.pem/ }
-  t.match(await problemsAfter(0), [{ ...expected, kind: 'certificateExpiring', severity: 'degraded' }])
-  t.match(await problemsAfter(6), [{ ...expected, kind: 'certificateExpiring', severity: 'broken' }])
+  t.match(await problemsAfter(0), [{ ...expected, kind: 'credentialExpiring', severity: 'degraded' }])
+  t.match(await problemsAfter(6), [{ ...expected, kind: 'credentialExpiring', severity: 'broken' }])
   t.same(await problemsAfter(-10), [])
 })
 

@@ -10,6 +10,7 @@ export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'POST',
+      audit: ({ body }) => knownMembers(body),
       summary: 'Start copying a context up to a point in time',
       details:
         'Poll `GET /internal/backups/recovery` until it has finished, and then create the context `into`.',
@@ -20,15 +21,14 @@ export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
         409: { description: 'The name is in use, or another recovery is running' }
       },
       handle({ body }) {
-        // The status and the log repeat the request, and nothing has validated its unknown members.
-        const known = Object.entries(body).filter(([name]) => Object.hasOwn(RecoveryRequest.properties, name))
-        recoveries.start(Object.fromEntries(known) as RecoveryRequest)
+        recoveries.start(knownMembers(body))
         return { status: 202, json: recoveries.status }
       }
     }),
     defineRoute({
       ...COMMON,
       method: 'GET',
+      audit: false,
       summary: 'Get the latest point-in-time recovery since this node started',
       responses: {
         200: { description: 'Once it has ended, it has a `report` or a `failure`.', schema: RecoveryStatus }
@@ -36,4 +36,10 @@ export function recoveryRoutes(recoveries: RecoveryService): HttpRoute[] {
       handle: () => ({ json: recoveries.status })
     })
   ]
+}
+
+/** The status and the logs repeat the request, and nothing has validated its unknown members. */
+function knownMembers(body: RecoveryRequest): RecoveryRequest {
+  const known = Object.entries(body).filter(([name]) => Object.hasOwn(RecoveryRequest.properties, name))
+  return Object.fromEntries(known) as RecoveryRequest
 }

@@ -1,24 +1,59 @@
 import type { ApplicationJson, ClientJson, SaveApplicationBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
 import { autoWidthTable, byName, sortedTable } from './table.js'
 
 export const applications: AdminCommand = {
   name: 'applications',
-  summary: 'list the registered applications and their roles',
+  summary: 'list the registered applications, their roles, and when their tokens expire and were last used',
   run: (_args, client) =>
     client.list<ApplicationJson>('/v1/public/applications', listed =>
       sortedTable(
-        { Name: 20, Description: 60, Roles: 20 },
-        listed.map(({ name, description, roles }) => [
+        { Name: 20, Description: 60, Roles: 20, Expires: 17, 'Last used': 0 },
+        listed.map(({ name, description, roles, ...token }) => [
           name,
           description ?? '',
-          roles.map(grant => `${grant.context}{${grant.roles.join(',')}}`).join(',')
+          roles.map(grant => `${grant.context}{${grant.roles.join(',')}}`).join(','),
+          token.expiresAtMs === undefined ? 'never' : formatMinute(token.expiresAtMs),
+          formatLastUse(token)
         ])
       )
     )
 }
 
+function formatLastUse({
+  lastUsedAtMs,
+  unusedSinceMs
+}: Pick<ApplicationJson, 'lastUsedAtMs' | 'unusedSinceMs'>): string {
+  if (lastUsedAtMs !== undefined) return formatMinute(lastUsedAtMs)
+  return unusedSinceMs === undefined ? 'unknown' : `not since ${formatMinute(unusedSinceMs)}`
+}
+
+function formatMinute(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 16)}Z`
+}
+
 const TOKEN_CHARACTERS_MIN = 16
+const EXPIRES = {
+  flags: '--expires <when>',
+  description:
+    'when the token expires: after a duration such as 90d, at a time such as 2030-01-31T12:00:00Z, or never (default: as before, with the same lifetime for a new token)'
+}
+
+/** Returns the option `--expires`. Throws if the node would ignore it, as one of release 0.5 does. Such a node lacks the role BACKUP too. */
+async function readExpires(
+  args: ParsedArguments,
+  client: Parameters<AdminCommand['run']>[1]
+): Promise<string | undefined> {
+  const expires = args.text('expires')
+  if (expires === undefined || expires === 'never') return expires
+  if ((await client.get<string[]>('/v1/roles/application')).includes('BACKUP')) return expires
+  throw new Error('Nothing was changed, because tokens cannot expire until all nodes have been upgraded')
+}
+
+function showToken(token: string): string {
+  return `AccessToken is: ${token}\nSave this token now: it is shown only once\n`
+}
 
 export const registerApplication: AdminCommand = {
   name: 'register-application',
@@ -37,6 +72,7 @@ export const registerApplication: AdminCommand = {
       flags: '-T, --token <text>',
       description: `token to assign, at least ${TOKEN_CHARACTERS_MIN} characters long (default: a random token)`
     },
+    EXPIRES,
     { flags: '-prop, --property <key=value...>', description: 'properties of the application' }
   ],
   example: 'register-application -a shop -r USE_CONTEXT@orders',
@@ -46,22 +82,46 @@ export const registerApplication: AdminCommand = {
       warn(`A token must be at least ${TOKEN_CHARACTERS_MIN} characters long; nothing was changed`)
       return ''
     }
+    const expires = await readExpires(args, client)
     const created = await client.change<SaveApplicationBody>('POST', '/v1/applications', {
       name: args.required('application'),
       description: args.text('description') ?? null,
       token: token ?? null,
+      ...(expires && { expires }),
       roles: rolesPerContext(args.list('roles')),
       metaData: args.map('property')
     })
     warnOfUnscopedRoles(args.list('roles'), warn)
     if (created === '') return 'The application keeps its existing token\n'
-    return `AccessToken is: ${created}\nSave this token now: it is shown only once\n`
+    return showToken(created)
   }
 }
 
-/** Says which roles were granted in all contexts merely because they name none. For `ADMIN`, that is what everyone expects. */
+export const renewToken: AdminCommand = {
+  name: 'renew-token',
+  summary: "replace an application's token with a new one",
+  description:
+    'The old token stops working immediately, and the streams that were opened with it are closed.',
+  options: [
+    { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
+    EXPIRES
+  ],
+  example: 'renew-token -a shop --expires 90d',
+  run: async (args, client) => {
+    const expires = await readExpires(args, client)
+    const query = expires === undefined ? '' : `?${new URLSearchParams({ expires })}`
+    return showToken(
+      await client.change(
+        'PATCH',
+        `/v1/applications/${encodeURIComponent(args.required('application'))}${query}`
+      )
+    )
+  }
+}
+
+/** Says which roles were granted in all contexts merely because they name none. For `ADMIN` and `BACKUP`, that is what everyone expects. */
 export function warnOfUnscopedRoles(roles: readonly string[], warn: (text: string) => void): void {
-  for (const role of roles.filter(role => !role.includes('@') && role !== 'ADMIN'))
+  for (const role of roles.filter(role => !role.includes('@') && role !== 'ADMIN' && role !== 'BACKUP'))
     warn(
       `The role ${role} was granted in all contexts, including future ones. For one context, use ${role}@CONTEXT`
     )

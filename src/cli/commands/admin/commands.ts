@@ -1,6 +1,6 @@
 import type { AdminCommand } from '../../cli-command.js'
 import { append } from './append.js'
-import { applications, clients, deleteApplication, registerApplication } from './applications.js'
+import { applications, clients, deleteApplication, registerApplication, renewToken } from './applications.js'
 import { armContext } from './arm-context.js'
 import { cluster, status } from './cluster.js'
 import { contextCommands } from './contexts.js'
@@ -38,7 +38,7 @@ const GROUPS: Record<string, readonly AdminCommand[]> = {
   Context: contextCommands,
   'Replication group': groupCommands,
   Events: [append, streams, schedules, armContext, erasures, purgeEvents],
-  Applications: [registerApplication, applications, deleteApplication, clients, processors],
+  Applications: [registerApplication, applications, renewToken, deleteApplication, clients, processors],
   Users: userCommands,
   Plugins: pluginCommands,
   Metrics: [metrics]

@@ -7,6 +7,7 @@ import {
   mergeGrants,
   newToken,
   PasswordHasher,
+  requireAdministratorPassword,
   toStoredToken
 } from '../../../access/index.js'
 import { isSameHost, parseAddress } from '../../../kernel/index.js'
@@ -142,6 +143,7 @@ async function readAccess(
       grants: readGrants(roles),
       ...(hash !== '' && { password: hash })
     }
+    password.check(() => requireAdministratorPassword(access, user))
     change(item, { kind: 'saveUser', user })
   }
   return access

@@ -91,7 +91,7 @@ function openActuatorPort(settings: Settings): MtlsBypass[] {
     {
       title:
         'The actuator port serves env and loggers to clients without a certificate, although the HTTP port requires one',
-      meaning: 'Anyone who can reach the actuator port can read the configuration or turn off the audit log',
+      meaning: 'Anyone who can reach the actuator port can read the configuration or change the log levels',
       remedy: 'Set management.endpoints.web.exposure.exclude=env,loggers, or enable access control'
     }
   ]

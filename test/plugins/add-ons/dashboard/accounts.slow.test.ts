@@ -16,7 +16,7 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
       'axoniq.axonserver.accesscontrol.internal-token': 'a-token-of-all-the-nodes'
     }
   })
-  await server.run('register-user', '-u', ADMIN, '-p', 'secret', '-r', 'ADMIN,USE_CONTEXT')
+  await server.run('register-user', '-u', ADMIN, '-p', 'a-long-password', '-r', 'ADMIN,USE_CONTEXT')
   const field = (label: string) => page.getByLabel(label, { exact: true })
   const links = () => page.getByRole('navigation').getByRole('link').allTextContents()
   const statusFor = async (headers: Record<string, string>, path = '/v1/public/user') =>
@@ -34,7 +34,7 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     await page.keyboard.press('Enter')
     await tab.shows(`Log out ${name}`)
   }
-  await logIn(ADMIN, 'secret')
+  await logIn(ADMIN, 'a-long-password')
 
   await t.test('the header takes one row at every width, and a phone has a menu', async t => {
     for (const width of [1280, 1025, 768, 375, 320]) {
@@ -69,14 +69,14 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     await tab.button('Copy').click()
     t.equal(await page.evaluate('navigator.clipboard.readText()'), token)
     await tab.submit('Done')
-    await tab.shows(/shop\/eu \w+… USE_CONTEXT in default/)
+    await tab.shows(/shop\/eu \w+… Never [^A-Z]*\d[^_]* USE_CONTEXT in default/)
     await field('Token').waitFor({ state: 'detached' })
     t.notMatch(await page.content(), token)
   })
 
   await t.test('an edit changes the roles, and keeps the token and the metadata', async t => {
     const path = `${server.url}/v1/applications`
-    const headers = { ...basic(ADMIN, 'secret'), 'Content-Type': 'application/json' }
+    const headers = { ...basic(ADMIN, 'a-long-password'), 'Content-Type': 'application/json' }
     const read = async () =>
       (await fetch(`${path}/shop%2Feu`, { headers })).json() as Promise<ApplicationJson>
     const body = JSON.stringify({ ...(await read()), description: 'Web shop', metaData: { team: 'sales' } })
@@ -105,10 +105,12 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     await tab.submit('Cancel')
     await tab.button('Renew token').click()
     await field('Type shop/eu to confirm').fill('shop/eu')
+    await page.getByLabel('Expires').fill('2099-06-15T12:00:00+01:00')
     await tab.button('Renew token').click()
     const renewed = await field('Token').inputValue()
     t.same([await statusFor(bearer(token)), await statusFor(bearer(renewed))], [403, 200])
     await tab.submit('Done')
+    await tab.shows(/shop\/eu .*2099/)
     await tab.button('Delete').click()
     await field('Type shop/eu to confirm').fill('shop/eu')
     await tab.submit('Delete application')
@@ -164,8 +166,8 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     await tab.shows('default Inactive')
     t.same(await actions(), [], 'VIEW_CONFIGURATION')
 
-    await server.run('register-user', '-u', 'tenant', '-p', 'secret', '-r', 'CONTEXT_ADMIN@default')
-    await logIn('tenant', 'secret', 'plugins')
+    await server.run('register-user', '-u', 'tenant', '-p', 'a-long-password', '-r', 'CONTEXT_ADMIN@default')
+    await logIn('tenant', 'a-long-password', 'plugins')
     await page.getByRole('alert').waitFor()
     t.notMatch(await page.getByRole('navigation').textContent(), 'Plugins')
     const refused = await page.request.post(`${server.url}/v1/plugins/configuration`, {
@@ -173,7 +175,7 @@ t.test('users, tokens and navigation with access control', withBrowser(), async 
     })
     t.match([refused.status(), await refused.text()], [403, /CONFIGURE_PLUGIN|ADMIN/])
 
-    await logIn(ADMIN, 'secret', 'plugins')
+    await logIn(ADMIN, 'a-long-password', 'plugins')
     // Delete the user after leaving its page. That page would redirect to the login form, and so interrupt the navigation in `logIn`.
     await server.run('delete-user', '-u', 'tenant')
     await tab.shows('default Inactive')

@@ -38,8 +38,12 @@ t.test(
     }
     const post = (path: string, json: object) =>
       fetch(base + path, { method: 'POST', headers, body: JSON.stringify(json) })
-    await post('/v1/users', { userName: 'ann', password: 'secret', roles: ['ADMIN', 'USE_CONTEXT@default'] })
-    await post('/v1/users', { userName: 'bob', password: 'secret', roles: ['MONITOR@default'] })
+    await post('/v1/users', {
+      userName: 'ann',
+      password: 'a-long-password',
+      roles: ['ADMIN', 'USE_CONTEXT@default']
+    })
+    await post('/v1/users', { userName: 'bob', password: 'a-long-password', roles: ['MONITOR@default'] })
     const token = await post('/v1/applications', {
       name: 'shop',
       roles: [{ context: 'default', roles: ['USE_CONTEXT'] }]
@@ -53,7 +57,7 @@ t.test(
     const logIn = async (name: string) => {
       await page.getByLabel('User name').fill(name)
       await page.keyboard.press('Tab')
-      await page.keyboard.type('secret\n')
+      await page.keyboard.type('a-long-password\n')
       await tab.shows(`Log out ${name}`)
     }
 

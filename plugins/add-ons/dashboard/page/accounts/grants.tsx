@@ -7,7 +7,7 @@ import { AdminNodeHint } from '../views/context-table.js'
 const ALL_CONTEXTS = '*'
 const GRANT_FIELD = 'grant:'
 /** The roles that take effect only in `_admin`, and so also if they are granted in all contexts. */
-const CLUSTER_ROLES = ['ADMIN', 'VIEW_CONFIGURATION']
+const CLUSTER_ROLES = ['ADMIN', 'BACKUP', 'VIEW_CONFIGURATION']
 const PERMITS: Readonly<Record<Role, string>> = {
   USE_CONTEXT: 'Everything that an application does in a context',
   READ_EVENTS: 'Read and search events',
@@ -21,6 +21,7 @@ const PERMITS: Readonly<Record<Role, string>> = {
   MONITOR: 'Read the metrics of a context',
   CONTEXT_ADMIN: 'Control event processors, persistent streams and clients',
   VIEW_CONFIGURATION: "View the cluster's configuration",
+  BACKUP: 'Create and list backups',
   ADMIN: 'Change the cluster, its users and its tokens',
   READ: 'Older role: read events, and send and handle queries',
   WRITE: 'Older role: append events, and send and handle commands'

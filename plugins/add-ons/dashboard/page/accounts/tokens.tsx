@@ -3,9 +3,10 @@ import type { ApplicationJson, SaveApplicationBody } from '../../../../../src/ap
 import type { State } from '../../state.js'
 import { DialogButton, showResult } from '../components/dialog.js'
 import { Field, type FormValues } from '../components/form.js'
-import { Button, Heading } from '../components/layout.js'
+import { Button, Heading, Status } from '../components/layout.js'
 import { Loaded } from '../components/loaded.js'
 import { Table } from '../components/table.js'
+import { Time } from '../components/time.js'
 import { fetchJson, sendMutation, url } from '../server.js'
 import { canChangeCluster } from '../views/context-forms.js'
 import { AccountHints, formatGrant, type Grant, GrantFields, GrantList, grantsOf } from './grants.js'
@@ -43,6 +44,8 @@ export function Tokens({ state }: { state: State }) {
                 )
               },
               { title: 'Token', kind: 'code', cell: row => `${row.tokenPrefix}…` },
+              { title: 'Expires', cell: row => <Expiry atMs={row.expiresAtMs} nowMs={state.nowMs} /> },
+              { title: 'Last used', cell: row => <LastUse application={row} /> },
               { title: 'Roles', cell: row => <GrantList grants={grantsIn(row)} /> },
               canChangeCluster(state) && {
                 title: 'Actions',
@@ -54,6 +57,36 @@ export function Tokens({ state }: { state: State }) {
         )}
       </Loaded>
     </>
+  )
+}
+
+function Expiry({ atMs, nowMs }: { atMs: number | undefined; nowMs: number }) {
+  if (atMs === undefined) return <span class="muted">Never</span>
+  return (
+    <>
+      {atMs <= nowMs && <Status is="degraded">Expired</Status>} <Time ms={atMs} isAbsolute />
+    </>
+  )
+}
+
+function LastUse({ application: { lastUsedAtMs, unusedSinceMs } }: { application: ApplicationJson }) {
+  if (lastUsedAtMs !== undefined) return <Time ms={lastUsedAtMs} />
+  if (unusedSinceMs === undefined) return <span class="muted">Unknown</span>
+  return (
+    <span class="muted">
+      Not since <Time ms={unusedSinceMs} isAbsolute />
+    </span>
+  )
+}
+
+function ExpiresField({ hint }: { hint: string }) {
+  return (
+    <Field
+      label="Expires"
+      name="expires"
+      autocomplete="off"
+      hint={`A duration such as 90d, a time, or never. ${hint}`}
+    />
   )
 }
 
@@ -71,6 +104,7 @@ function RegisterApplication({ state }: { state: State }) {
     <DialogButton label="New application" title="New application" submit="Create" run={run}>
       <Field label="Name" name="name" required autocomplete="off" />
       <Field label="Description" name="description" autocomplete="off" />
+      <ExpiresField hint="Leave it empty for a token that never expires." />
       <GrantFields defaultRole="USE_CONTEXT" state={state} />
     </DialogButton>
   )
@@ -88,6 +122,7 @@ function ApplicationActions({ application, state }: { application: ApplicationJs
         run={values => save(application, values)}
       >
         <Field label="Description" name="description" autocomplete="off" defaultValue={description ?? ''} />
+        <ExpiresField hint="Leave it empty to keep the current expiry." />
         <GrantFields initial={grantsIn(application)} defaultRole="USE_CONTEXT" state={state} />
       </DialogButton>
       <DialogButton
@@ -95,12 +130,15 @@ function ApplicationActions({ application, state }: { application: ApplicationJs
         title={`Renew the token of ${name}`}
         submit="Renew token"
         confirm={name}
-        run={async () => showToken(name, await sendMutation('PATCH', path))}
+        run={async ({ expires = '' }) =>
+          showToken(name, await sendMutation('PATCH', path + url`?expires=${expires.trim()}`))
+        }
       >
         <p>
           The current token stops working immediately, and its streams end. To rotate a token without
           downtime, register the application under a second name instead.
         </p>
+        <ExpiresField hint="Leave it empty for the lifetime of the current token." />
       </DialogButton>
       <DialogButton
         label="Delete"
@@ -120,6 +158,7 @@ async function save({ name, metaData }: Pick<ApplicationJson, 'name' | 'metaData
   const token = await sendMutation<SaveApplicationBody>('POST', 'v1/applications', {
     name,
     description: values.description!,
+    expires: values.expires!.trim(),
     roles: grantsOf(values).map(({ role, context }) => ({ context, roles: [role] })),
     metaData
   })

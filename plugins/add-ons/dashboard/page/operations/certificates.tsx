@@ -5,7 +5,7 @@ import { formatCount, formatNames, NO_VALUE } from '../format.js'
 import { Findings } from '../views/findings.js'
 import { NodeReports } from './reports.js'
 
-const FINDING_KINDS: readonly FindingKind[] = ['certificateExpiring', 'certificateRejected']
+const FINDING_KINDS: readonly FindingKind[] = ['credentialExpiring', 'certificateRejected']
 /** The ports that every node has. They are listed even without TLS, so that an unprotected one stands out. */
 const PORTS: Readonly<Record<string, string>> = { grpc: 'Clients (gRPC)', internal: 'Internal', http: 'HTTP' }
 
