@@ -71,6 +71,7 @@ const FAILED = {
 }
 const INSTRUCTION = {
   ...COMMON,
+  audit: true,
   method: 'PATCH',
   params: ComponentParams,
   query: ProcessorQuery,
@@ -121,6 +122,7 @@ export function processorRoutes({
       method: 'PATCH',
       path,
       operation: 'REBALANCE_PROCESSOR',
+      audit: true,
       summary: 'Balance the segments of a processor once',
       details: 'An unknown strategy has no effect.',
       params,
@@ -138,6 +140,7 @@ export function processorRoutes({
       method: 'PUT',
       path,
       operation: 'SET_EVENT_PROCESSOR_STRATEGY',
+      audit: true,
       summary: 'Keep the segments of a processor balanced',
       details:
         'The cluster stores the strategy, even if the processor is not running yet. `disabled` and `default` turn balancing off.',
@@ -180,6 +183,7 @@ export function processorRoutes({
       method: 'DELETE',
       path: '/internal/processors/:processor',
       operation: 'DISMISS_EVENT_PROCESSOR',
+      audit: true,
       summary: 'Dismiss a processor that has no instance',
       params: ProcessorParams,
       query: Type.Object({ context: ContextName }),
