@@ -12,7 +12,8 @@ import {
   type HealthCheck,
   healthOf,
   type MetricsSource,
-  type Problem
+  type Problem,
+  shareOf
 } from '../../src/kernel/index.js'
 
 const MIB = 1024 * 1024
@@ -67,9 +68,14 @@ function storageShortage({ name: context, quota }: ContextStore): Problem[] {
 }
 
 function receiptShortage(store: ContextStore): Problem[] {
-  const { counts, limits } = store.feature(receiptFeature)
-  if (counts.explicit < NEAR_QUOTA_RATIO * limits.countMax) return []
-  const isFull = counts.explicit >= limits.countMax
+  const { counts, limits, largestOwnerCount: own } = store.feature(receiptFeature)
+  // The caller that holds the most is the first to reach its share.
+  const share = own === 0 ? Number.POSITIVE_INFINITY : shareOf(limits.countMax, counts.explicit - own)
+  const isNear = counts.explicit >= NEAR_QUOTA_RATIO * limits.countMax || own >= NEAR_QUOTA_RATIO * share
+  if (!isNear) return []
+  const isFull = counts.explicit >= limits.countMax || own >= share
+  const ofCaller =
+    own === 0 ? '' : `, and one caller holds ${own} of the ${Math.max(0, share)} that are its share`
   const suggested = Math.min(
     RECEIPTS_MAX,
     Math.ceil(SUGGESTED_GROWTH * Math.max(counts.explicit, limits.countMax))
@@ -81,7 +87,7 @@ function receiptShortage(store: ContextStore): Problem[] {
       severity: isFull ? 'broken' : 'degraded',
       context: store.name,
       title: `Context ${store.name} ${isFull ? 'has run' : 'is running'} out of receipts`,
-      meaning: `It holds ${counts.explicit} of at most ${limits.countMax}. At the limit, new idempotency keys and idempotent commands are refused`,
+      meaning: `It holds ${counts.explicit} of at most ${limits.countMax}${ofCaller}. At the limit, new idempotency keys and idempotent commands are refused`,
       remedy: `Shorten receipts.window for future receipts${canRaise ? ', or raise the limit' : ''}`,
       isCommandOptional: canRaise,
       command: canRaise

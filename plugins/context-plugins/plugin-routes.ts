@@ -21,7 +21,14 @@ import {
 } from '../../src/api/index.js'
 import type { Cluster } from '../../src/cluster/index.js'
 import type { ContextPlugin } from '../../src/kernel/index.js'
-import { BadRequest, defineRoute, type HttpRoute, ServerError } from '../../src/wire/index.js'
+import {
+  BadRequest,
+  type CallRights,
+  defineRoute,
+  type HttpRoute,
+  quoteFilter,
+  ServerError
+} from '../../src/wire/index.js'
 
 export interface PluginRouteDeps {
   readonly administration: PluginAdministration
@@ -86,7 +93,7 @@ export function pluginRoutes({
       summary: 'List the added plugins, with their nodes and contexts',
       responses: { 200: { description: 'One entry for each version', schema: Type.Array(PluginJson) } },
       errors: ['AXONIQ-9301'],
-      handle: () => ({ json: listPlugins(cluster, host) })
+      handle: ({ rights }) => ({ json: listPlugins(cluster, host, rights) })
     }),
     defineRoute({
       ...COMMON,
@@ -241,7 +248,11 @@ function describeProperties(
 }
 
 /** Lists each version of the plugins that operators have added, with the nodes that have it and the contexts in which it may run. */
-function listPlugins({ view }: Pick<Cluster, 'view'>, host: Pick<PluginHost, 'contexts'>): PluginJson[] {
+function listPlugins(
+  { view }: Pick<Cluster, 'view'>,
+  host: Pick<PluginHost, 'contexts'>,
+  rights: CallRights
+): PluginJson[] {
   const reports = view.reports.plugins.all().sort((a, b) => a.node.localeCompare(b.node))
   const entries = new Map<string, Entry>()
   const entryOf = (
@@ -274,7 +285,10 @@ function listPlugins({ view }: Pick<Cluster, 'view'>, host: Pick<PluginHost, 'co
       const failures = reports.flatMap(({ node }) =>
         (view.reports.plugins.contextOn(node, contextId)?.failing ?? [])
           .filter(({ plugin }) => plugin === name)
-          .map(({ reason }) => ({ node, reason }))
+          .map(({ reason, quote }) => ({
+            node,
+            reason: quote ? `${reason}: ${quoteFilter(rights, context)(quote)}` : reason
+          }))
       )
       const matching = loaded.filter(entry => entry.name === name && matchesVersion(entry.version, version))
       for (const entry of matching.length > 0 ? matching : [entryOf(name, version, 'Not Found', true)])

@@ -14,6 +14,7 @@ import {
   GrpcStatus,
   LastFields,
   markOf,
+  receiptOwnerOf,
   requestDecoder,
   ServerError,
   shallowSchema,
@@ -109,6 +110,7 @@ class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
     if (reading !== undefined) await reading
     const identity = {
       caller: this.call.rights.identity.id,
+      owner: receiptOwnerOf(this.call.rights),
       key: first.text(Tag.key),
       expiresAtMs: first.int64(Tag.expiresAt),
       fingerprint: this.#fingerprint,

@@ -1,12 +1,12 @@
 import { groupBy } from '../../src/kernel/index.js'
-import type { Messaging, ProcessorStatus } from '../../src/messaging/index.js'
+import { type Messaging, type ProcessorStatus, statusFor } from '../../src/messaging/index.js'
 import {
   type ClientApplication,
   ConnectedApplicationOverview,
   ContextId
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
-import { encodeMessage, requestDecoder, ServerError } from '../../src/wire/index.js'
+import { type CallRights, encodeMessage, requestDecoder, ServerError } from '../../src/wire/index.js'
 
 const decodeRequest = requestDecoder('admin.ContextId', ContextId)
 
@@ -19,7 +19,10 @@ export function connectedApplicationsService(messaging: Messaging): GrpcService 
         async (request, call) => {
           const context = decodeRequest(request).contextName || call.context
           call.rights.check(context)
-          return encodeMessage(ConnectedApplicationOverview, await overviewOf(messaging, context))
+          return encodeMessage(
+            ConnectedApplicationOverview,
+            await overviewOf(messaging, context, call.rights)
+          )
         },
         { anyContext: true, operation: 'LIST_CONNECTED_APPS' }
       )
@@ -30,7 +33,8 @@ export function connectedApplicationsService(messaging: Messaging): GrpcService 
 /** Builds the overview of a context. Its `nodes` field lists only the nodes that responded. */
 async function overviewOf(
   { activity, processors, served }: Messaging,
-  context: string
+  context: string,
+  rights: CallRights
 ): Promise<ConnectedApplicationOverview> {
   const nodes = served.nodesOf(context)
   if (nodes === undefined)
@@ -50,7 +54,9 @@ async function overviewOf(
   const commandHandlersOf = byComponent(commandHandlers.rows)
   const queryHandlersOf = byComponent(queryHandlers.rows)
   const reportsOf = groupBy(
-    statuses.filter(status => status.context === context).flatMap(toReports),
+    statuses
+      .filter(status => status.context === context)
+      .flatMap(status => toReports(statusFor(rights, status))),
     report => report.streamId
   )
   const applicationOf = (name: string): ClientApplication => {

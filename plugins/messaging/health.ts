@@ -103,7 +103,8 @@ export function processorHealth({
           context,
           isClusterWide: true,
           title: `An event processor of ${context} is in error: ${name}`,
-          meaning: `Its projections may be out of date. Client ${clientId} reports: ${error || 'no details'}`,
+          meaning: `Its projections may be out of date. The error is in client ${clientId}`,
+          quote: error,
           remedy: 'Fix the cause in the application. To see the error of each segment',
           command: ['processors', 'segments', '-c', context]
         })

@@ -6,7 +6,8 @@ import {
   type ProcessorIdentity,
   type ProcessorInstance,
   type ProcessorStatus,
-  type SegmentStatus
+  type SegmentStatus,
+  statusFor
 } from '../../src/messaging/index.js'
 import {
   AdminActionResult,
@@ -29,7 +30,7 @@ import {
   unaryMethod,
   withAudit
 } from '../../src/wire/grpc/index.js'
-import { encodeMessage, type Operation, requestDecoder } from '../../src/wire/index.js'
+import { encodeMessage, type Operation, QuotingError, requestDecoder } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
@@ -76,7 +77,9 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
       unary('MoveEventProcessorSegment', 'MOVE_EVENT_PROCESSOR_SEGMENT', async (request, call) => {
         const { eventProcessor, segment, targetClientId } = readMove(request)
         return actionResult(
-          await processors.move(resolveProcessor(eventProcessor, call), segment, targetClientId)
+          await instruct(eventProcessor, call, processor =>
+            processors.move(processor, segment, targetClientId)
+          )
         )
       }),
       serverStream('GetAllEventProcessors', 'GET_EVENT_PROCESSORS', async (_request, call) =>
@@ -88,7 +91,7 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
       }),
       serverStream('LoadBalanceProcessor', 'REBALANCE_PROCESSOR', async (request, call) => {
         const { processor, strategy } = readBalance(request)
-        await processors.balance(resolveProcessor(processor, call), strategy)
+        await instruct(processor, call, resolved => processors.balance(resolved, strategy))
         return []
       }),
       serverStream('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async (request, call) => {
@@ -111,8 +114,17 @@ function action(
   perform: (processor: ProcessorIdentity) => Promise<InstructionOutcome>
 ): GrpcMethod {
   return unary(method, operation, async (request, call) =>
-    actionResult(await perform(resolveProcessor(readIdentifier(request), call)))
+    actionResult(await instruct(readIdentifier(request), call, perform))
   )
+}
+
+function instruct<Result>(
+  identifier: EventProcessorIdentifier | undefined,
+  call: ServerCall,
+  perform: (processor: ProcessorIdentity) => Promise<Result>
+): Promise<Result> {
+  const processor = resolveProcessor(identifier, call)
+  return QuotingError.shownTo(call.rights, processor.context, perform(processor))
 }
 
 /** Defines a unary method. It sets `anyContext`, because the request itself names its context. */
@@ -133,7 +145,7 @@ function serverStream(
 }
 
 function visible(processors: readonly ProcessorStatus[], { rights }: ServerCall): ProcessorStatus[] {
-  return processors.filter(({ context }) => rights.may(context))
+  return processors.filter(({ context }) => rights.may(context)).map(status => statusFor(rights, status))
 }
 
 function actionResult(outcome: InstructionOutcome): Buffer {

@@ -1,6 +1,6 @@
 import { EpochMs, type Infer, Type } from '../../src/api/index.js'
 import { ConnectionError, HandlerError, MyelinError, Rejection } from '../../src/client/index.js'
-import type { Logger } from '../../src/kernel/index.js'
+import { type Logger, withoutMessage } from '../../src/kernel/index.js'
 import {
   ERROR_CODES,
   type ErrorCode,
@@ -70,7 +70,11 @@ export class ErrorResponses {
       request.socket.destroyed && (error as NodeJS.ErrnoException).code === 'ERR_STREAM_PREMATURE_CLOSE'
     if (status === 500 && !isAbandoned) {
       const path = request.route && this.options.contextPath + request.route.path
-      this.options.log.error({ method: request.method, path, error }, 'HTTP request failed')
+      // The route may be a plugin's. The caller gets the message.
+      this.options.log.error(
+        { method: request.method, path, error: withoutMessage(error) },
+        'HTTP request failed'
+      )
     }
     return this.#problem(request, status, error.message)
   }

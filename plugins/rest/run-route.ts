@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http'
 import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
 import { CLIENT_CLOSED_REQUEST } from '../../src/access/index.js'
-import type { Logger, Scheduler } from '../../src/kernel/index.js'
+import { type Logger, type Scheduler, withoutMessage } from '../../src/kernel/index.js'
 import {
   BadRequest,
   type HttpRequest,
@@ -46,7 +46,10 @@ export async function runRoute(
   raw.once('close', () => stream.destroy())
   stream.on('error', error => {
     if (raw.headersSent && !signal.aborted)
-      log.error({ path: request.route?.path, error }, 'failed to stream an HTTP response')
+      log.error(
+        { path: request.route?.path, error: withoutMessage(error) },
+        'failed to stream an HTTP response'
+      )
   })
   // Omit the stream for a HEAD request. Fastify would drain the stream, which may never end.
   if (request.method === 'HEAD') return { type: 'text/plain; charset=utf-8', ...response }

@@ -1,5 +1,5 @@
 import type { Clock } from '../kernel/index.js'
-import type { Identity } from '../wire/index.js'
+import { credentialOf, type Identity } from '../wire/index.js'
 import type { AccessState } from './access-records.js'
 import { hashToken } from './access-token.js'
 import type { Grants } from './grants.js'
@@ -42,8 +42,8 @@ export class AccountIndex {
 
   /** Returns the identity of an application that authenticated with a certificate. The identity stays valid if the token changes. */
   application(name: string): Identity | undefined {
-    const id = applicationId(name)
-    return this.#byId.has(id) ? { id, name } : undefined
+    const known = this.#byId.get(applicationId(name))
+    return known && { id: known.id, name, credential: credentialOf(known) }
   }
 
   /** Returns the user's identity, which carries the stored password hash. */

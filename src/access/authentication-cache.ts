@@ -125,7 +125,11 @@ export class AuthenticationCache {
   }
 
   #store(key: string, request: AuthenticationInput, result: AuthenticationResult): Identity {
-    const caller = this.#track(result, request.password === undefined ? request : undefined)
+    // Unlike the key, it does not depend on the caller's address.
+    const presented = this.#keyOf({ ...request, from: '' })
+    const credential = createHmac('sha256', this.#secret).update(presented).digest('base64').slice(0, 22)
+    const identity = { ...result.identity, credential }
+    const caller = this.#track({ ...result, identity }, request.password === undefined ? request : undefined)
     this.#byKey.set(key, caller, { size: Math.ceil(key.length / ENTRY_CHARACTERS) })
     return caller.identity
   }

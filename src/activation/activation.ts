@@ -8,6 +8,7 @@ import {
   type ServiceInstance,
   sleep,
   TIMED_OUT,
+  withoutMessage,
   withTimeout
 } from '../kernel/index.js'
 import { isHandlerBug, retryLogger } from '../local-client/index.js'
@@ -55,7 +56,7 @@ export class Activation {
   leadsWhileDisarmed = false
   /** What the plugin has passed to `ContextInfo.publish`. */
   note: string | undefined
-  /** Why `lead` has failed, until it has been running for a while. */
+  /** Why `lead` has failed, until it has been running for a while. It is a quote, and so is `retryFailure`. */
   leadFailure: string | undefined
   /** Called if the plugin reports a failure after it has started. */
   onFailure: (() => void) | undefined
@@ -179,7 +180,7 @@ export class Activation {
         if (signal.aborted) return
         const error = this.#redact(failure)
         if (reasonOf(error) !== this.leadFailure)
-          this.#log?.error({ error }, "plugin's work on the leader failed; retrying")
+          this.#log?.error({ error: withoutMessage(error) }, "plugin's work on the leader failed; retrying")
         this.leadFailure = reasonOf(error)
       } finally {
         healthy.cancel()

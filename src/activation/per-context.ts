@@ -76,7 +76,10 @@ export interface ContextInfo {
   readonly name: string
   /** The range of the plugin's versions that may run. During a rolling upgrade, write only formats that all of them can read. */
   readonly versionRange: string
-  /** Reports that the plugin cannot run on this node after all. The node then acts as if it had failed to start, and tries again. */
+  /**
+   * Reports that the plugin cannot run on this node after all. The node then acts as if it had failed to start, and tries again. The error
+   * is logged, so it must not quote data.
+   */
   fail(error: unknown): void
   /** Sets a short text about this activation, which every node can read from `PluginActivations`. It must not reveal a secret. */
   publish(note: string): void

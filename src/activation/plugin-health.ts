@@ -39,7 +39,7 @@ function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem>
     const isOffline = !members.some(
       one => (one.role === 'PRIMARY' || one.node === leader) && isAble(one.node)
     )
-    for (const { plugin, reason, isBlocking } of failing) {
+    for (const { plugin, reason, quote, isBlocking } of failing) {
       if (role !== 'PRIMARY' && !(role === 'MESSAGING_ONLY' && isBlocking)) continue
       const blocked = isOffline
         ? 'No connected primary can run it, so the context is unavailable'
@@ -49,7 +49,8 @@ function* unavailablePlugins({ view }: Pick<Cluster, 'view'>): Iterable<Problem>
         severity: isBlocking && isOffline ? 'broken' : 'degraded',
         context,
         title: `The plugin ${plugin} is not working in context ${context}`,
-        meaning: `Cause: ${reason}. ${isBlocking ? blocked : 'Its work is not done while this node leads the context'}`,
+        meaning: `${isBlocking ? blocked : 'Its work is not done while this node leads the context'}. Cause: ${reason}`,
+        quote,
         remedy: 'Install the plugin and its secrets on this node, or fix the cause',
         command: ['plugins']
       }
@@ -93,8 +94,9 @@ function* refusedSchedules({ view }: Pick<Cluster, 'view'>, nowMs: number): Iter
       context: record.name,
       title: `A plugin has refused a scheduled event of context ${record.name}`,
       meaning: `The event was scheduled before the plugin was activated or reconfigured, and is postponed until the plugin accepts it. Its schedule token is ${refusal.token}`,
+      quote: refusal.quote,
       remedy:
-        "See the node's log for the reason and for other such events. Then correct the plugin's configuration, or cancel the schedule"
+        "See the node's log for other such events. Then correct the plugin's configuration, or cancel the schedule"
     }
   }
 }

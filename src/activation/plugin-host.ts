@@ -177,10 +177,11 @@ export class PluginHost implements PluginActivations, NodeService {
       running: isStarting ? 0 : plugins.revision,
       stored: this.#stored(record)?.revision ?? 0,
       failing: current.flatMap(({ record: { name, intercepts }, failure, leadFailure, retryFailure }) => {
-        const reason = failure ?? leadFailure ?? retryFailure
-        return reason === undefined
+        if (failure !== undefined) return { plugin: name, reason: failure, quote: '', isBlocking: intercepts }
+        const quote = leadFailure ?? retryFailure
+        return quote === undefined
           ? []
-          : { plugin: name, reason, isBlocking: intercepts && failure !== undefined }
+          : { plugin: name, reason: 'its work keeps failing', quote, isBlocking: false }
       }),
       notes: current.flatMap(({ record: { name }, note }) =>
         note === undefined ? [] : { plugin: name, note }

@@ -1,6 +1,6 @@
 import { LeaderChanges, type PinnedLeader } from '../consensus/index.js'
 import { formatList, groupBy, Mutex, token } from '../kernel/index.js'
-import { ServerError } from '../wire/index.js'
+import { type CallRights, ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import { countReplicas, type ReplicaCount } from './health/corruption.js'
 import { HealthEvaluator } from './health/evaluator.js'
@@ -363,9 +363,10 @@ export class ClusterAdministration {
     return record !== undefined && reports.hasCaughtUp(record.group)
   }
 
-  /** Returns the cluster's health report. If `isVisible` is given, the report omits the contexts for which it returns false. */
-  health(isVisible?: (context: string) => boolean): HealthReport {
-    return this.#health.evaluate(this.#facts(), this.#now(), isVisible)
+  /** Returns the cluster's health report as a caller may see it. Without `rights`, it has all contexts, and no quotes. */
+  health(rights?: CallRights): HealthReport {
+    const isVisible = (context: string) => rights?.sees(context) ?? true
+    return this.#health.evaluate(this.#facts(), this.#now(), isVisible, rights)
   }
 
   /** Returns the number of intact and of desired replicas of each context. */

@@ -87,6 +87,7 @@ export {
   type SelectionRequest,
   type StreamOptions
 } from './features/streams/stream-options.js'
+export type { StreamCaller } from './features/streams/stream-ownership.js'
 export type { StreamRecord } from './features/streams/stream-record.js'
 export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
 export { ERASURE_FEATURE_VERSION, type Erasure } from './features/transformations/erasure.js'

@@ -1,4 +1,5 @@
 import { extensionPoint } from './di/token.js'
+import type { QuoteSource } from './quote.js'
 
 export type HealthStatus = 'UP' | 'WARN' | 'DOWN' | 'OUT_OF_SERVICE' | 'UNKNOWN'
 
@@ -24,8 +25,8 @@ export interface Health {
 }
 
 /**
- * Something that an operator should act on. The texts have no final period, and may quote what a client sent: the node removes control
- * characters, truncates them, and limits the number of problems per context.
+ * Something that an operator should act on. The texts have no final period, and may have names that a client has chosen: the node removes
+ * control characters, truncates them, and limits the number of problems per context. All but `quote` are logged.
  */
 export interface Problem {
   /** One of the `findings` in the plugin's manifest, or a kind that the core's components report. Any other becomes `componentUnhealthy`. */
@@ -38,6 +39,10 @@ export interface Problem {
   readonly title: string
   /** The cause, and the impact on applications. */
   readonly meaning: string
+  /** Text that may contain data, such as a handler's error. Only callers who may read its source in `context` see it. */
+  readonly quote?: string | undefined
+  /** Defaults to `events`. */
+  readonly quoteSource?: QuoteSource | undefined
   /** What to do. If there is a `command`, the finding appends it after a colon. */
   readonly remedy: string
   /**

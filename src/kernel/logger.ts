@@ -5,7 +5,7 @@ export interface LogMethod {
   (message: string): void
 }
 
-/** A structured logger. Use a constant message and put data in the fields. Never log payloads or secrets. */
+/** A structured logger. Use a constant message and put data in the fields. Never log payloads, secrets or quotes (see `withoutMessage`). */
 export interface Logger {
   readonly trace: LogMethod
   readonly debug: LogMethod

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { rightsOfRoles } from '../access/index.js'
-import { type Channel, createClient, HandlerError, type Schema } from '../client/index.js'
-import { type AdmissionControl, type Clock, type Logger, reasonOf } from '../kernel/index.js'
+import { type Channel, createClient, HandlerError, MyelinError, type Schema } from '../client/index.js'
+import { type AdmissionControl, type Clock, type Logger, reasonOf, withoutMessage } from '../kernel/index.js'
 import { ownerOf, pluginId } from '../wire/index.js'
 import type { Caller, Client, Clients, PluginClientOptions } from './clients.js'
 import type { CallOrigin } from './local-call.js'
@@ -100,9 +100,23 @@ export function retryLogger(
     const reason = reasonOf(redact(error))
     if (reason === last.reason && clock.monotonicMs() - last.loggedMs < REPEAT_MS) return
     last = { reason, loggedMs: clock.monotonicMs() }
-    if (isHandlerBug(error)) log.error({ reason, error: redact(error.cause) }, "plugin's handler failed")
-    else log.warn({ reason }, "plugin's stream or handler failed; retrying")
+    if (isHandlerBug(error))
+      log.error({ error: withoutMessage(redact(error.cause)) }, "plugin's handler failed")
+    else
+      log.warn(
+        isAboutAccess(error) ? { reason } : { error: withoutMessage(redact(error)) },
+        "plugin's stream or handler failed; retrying"
+      )
   }
+}
+
+/** Returns whether an error says that a context is unavailable or closed to the plugin. The server has written its message. */
+function isAboutAccess(error: unknown): boolean {
+  return (
+    error instanceof MyelinError &&
+    !(error instanceof HandlerError) &&
+    /^AXONIQ-(1\d{3}|2100)$/.test(error.code)
+  )
 }
 
 /** Returns whether a client reports the failure of one command or query, which it does not retry. */

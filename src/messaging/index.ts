@@ -31,6 +31,7 @@ export type { ProcessorIdentity } from './processor/processor-identity.js'
 export { isSameProcessor, processorKey } from './processor/processor-identity.js'
 export { processorOverview, processorWarnings } from './processor/processor-overview.js'
 export type { ProcessorInstance, ProcessorStatus } from './processor/processor-status.js'
+export { statusFor } from './processor/processor-status.js'
 export type { SegmentStatus } from './processor/segments.js'
 export {
   type AbsentProcessor,

@@ -1,6 +1,8 @@
 // What the command router asks a context's leader about idempotent commands (ADR 61). Nodes exchange these objects as JSON.
 
+import { crc32 } from 'node:zlib'
 import { token } from '../kernel/index.js'
+import type { CallRights } from './access/call-rights.js'
 import type { ErrorCode } from './error-codes.js'
 
 /** A marked id is a command's own id, this separator, and a mark that identifies one attempt of the command. */
@@ -44,6 +46,17 @@ function spanId(metaData: MetaData, part: number): string | undefined {
   return /^0*([\da-f]{0,16})$/.exec(String(metaData.get(TRACE_KEY)).split(':', 3)[part] ?? '-')?.[1]
 }
 
+/** The owner of a receipt is a number below this. */
+export const RECEIPT_OWNERS = 2 ** 20
+
+/**
+ * Returns the number under which a caller's receipts count towards its share, or 0 without access control. It outlasts a token. Two callers
+ * with the same number, which is a chance of one in a million, merely have one share between them.
+ */
+export function receiptOwnerOf({ isIdentified, identity }: CallRights): number {
+  return isIdentified ? crc32(identity.id) % RECEIPT_OWNERS || 1 : 0
+}
+
 /** Identifies a command. Everything that a client has chosen is hashed, which bounds its size. */
 export interface CommandLookup {
   /** The caller and the name of the command. */
@@ -55,6 +68,8 @@ export interface CommandLookup {
   readonly id: string
   /** The marks in the command's correlation metadata. */
   readonly ancestors: readonly string[]
+  /** The `receiptOwnerOf` the sender. Release 0.5 does not send it. */
+  readonly owner?: number
 }
 
 /** `attempt` is a random number. For a new attempt it is part of the mark, and a receipt has that of the attempt which has stored it. */

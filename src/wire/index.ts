@@ -2,6 +2,7 @@ export {
   AccessGate,
   activeAccessGate,
   type Credentials,
+  credentialOf,
   type Identity,
   isPlugin,
   type Principal,
@@ -12,6 +13,7 @@ export { type AuditDetails, isAuditedMethod, isAuditedRoute } from './access/aud
 export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { ENCODED_CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { isReadOnly, OPERATIONS, type Operation, readsContent } from './access/operation.js'
+export { HIDDEN_QUOTE, mayReadQuote, QuotingError, quoteFilter } from './access/quotes.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { admit, clientOf, identityOf, overloadError, ownerOf, unauthenticatedOwner } from './admission.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
@@ -23,7 +25,9 @@ export {
   MARK_SEPARATOR,
   markAsBaggage,
   markInBaggage,
-  markOf
+  markOf,
+  RECEIPT_OWNERS,
+  receiptOwnerOf
 } from './command-receipts.js'
 export { ConnectionLimit, ConnectionShares } from './connection-limit.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'

@@ -10,8 +10,8 @@ import {
   toStoredToken
 } from '../../src/access/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
-import type { Identity, ServerError } from '../../src/wire/index.js'
-import { cheapPasswordHash } from '../support/access-control.js'
+import { credentialOf, type Identity, type ServerError } from '../../src/wire/index.js'
+import { accessControl, cheapPasswordHash } from '../support/access-control.js'
 
 const TOKEN = 'a-token-that-is-long-enough'
 const contexts = new Set(['_admin', 'orders', 'bills'])
@@ -183,4 +183,12 @@ t.test('rejects invalid changes, and removes the grants for a deleted context', 
     [],
     'a new context of the same name must not inherit the grants'
   )
+})
+
+t.test("an authenticator's caller has a credential for each token, from any address", async t => {
+  const authenticators = [{ name: 'any', authenticate: () => ({ name: 'ann', roles: ['READ'] }) }]
+  const { gate } = accessControl({}, { authenticators })
+  const credential = async (token: string, from: string) => credentialOf(await gate.identify({ token, from }))
+  t.equal(await credential('one', '10.0.0.1'), await credential('one', '10.0.0.2'))
+  t.not(await credential('one', '10.0.0.1'), await credential('two', '10.0.0.1'))
 })

@@ -304,8 +304,13 @@ t.test('a snapshot of the remaining events does not hide that others were delete
 t.test('a load ignores a snapshot that has overtaken its head', async t => {
   const { load, cache, store } = await setUp(t)
   await load()
-  const { id, snapshots } = cache.open(store)
-  cache.save(store, id, [...snapshots.keys()][0]!, { marker: 4, data: serialize(range(4)) })
+  const { id, snapshots } = cache.open(store, 'anonymous')
+  cache.save(
+    store,
+    id,
+    { caller: 'anonymous', key: [...snapshots!.keys()][0]! },
+    { marker: 4, data: serialize(range(4)) }
+  )
   t.strictSame(await load(), { value: range(3), read: 3 })
 })
 
@@ -335,14 +340,17 @@ t.test('snapshots expire only if there are read hooks, and renewing them does no
   t.has(await load(), { read: 9 })
 })
 
-t.test('a full cache evicts the oldest snapshots of the largest context', async t => {
+t.test('a full cache evicts the oldest snapshots of the largest caller in the largest context', async t => {
   const { cache, store, load } = await setUp(t, 10_000)
   const other = (await openMember(dcbDisk())).store
   await load()
-  const { id, snapshots } = cache.open(other)
-  for (const i of range(100)) cache.save(other, id, `${i}`, { marker: 1, data: Buffer.alloc(1980) })
-  t.strictSame([...snapshots.keys()], ['99', '98', '97'])
-  t.equal(cache.open(store).snapshots.size, 1)
+  const save = (caller: string, key: string, bytes: number) =>
+    cache.save(other, cache.open(other, caller).id, { caller, key }, { marker: 1, data: Buffer.alloc(bytes) })
+  save('modest', 'only', 1)
+  for (const i of range(100)) save('greedy', `${i}`, 1980)
+  t.strictSame([...cache.open(other, 'greedy').snapshots!.keys()], ['99', '98', '97'])
+  t.equal(cache.open(other, 'modest').snapshots?.size, 1)
+  t.equal(cache.open(store, 'anonymous').snapshots?.size, 1)
 })
 
 t.test('limits', async t => {

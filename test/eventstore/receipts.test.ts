@@ -1,11 +1,13 @@
 import assert from 'node:assert'
 import t, { type Test } from 'tap'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../../src/eventstore/core/entry.js'
-import { encodeSortable } from '../../src/eventstore/core/state/keys.js'
+import { bucketForContext, encodeSortable } from '../../src/eventstore/core/state/keys.js'
 import { ReceiptEntry } from '../../src/eventstore/features/receipts/receipt-entries.js'
-import { aggregateFeature, causeOf, receiptFeature } from '../../src/eventstore/index.js'
+import { ReceiptKeyKind } from '../../src/eventstore/features/receipts/receipt-state.js'
+import { cutTable } from '../../src/eventstore/features/receipts/receipt-table.js'
+import { aggregateFeature, type ContextStore, causeOf, receiptFeature } from '../../src/eventstore/index.js'
 import { Event } from '../../src/wire/generated/event.js'
-import { encodeMessage, MARK_SEPARATOR } from '../../src/wire/index.js'
+import { encodeMessage, MARK_SEPARATOR, RECEIPT_OWNERS } from '../../src/wire/index.js'
 import { range } from '../client/support/helpers.js'
 import { appendWith, CALLER } from '../support/keyed-appends.js'
 import { until } from '../support/until.js'
@@ -224,3 +226,77 @@ t.test(
     t.strictSame(await appendWith(store, { key: 'key' }, PLAIN), repeat(0))
   }
 )
+
+/** Appends under new keys until the owner is refused, and returns how many were stored. */
+async function fill(store: ContextStore, owner: number, prefix = ''): Promise<number> {
+  for (let stored = 0; ; stored++) {
+    const result = await appendWith(store, { key: `${prefix}${owner}-${stored}`, owner }, PLAIN).catch(
+      error => error
+    )
+    if (result.code === 'AXONIQ-2011') return stored
+  }
+}
+
+t.test('each owner gets three quarters of what the others leave, until its receipts expire', async t => {
+  const { member, store, history, receipts, pass } = await open(t, undefined, 400)
+  // These fill a page of release 0.5, and leave the next one open.
+  for (const i of range(6)) await appendWith(store, { key: `old-${i}`, owner: 1 }, PLAIN)
+  t.equal(receipts.largestOwnerCount, 0, 'an earlier release could not read an owner')
+  member.machine.useFeatureVersion!(8)
+  t.strictSame([await fill(store, 1), await fill(store, 2)], [296, 74])
+  const received = await open(t, disk(history), 400)
+  await member.checkpoint()
+  await transferState(member, received.member)
+  received.member.machine.useFeatureVersion!(8)
+  for (const each of [store, received.store]) {
+    t.equal(each.feature(receiptFeature).largestOwnerCount, 296)
+    for (const [key, token] of Object.entries({ 'old-0': 0, 'old-5': 5, '1-0': 6, '2-73': 375 }))
+      t.strictSame(await appendWith(each, { key, owner: 1 }, PLAIN), repeat(token))
+  }
+  await pass(WINDOW_MS + 2000)
+  t.equal(await fill(store, 1, 'later'), 300)
+})
+
+t.test("a command's receipt counts for its sender, and not for its handler", async t => {
+  const { member, store, receipts } = await open(t, undefined, 4)
+  member.machine.useFeatureVersion!(8)
+  const lookUp = async (key: string, owner: number) =>
+    (await receipts.lookUp([{ scope: '', key, id: key, payload: '', ancestors: [], owner }]))[0]!
+  for (const key of ['a', 'b', 'c']) {
+    const status = await lookUp(key, RECEIPT_OWNERS - 1)
+    assert(status.is === 'new')
+    await appendWith(store, { mark: status.mark, owner: 1 }, PLAIN)
+  }
+  t.has(await lookUp('d', RECEIPT_OWNERS - 1), { is: 'refused', code: 'AXONIQ-2011' })
+  t.has(await lookUp('d', 1), { is: 'new' })
+})
+
+t.test('a cut shortens the pages, and leaves them in the format without owners', async t => {
+  const { member, store, receipts } = await open(t, undefined, 400)
+  for (const i of range(2)) await appendWith(store, { key: `old-${i}` }, PLAIN)
+  member.machine.useFeatureVersion!(8)
+  for (const i of range(7)) await appendWith(store, { key: `new-${i}`, owner: 1 }, PLAIN)
+  const state = Reflect.get(receipts, 'state').current
+  const bucket = bucketForContext(ReceiptKeyKind.explicit, state.context.keySpace)
+  const pages: { suffix: Buffer; value: Buffer }[] = await state.context.overlay.range(bucket, {
+    gte: Buffer.alloc(0),
+    limit: 9
+  })
+  const lengthsAt = async (nextToken: number) => {
+    const lengths: number[] = []
+    const cut = {
+      nextToken,
+      items: () =>
+        pages.map(({ suffix, value }) => [
+          Buffer.concat([Buffer.of(ReceiptKeyKind.explicit), suffix]),
+          value
+        ]),
+      put: (_key: Buffer, page: Buffer) => lengths.push(page.length)
+    }
+    const saved = await cutTable(cut as never, ReceiptKeyKind.explicit, state.explicit.save())
+    t.notOk('ownersFromPage' in saved)
+    return [...lengths, Buffer.byteLength(saved.receipts, 'base64')]
+  }
+  t.strictSame(await lengthsAt(5), [2 * 42, 3 * 42, 0])
+  t.strictSame(await lengthsAt(8), [2 * 42, 4 * 42, 2 * 42])
+})

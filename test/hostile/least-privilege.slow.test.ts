@@ -218,15 +218,14 @@ t.test(
       )
     t.match(await skip(reader!), { code: 'AXONIQ-1001' })
     t.match(await skip(owner!), { message: /not stuck/ })
-    await t.resolves(Promise.all([open(owner!, 'mailer'), open(manager, 'mailer')]))
+    await t.resolves(open(owner!, 'mailer'))
     const create = (client: typeof manager, streamId: string) =>
       collect(
         client.call(rpcs.PersistentStreamService.CreateStream, [
           { streamId, initializationProperties: streamProperties({ segments: 1 }) }
         ])
       )
-    await create(await clientWith(t, ADMINISTRATOR['axoniq-access-token']), 'shared')
-    await t.resolves(open(reader!, 'shared'), 'a stream that an administrator has created')
+    await create(await clientWith(t, ADMINISTRATOR['axoniq-access-token']), 'unassigned')
     await create(manager, 'private')
     t.match(await failure(open(reader!, 'private')), { code: 'AXONIQ-1001' })
     await send('DELETE', '/v1/applications/owner', ADMINISTRATOR)

@@ -11,6 +11,7 @@ import type {
   ReplicaStatus
 } from '../../src/cluster/index.js'
 import type { Clock } from '../../src/kernel/index.js'
+import type { CallRights } from '../../src/wire/index.js'
 
 interface Group extends PendingChangeStatus {
   readonly roles: Map<string, string>
@@ -139,8 +140,13 @@ class StagedCluster implements Partial<Administration> {
     }))
   }
 
-  health(isVisible?: (context: string) => boolean): HealthReport {
-    return this.#evaluator.evaluate(this.#facts(), this.clock.now(), isVisible)
+  health(rights?: CallRights): HealthReport {
+    return this.#evaluator.evaluate(
+      this.#facts(),
+      this.clock.now(),
+      name => rights?.sees(name) ?? true,
+      rights
+    )
   }
 
   #facts(): ClusterObservation {

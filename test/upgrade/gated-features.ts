@@ -199,6 +199,17 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|different version|another version/
   },
   {
+    name: 'assigning a persistent stream',
+    since: '1.0.0',
+    attempt: server =>
+      withClient(server, 'default', client => {
+        const change = { $case: 'owner', value: 'application/shop' } as const
+        return collect(client.call(rpcs.StreamControl.ChangeStream, [{ streamId: 'any', change }]))
+      }).then(() => 'ignored', String),
+    accepted: /has no persistent stream/,
+    refused: /older version|A change is required/
+  },
+  {
     name: 'starting a projection',
     since: '0.5.0',
     attempt: server =>

@@ -150,11 +150,13 @@ t.test(
       for (let i = 0; i < 2; i++)
         await t.rejects(write(), {
           code: 'AXONIQ-6100',
-          message: /interceptor tested failed; see the server log/
+          message: /interceptor tested failed; "myelin status" shows why/
         })
       t.same([stored.length, log.errors.length], [0, 1])
       t.match(stats.check().problems, [{ kind: 'interceptorFailing', context: 'orders', title: /tested/ }])
-      t.notMatch(JSON.stringify(stats.check()), /JSON/, 'the error may quote a payload')
+      const { quote, ...logged } = stats.check().problems![0]!
+      t.match(quote, /JSON/)
+      t.notMatch(JSON.stringify(logged), /JSON/, 'the error may quote a payload')
       clock.advance(61_000)
       t.equal(stats.check().status, 'UP')
     }

@@ -5,10 +5,23 @@ import {
   type FormationStatus
 } from '../../../src/cluster/index.js'
 import type { Clock } from '../../../src/kernel/index.js'
-import { ALL_RIGHTS, type CallRights } from '../../../src/wire/index.js'
+import {
+  ALL_RIGHTS,
+  type CallRights,
+  HIDDEN_QUOTE,
+  mayReadQuote,
+  quoteFilter
+} from '../../../src/wire/index.js'
 import type { ClusterStats } from './cluster-stats.js'
 import type { NodeStats } from './node-stats.js'
-import type { ContextState, State, Transformations } from './state.js'
+import type {
+  ContextState,
+  FailedMessages,
+  PersistentStreamSummary,
+  Processor,
+  State,
+  Transformations
+} from './state.js'
 
 export interface StateSources {
   readonly administration: Administration
@@ -32,13 +45,14 @@ export function buildUserState(
   const isVisible = ({ context }: { context: string }) => visible.has(context)
   const details = () => ({
     clients: stats.clients.filter(isVisible),
-    failures: stats.failures.filter(isVisible),
+    failures: stats.failures.filter(isVisible).map(row => failureFor(rights, row)),
     streams: contexts
       .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
       .flatMap(
         ({ context, leader }) =>
           stats.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
-      ),
+      )
+      .map(row => streamFor(rights, row)),
     handlers: stats.handlers
       .filter(isVisible)
       .map(row => (rights.may(row.context, 'GET_COMMANDS_QUEUE') ? row : { ...row, waiting: undefined }))
@@ -53,7 +67,7 @@ export function buildUserState(
     mayAdminister: rights.may(ADMIN_CONTEXT, 'CREATE_CONTEXT'),
     mayListPlugins: rights.may(undefined, 'LIST_PLUGINS'),
     mayListAccounts: rights.may(undefined, 'LIST_USERS') && rights.may(undefined, 'LIST_APPS'),
-    health: administration.health(context => rights.sees(context)),
+    health: administration.health(rights),
     nodes: administration
       .nodes()
       .map(node => ({ ...node, process: stats.byNode.get(node.name)?.process }))
@@ -61,10 +75,37 @@ export function buildUserState(
     contexts: contexts.map(context => contextState(context, stats, rights)),
     groups: rights.may(undefined, 'LIST_REPLICATION_GROUPS') ? administration.groups() : [],
     connections: stats.connections.filter(isVisible),
-    processors: stats.processors.filter(
-      row => isVisible(row) && rights.may(row.context, 'GET_EVENT_PROCESSORS')
-    ),
+    processors: stats.processors
+      .filter(row => isVisible(row) && rights.may(row.context, 'GET_EVENT_PROCESSORS'))
+      .map(row => processorFor(rights, row)),
     details: wantsDetails ? details() : undefined
+  }
+}
+
+function failureFor(rights: CallRights, { quote, ...row }: FailedMessages): FailedMessages {
+  if (mayReadQuote(rights, row.context, row.kind === 'command' ? 'commands' : 'queries'))
+    return quote === undefined ? row : { ...row, lastError: `${row.lastError} ${quote}` }
+  // A node of release 0.5 puts the quote after the code.
+  return row.reason === 'refused'
+    ? { ...row, lastError: `${row.lastError.split(' ', 1)[0]} ${HIDDEN_QUOTE}` }
+    : row
+}
+
+function streamFor(rights: CallRights, stream: PersistentStreamSummary): PersistentStreamSummary {
+  const shown = quoteFilter(rights, stream.context)
+  return {
+    ...stream,
+    segments: stream.segments.map(row => ({ ...row, error: shown(row.error) })),
+    parked: stream.parked.map(row => ({ ...row, error: shown(row.error) }))
+  }
+}
+
+function processorFor(rights: CallRights, processor: Processor): Processor {
+  if (!processor.isInError) return processor
+  const shown = quoteFilter(rights, processor.context)
+  return {
+    ...processor,
+    segments: processor.segments.map(row => ({ ...row, errorState: shown(row.errorState) }))
   }
 }
 

@@ -57,7 +57,9 @@ export async function copyPersistentStreams(
         if (copy !== undefined) await target.list(STREAMS.DeleteStream, { streamId: copy.streamId })
         await target.get(STREAMS.CreateStream, {
           streamId: stream.streamId,
-          initializationProperties: properties
+          initializationProperties: properties,
+          // It would otherwise belong to the caller that imports it.
+          owner: stream.owner ?? ''
         })
       }
       const last = Math.max(...stream.segments.map(({ position }) => position))

@@ -53,6 +53,11 @@ const HealthReportJson = Type.Object({
       since: EpochMs,
       title: Type.String({ description: 'What is wrong' }),
       meaning: Type.String({ description: 'The cause, and the impact on applications' }),
+      quote: Type.Optional(
+        Type.String({
+          description: "An application's or plugin's error. Only for callers who may read the data"
+        })
+      ),
       remedy: Type.String({ description: 'What to do' }),
       actions: Type.Array(RemedyActionJson, { description: 'The steps of the remedy, for programs' })
     })
@@ -120,7 +125,7 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       responses: { 200: { description: 'The findings, most severe first', schema: HealthReportJson } },
       async handle({ rights }) {
         await options.refreshHealth()
-        return { json: administration.health(context => rights.may(context)) }
+        return { json: administration.health(rights) }
       }
     }),
     defineRoute({

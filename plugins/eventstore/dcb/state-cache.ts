@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { LRUCache } from 'lru-cache'
 import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
-import type { Clock, Timer } from '../../../src/kernel/index.js'
+import { type Clock, getOrCreate, type Timer } from '../../../src/kernel/index.js'
 import type { Interception } from '../../../src/wire/index.js'
 
 /** A client's fold of the matching events below `marker`. */
@@ -10,13 +10,17 @@ export interface StateSnapshot {
   readonly data: Buffer
 }
 
+type Snapshots = LRUCache<string, StateSnapshot>
+
 /** A period in which the same read of a context returns the same events, and the snapshots that were built in it. */
 interface Generation {
   readonly id: string
   /** The generation ends when one of these values changes. */
   readonly inputs: readonly unknown[]
   readonly expiresAtMs: number
-  readonly snapshots: LRUCache<string, StateSnapshot>
+  /** Only the callers that have a snapshot. */
+  readonly byCaller: Map<string, Snapshots>
+  bytes: number
   readonly sweeper: Timer
 }
 
@@ -37,27 +41,46 @@ export class StateCache {
   ) {}
 
   get bytes(): number {
-    return [...this.#generations.values()].reduce((sum, generation) => sum + sizeOf(generation), 0)
+    return [...this.#generations.values()].reduce((sum, generation) => sum + generation.bytes, 0)
   }
 
-  /** Returns the context's current generation. Do not hold it across an `await`. */
-  open(store: ContextStore): Pick<Generation, 'id' | 'snapshots'> {
-    return this.#validated(store) ?? this.#begin(store)
+  /** Returns the id of the context's current generation, and a caller's snapshots in it. Do not hold them across an `await`. */
+  open(store: ContextStore, caller: string): { id: string; snapshots: Snapshots | undefined } {
+    const { id, byCaller } = this.#validated(store) ?? this.#begin(store)
+    return { id, snapshots: byCaller.get(caller) }
   }
 
   /** Keeps a snapshot, unless the generation of its load has ended or there is a newer one. */
-  save(store: ContextStore, generationId: string, key: string, { marker, data }: StateSnapshot): void {
+  save(
+    store: ContextStore,
+    generationId: string,
+    { caller, key }: { caller: string; key: string },
+    { marker, data }: StateSnapshot
+  ): void {
     const generation = this.#validated(store)
-    if (generation?.id !== generationId || marker < (generation.snapshots.peek(key)?.marker ?? 0)) return
+    if (generation?.id !== generationId) return
+    const create = (): Snapshots => new LRUCache({ maxSize: Math.max(1, this.bytesMax) })
+    const snapshots = getOrCreate(generation.byCaller, caller, create)
+    if (marker < (snapshots.peek(key)?.marker ?? 0)) return
     // A slice would retain the buffer that it was received in.
     const copy = Buffer.alloc(data.length, data)
-    generation.snapshots.set(key, { marker, data: copy }, { size: ENTRY_BYTES + data.length })
-    const excess = this.bytes - this.bytesMax
-    if (excess <= 0) return
-    // The largest context makes room, so that one tenant cannot displace the others.
-    const largest = [...this.#generations.values()].reduce((a, b) => (sizeOf(b) > sizeOf(a) ? b : a))
-    const target = sizeOf(largest) - excess
-    while (sizeOf(largest) > target) largest.snapshots.pop()
+    generation.bytes -= snapshots.calculatedSize
+    snapshots.set(key, { marker, data: copy }, { size: ENTRY_BYTES + data.length })
+    generation.bytes += snapshots.calculatedSize
+    while (this.bytes > this.bytesMax) this.#makeRoom()
+  }
+
+  /** The largest caller of the largest context makes room, so that neither a tenant nor an application can displace the others. */
+  #makeRoom(): void {
+    const generation = [...this.#generations.values()].reduce((a, b) => (b.bytes > a.bytes ? b : a))
+    const [caller, snapshots] = [...generation.byCaller].reduce((a, b) =>
+      b[1].calculatedSize > a[1].calculatedSize ? b : a
+    )
+    const targetBytes = Math.max(0, snapshots.calculatedSize - (this.bytes - this.bytesMax))
+    generation.bytes -= snapshots.calculatedSize
+    while (snapshots.calculatedSize > targetBytes) snapshots.pop()
+    generation.bytes += snapshots.calculatedSize
+    if (snapshots.size === 0) generation.byCaller.delete(caller)
   }
 
   #begin(store: ContextStore): Generation {
@@ -67,7 +90,8 @@ export class StateCache {
       id: randomUUID(),
       inputs: this.#inputsOf(store),
       expiresAtMs: clock.monotonicMs() + ageMsMax,
-      snapshots: new LRUCache({ maxSize: Math.max(1, this.bytesMax) }),
+      byCaller: new Map(),
+      bytes: 0,
       sweeper: clock.every(SWEEP_MS, () => this.#validated(store))
     }
     this.#generations.set(store, generation)
@@ -89,5 +113,3 @@ export class StateCache {
     return [...store.feature(dcbFeature).reads.inputs, this.deps.interception.chainIdentity(store.name)]
   }
 }
-
-const sizeOf = ({ snapshots }: Generation) => snapshots.calculatedSize

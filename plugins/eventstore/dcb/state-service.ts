@@ -9,6 +9,7 @@ import { yieldToEventLoop } from '../../../src/kernel/index.js'
 import { LoadStatesResponse } from '../../../src/wire/generated/states.js'
 import { type GrpcService, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
 import {
+  credentialOf,
   encodeInt64Fields,
   encodeMessage,
   LastFields,
@@ -48,8 +49,8 @@ export function stateService(
     const keys = states.map(({ query }) => (hasSnapshots(query) ? keyOf(call, query) : undefined))
     const head = await reads.head()
     // An empty batch asks for the memory of a large one.
-    if (snapshotBytes(store, keys) > SMALL_BYTES_MAX) yield []
-    const { batch, markers } = findSnapshots(store, keys, head)
+    if (snapshotBytes(store, call, keys) > SMALL_BYTES_MAX) yield []
+    const { batch, markers } = findSnapshots(store, call, keys, head)
     yield batch
     for (const [i, { criteria }] of states.entries()) {
       yield* reads.source({ from: markers[i]!, criteria }, sequencedIn(SourceField.event), head, call)
@@ -58,17 +59,26 @@ export function stateService(
     }
   }
 
-  function snapshotBytes(store: ContextStore, keys: readonly (string | undefined)[]): number {
-    const { snapshots } = cache.open(store)
-    return keys.reduce((sum, key = '') => sum + (snapshots.peek(key)?.data.length ?? 0), 0)
+  function snapshotBytes(
+    store: ContextStore,
+    call: ServerCall,
+    keys: readonly (string | undefined)[]
+  ): number {
+    const { snapshots } = cache.open(store, call.rights.identity.id)
+    return keys.reduce((sum, key = '') => sum + (snapshots?.peek(key)?.data.length ?? 0), 0)
   }
 
   /** Only the returned batch refers to the data, so that a slow reader retains none of it. */
-  function findSnapshots(store: ContextStore, keys: readonly (string | undefined)[], head: number) {
-    const { id: generation, snapshots } = cache.open(store)
+  function findSnapshots(
+    store: ContextStore,
+    call: ServerCall,
+    keys: readonly (string | undefined)[],
+    head: number
+  ) {
+    const { id: generation, snapshots } = cache.open(store, call.rights.identity.id)
     let bytesLeft = options.messageBytesMax - ENVELOPE_BYTES
     const found = keys.map(key => {
-      const snapshot = key === undefined ? undefined : snapshots.get(key)
+      const snapshot = key === undefined ? undefined : snapshots?.get(key)
       if (snapshot === undefined || snapshot.marker > head || snapshot.data.length > bytesLeft) return NONE
       bytesLeft -= snapshot.data.length
       return snapshot
@@ -87,7 +97,12 @@ export function stateService(
     const [marker, data] = [fields.int64(SaveTag.marker), fields.bytes(SaveTag.data)]
     const key = keyOf(call, fields.bytes(SaveTag.state))
     if (data.length > 0 && data.length <= bytesMax && marker <= store.lastToken() + 1)
-      cache.save(store, fields.text(SaveTag.generation), key, { marker, data })
+      cache.save(
+        store,
+        fields.text(SaveTag.generation),
+        { caller: call.rights.identity.id, key },
+        { marker, data }
+      )
     return EMPTY
   }
 
@@ -112,9 +127,10 @@ function hasSnapshots(query: Buffer): boolean {
 
 /**
  * Returns the cache key of a `StateQuery`, which is only hashed and so needs no validation. The key includes the caller and its roles,
- * because hooks may show callers different data, and one caller must not mislead another.
+ * because hooks may show callers different data, and one caller must not mislead another. It includes the token too, so that
+ * what a thief has saved ends with the token that was stolen.
  */
 function keyOf({ rights }: ServerCall, query: Buffer): string {
-  const caller = JSON.stringify([rights.identity.id, rights.roles])
+  const caller = JSON.stringify([rights.identity.id, credentialOf(rights.identity), rights.roles])
   return hash('sha256', Buffer.concat([Buffer.from(caller), query]), 'base64')
 }

@@ -35,8 +35,8 @@ export const STREAM_AUDIT: AuditTable = {
     return { stream: streamId, client: clientId, ...describeDefinition(initializationProperties) }
   },
   CreateStream(request) {
-    const { streamId, initializationProperties } = decodeCreate(request)
-    return { stream: streamId, ...describeDefinition(initializationProperties) }
+    const { streamId, owner, initializationProperties } = decodeCreate(request)
+    return { stream: streamId, owner, ...describeDefinition(initializationProperties) }
   },
   UpdateStream(request) {
     const { streamId, streamName, segments } = decodeUpdate(request)

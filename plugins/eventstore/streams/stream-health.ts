@@ -30,6 +30,7 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
   const { monitor } = store.feature(streamFeature)
   if (monitor.isPaused(record)) return undefined
   const { id, errors, stalls = {}, parked = [], abandonedSinceMs } = record
+  const failing = Object.keys(errors).find(segment => errors[+segment] !== '')
   const problem = (kind: Problem['kind'], state: string, meaning: string, remedy: string): Problem => ({
     kind,
     severity: 'degraded',
@@ -37,10 +38,10 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
     isClusterWide: true,
     title: `A persistent stream of ${store.name} ${state}: ${id}`,
     meaning: `Its projections may be out of date. ${meaning}`,
+    quote: failing && errors[+failing],
     remedy: `${remedy} (see docs/how-to/unblock-a-persistent-stream.md). For details`,
     command: ['streams', '-c', store.name]
   })
-  const failing = Object.keys(errors).find(segment => errors[+segment] !== '')
   const stuck = failing ?? Object.keys(stalls).find(segment => monitor.isOverdue(stalls[+segment]!.sinceMs))
   const cause = stuck === undefined ? 'No application has it open' : describeSegment(record, +stuck)
   if (monitor.isOverdue(abandonedSinceMs))
@@ -62,10 +63,9 @@ function problemOf(store: ContextStore, record: StreamRecord): Problem | undefin
   )
 }
 
-function describeSegment({ stalls, errors, positions }: StreamRecord, segment: number): string {
+function describeSegment({ stalls, positions }: StreamRecord, segment: number): string {
   const { token = positions[segment]! + 1, type, id, isIsolated, attempts } = stalls?.[segment]?.suspect ?? {}
   const place = isIsolated ? `at event ${token} (${type}, id ${id})` : `at or after event ${token}`
   const count = attempts ? ` after ${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}` : ''
-  const error = errors[segment] ? `. Its client reports: ${errors[segment]}` : ''
-  return `Segment ${segment} is stuck ${place}${count}${error}`
+  return `Segment ${segment} is stuck ${place}${count}`
 }

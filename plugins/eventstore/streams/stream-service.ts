@@ -5,6 +5,7 @@ import {
   type EventStore,
   type StreamStatus as Status,
   type StreamApi,
+  type StreamCaller,
   streamFeature
 } from '../../../src/eventstore/index.js'
 import { withTimeout } from '../../../src/kernel/index.js'
@@ -42,6 +43,7 @@ import {
   decodeMessage,
   encodeMessage,
   isPlugin,
+  quoteFilter,
   READ,
   requestDecoder,
   ServerError
@@ -110,7 +112,8 @@ export function streamService(
         const { streamId, segment, token } = decodeSkipEventRequest(request)
         const streams = streamsOf(call)
         await streams.ready()
-        streams.checkAccess(streamId, { caller: call.rights.identity.id, isReader: isReader(call) })
+        const caller = callerOf(call)
+        if (caller.kind === 'reader') streams.checkAccess(streamId, caller)
         await streams.skip(streamId, segment, token)
         return Buffer.alloc(0)
       }),
@@ -121,11 +124,15 @@ export function streamService(
       }),
       leaderMethod(`${CONTROL}/GetProgress`, 'LIST_PERSISTENT_STREAMS', async (request, call) => {
         const { streamId } = decodeGetProgressRequest(request)
-        return encodeMessage(GetProgressResponse, await streamsOf(call).progress(streamId))
+        const progress = await streamsOf(call).progress(streamId)
+        return encodeMessage(GetProgressResponse, {
+          ...progress,
+          segments: errorsFor(call, progress.segments)
+        })
       }),
       listStreamMethod(
         `${SERVICE}/ListStreams`,
-        async (_, call) => encodeStatuses(await streamsOf(call).list()),
+        async (_, call) => encodeStatuses(await streamsOf(call).list(), call),
         {
           route: 'leader',
           operation: 'LIST_PERSISTENT_STREAMS'
@@ -142,42 +149,52 @@ export function streamService(
   }
 }
 
-function isReader({ rights, context }: ServerCall): boolean {
-  return rights.isIdentified && !isPlugin(rights.identity) && !rights.may(context, CHANGE)
+function callerOf({ rights, context }: ServerCall): StreamCaller {
+  const caller = rights.identity.id
+  if (!rights.isIdentified) return { caller }
+  if (isPlugin(rights.identity)) return { caller, kind: 'plugin' }
+  return { caller, kind: rights.may(context, CHANGE) ? 'manager' : 'reader' }
 }
 
-async function create(
-  streams: StreamApi,
-  request: Buffer,
-  { rights, context, memory }: ServerCall
-): Promise<Buffer> {
-  const { streamId, initializationProperties } = decodeCreateStreamRequest(request)
+async function create(streams: StreamApi, request: Buffer, call: ServerCall): Promise<Buffer> {
+  const { streamId, initializationProperties, owner } = decodeCreateStreamRequest(request)
   if (initializationProperties === undefined)
     throw new ServerError(
       'AXONIQ-2311',
       'A new persistent stream requires initialization properties, including at least the number of segments'
     )
+  // Administrators create streams for others. `USE_CONTEXT` alone does not grant this operation.
+  const isAdministrator = call.rights.may(call.context, 'LIST_CONNECTED_APPS')
   const isCreated = await streams.create(streamId, initializationProperties, {
-    caller: rights.identity.id,
-    memory,
-    // Administrators create streams for others. `USE_CONTEXT` alone does not grant this operation.
-    isOwner: rights.isIdentified && !rights.may(context, 'LIST_CONNECTED_APPS')
+    ...callerOf(call),
+    memory: call.memory,
+    owner: owner ?? (isAdministrator ? '' : undefined)
   })
   return encodeMessage(CreateStreamResponse, {
     result: isCreated ? CreateResult.created : CreateResult.already_exists
   })
 }
 
-function* encodeStatuses(statuses: Iterable<Status>): Iterable<Buffer> {
-  for (const { id, name, policy, parameters, filter, segments, progress, parked } of statuses)
+/** Those who manage streams need not be allowed to read events. */
+function errorsFor<Row extends { readonly error: string }>(
+  { rights, context }: ServerCall,
+  rows: readonly Row[]
+): Row[] {
+  const shown = quoteFilter(rights, context)
+  return rows.map(row => ({ ...row, error: shown(row.error) }))
+}
+
+function* encodeStatuses(statuses: Iterable<Status>, call: ServerCall): Iterable<Buffer> {
+  for (const { id, name, policy, parameters, filter, owner, segments, progress, parked } of statuses)
     yield encodeMessage(StreamStatus, {
       streamId: id,
       streamName: name,
       sequencingPolicy: { policyName: policy, parameter: [...parameters] },
       filter,
-      segments: [...segments],
+      owner,
+      segments: errorsFor(call, segments),
       progress,
-      parked: [...parked]
+      parked: errorsFor(call, parked)
     })
 }
 
@@ -278,13 +295,15 @@ export class OpenStreamCall implements StreamListener {
     const { rights, memory } = this.call
     const client = { caller: rights.identity.id, memory }
     const isProjection = storeId !== undefined
-    const opener = { ...client, isProjection, isOwner: rights.isIdentified, isReader: isReader(this.call) }
-    streams.checkAccess(streamId, opener)
-    if (initializationProperties === undefined) await streams.ready()
-    else await streams.create(streamId, initializationProperties, { ...opener, isStrict: !!explicitOptions })
+    const opener = { ...callerOf(this.call), memory, isProjection }
+    // A new leader may not have applied a change of the owner yet.
+    await streams.ready()
+    streams.checkAccess(streamId, opener, initializationProperties?.filter)
+    if (initializationProperties !== undefined)
+      await streams.create(streamId, initializationProperties, { ...opener, isStrict: !!explicitOptions })
     if (this.#isClosed) return
     // Someone else may have created the stream meanwhile.
-    streams.checkAccess(streamId, opener)
+    streams.checkAccess(streamId, opener, initializationProperties?.filter)
     if (isProjection) streams.checkProjection(streamId, initializationProperties)
     const record = streams.records.get(streamId)
     if (record && initializationProperties && explicitOptions)

@@ -19,14 +19,17 @@ import {
   type ProcessorStatus,
   processorOverview,
   STRATEGY_NAMES,
-  segmentLag
+  segmentLag,
+  statusFor
 } from '../../../src/messaging/index.js'
 import {
+  type CallRights,
   clusterWideResponse,
   defineRoute,
   ERROR_CODES,
   type HttpRoute,
   missingNodeHeaders,
+  QuotingError,
   type RouteRequest,
   ServerError
 } from '../../../src/wire/index.js'
@@ -111,6 +114,7 @@ export function processorRoutes({
     const selected = statuses
       .filter(createScopeFilter(scope))
       .filter(status => component === undefined || componentsOf(status).includes(component))
+      .map(status => statusFor(scope.rights, status))
     return {
       headers: missingNodeHeaders({ silent }, { silent: served.disconnectedNodes }),
       json: await scheduler.call(() => toJson(selected))
@@ -130,7 +134,12 @@ export function processorRoutes({
       responses: { 200: { description: 'The segments were balanced' } },
       errors: INSTRUCTION_ERRORS,
       async handle(request) {
-        await processors.balance(identify(request), request.query.strategy)
+        const { rights, query } = request
+        await QuotingError.shownTo(
+          rights,
+          query.context,
+          processors.balance(identify(request), query.strategy)
+        )
         return {}
       }
     })
@@ -271,6 +280,7 @@ export function processorRoutes({
         summary,
         handle: request =>
           instruct(
+            request,
             () => processors[action](identify(request)),
             `processor ${request.params.processor} ${done}`
           )
@@ -296,8 +306,9 @@ export function processorRoutes({
         target: Type.String({ description: 'ID of the target client', examples: ['2@shop'] })
       }),
       errors: [...INSTRUCTION_ERRORS, 'AXONIQ-2801', 'AXONIQ-2802'],
-      handle: ({ params, query }) =>
+      handle: ({ params, query, rights }) =>
         instruct(
+          { rights, query },
           () => processors.move(identify({ params, query }), params.segment, query.target),
           `processor ${params.processor} segment ${params.segment} moved`
         )
@@ -317,9 +328,14 @@ function identify({
 }
 
 /** Responds with 200 if the clients report success, and with 202 if they only acknowledge the instruction. Errors are JSON too. */
-async function instruct(send: () => Promise<InstructionOutcome>, message: string) {
+async function instruct(
+  { rights, query }: { rights: CallRights; query: { context: string } },
+  send: () => Promise<InstructionOutcome>,
+  message: string
+) {
   try {
-    return { status: (await send()) === 'success' ? 200 : 202, json: { success: true, message } }
+    const outcome = await QuotingError.shownTo(rights, query.context, send())
+    return { status: outcome === 'success' ? 200 : 202, json: { success: true, message } }
   } catch (error) {
     if (!(error instanceof ServerError)) throw error
     return {

@@ -17,7 +17,7 @@ const HANG_MS = 10_000
 
 /** A node reports at most this many problems per component, kind and context, and only counts the others. */
 export const PROBLEMS_PER_KIND_MAX = 5
-/** The number of problems in a node's report that have their texts. Each takes up to about 2,000 characters. */
+/** The number of problems in a node's report that have their texts. Each takes up to about 2,600 characters. */
 export const DESCRIBED_PROBLEMS_MAX = 100
 
 const NAME_LENGTH_MAX = 100
@@ -159,6 +159,8 @@ function isReportable(kind: string, declaredKinds: readonly string[]): boolean {
 function describe({
   title,
   meaning,
+  quote,
+  quoteSource,
   remedy,
   command,
   commandNode,
@@ -170,6 +172,7 @@ function describe({
   return {
     title: printable(title, TITLE_LENGTH_MAX),
     meaning: printable(meaning, TEXT_LENGTH_MAX),
+    ...(quote && { quote: printable(quote, TEXT_LENGTH_MAX), ...(quoteSource && { quoteSource }) }),
     remedy: printable(remedy, TEXT_LENGTH_MAX),
     ...(isPrintable && {
       command: command!.map(String),

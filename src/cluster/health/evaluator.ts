@@ -1,4 +1,5 @@
 import { formatList, groupBy } from '../../kernel/index.js'
+import { type CallRights, mayReadQuote } from '../../wire/index.js'
 import type { ProblemReport } from '../rpc/protocol.js'
 import { type Advice, advise, onlyIf } from './advice.js'
 import { type FindingKind, MERGED_INTO } from './finding-kinds.js'
@@ -30,11 +31,12 @@ export class HealthEvaluator {
   /** Maps each problem key to the time at which the problem was first observed, in milliseconds since the epoch. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
 
-  /** Returns the health report, omitting the contexts for which `isVisible` returns false. */
+  /** Returns the health report, omitting the contexts for which `isVisible` returns false. Without a `reader`, it has no quotes. */
   evaluate(
     facts: ClusterObservation,
     nowMs: number,
-    isVisible: (context: string) => boolean = () => true
+    isVisible: (context: string) => boolean = () => true,
+    reader?: CallRights
   ): HealthReport {
     const problems = findProblems(facts)
     const reported = findComponentProblems(
@@ -52,7 +54,11 @@ export class HealthEvaluator {
       ...reported
         .filter(isShown)
         .filter(({ symptomOf, key }) => symptomOf === undefined || nowMs - sinceOf(key) >= SYMPTOM_DELAY_MS)
-        .map(problem => ({ ...describeComponentProblem(problem, facts), since: sinceOf(problem.key) }))
+        .map(problem => ({
+          ...describeComponentProblem(problem, facts),
+          ...quoteFor(reader, problem),
+          since: sinceOf(problem.key)
+        }))
     ]
     const findings = [...all.filter(isBroken), ...all.filter(finding => !isBroken(finding))]
     return { severity: findings[0]?.severity ?? 'works', findings }
@@ -62,6 +68,10 @@ export class HealthEvaluator {
 function remedyFields(remedy: string | Advice): Pick<Finding, 'remedy' | 'actions'> {
   const { text, actions } = advise`${remedy}`
   return { remedy: text, actions }
+}
+
+function quoteFor(reader: CallRights | undefined, { context, text }: ProblemReport): Pick<Finding, 'quote'> {
+  return reader && text?.quote && mayReadQuote(reader, context, text.quoteSource) ? { quote: text.quote } : {}
 }
 
 function isBroken({ severity }: Finding): boolean {

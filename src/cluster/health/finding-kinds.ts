@@ -245,7 +245,7 @@ export const PROBLEM_KINDS = {
   },
   receiptsNearlyFull: {
     meaning:
-      'A context holds 90% or more of the receipts that it may keep. At the limit, it refuses new idempotency keys and idempotent commands.',
+      'A context, or one caller in it, holds 90% or more of the receipts that it may keep. At the limit, it refuses new idempotency keys and idempotent commands.',
     remedy:
       'Raise `receipts.max`, or shorten `receipts.window`. See [Make retries safe](../how-to/make-retries-safe.md#size-the-receipts).'
   },
@@ -258,7 +258,7 @@ export const PROBLEM_KINDS = {
   interceptorFailing: {
     meaning:
       "A hook of a plugin threw an error or timed out within the last minute, so some of the context's calls were rejected.",
-    remedy: "See the node's log for the error. Fix the plugin or its configuration."
+    remedy: "Fix the plugin or its configuration. The node's log has the stack trace."
   },
   pluginUnavailable: {
     meaning:
@@ -275,8 +275,7 @@ export const PROBLEM_KINDS = {
   scheduleRefused: {
     meaning:
       'A plugin has refused an event that was [scheduled before its activation](interceptors.md#scheduled-events-and-replacements) or its last change. The leader tries again every five minutes, and the finding ends once no event has been refused for six.',
-    remedy:
-      "See the node's log for the reason. Then correct the plugin's configuration, or have the application cancel the schedule."
+    remedy: "Correct the plugin's configuration, or have the application cancel the schedule."
   },
   copyDisarmed: {
     meaning:

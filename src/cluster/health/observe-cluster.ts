@@ -7,6 +7,7 @@ import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport, ProblemReport } from '../rpc/protocol.js'
+import { withQuoteApart } from './former-quotes.js'
 import type {
   ClusterObservation,
   ContextObservation,
@@ -55,7 +56,7 @@ export function observeCluster(sources: HealthSources): ClusterObservation {
       scrubProblem: integrity.get(info.name)?.scrubProblem,
       hasBackupSchedule: reports.hasBackupSchedule(info.name),
       http: reports.httpOf(info.name),
-      problems: reports.problemsOn(info.name).map(problem => withContext(problem, metadata))
+      problems: reports.problemsOn(info.name).map(problem => withContext(withQuoteApart(problem), metadata))
     })),
     contexts: contexts.map(context => collectContextFacts(context, indexed))
   }

@@ -20,6 +20,8 @@ export interface Finding {
   readonly title: string
   /** The cause, and the impact on applications. */
   readonly meaning: string
+  /** What an application or a plugin has reported. It may contain data, so only a caller who may read that gets it. */
+  readonly quote?: string
   /** What the operator should do. */
   readonly remedy: string
   /** The commands in `remedy`, and those of its other steps that a program could take, in the order of the text. */

@@ -6,6 +6,7 @@ import {
   matchesName,
   readerKey
 } from '../../messaging/index.js'
+import { identityOf } from '../../wire/index.js'
 import type { ContextRouter } from './context-router.js'
 import type { ClusterView } from './read-checks.js'
 
@@ -33,15 +34,26 @@ function* pollStreams(store: ContextStore) {
   for (const stream of store.feature(dcbFeature).reads.streams) yield { context, ...stream }
 }
 
+function readStreams(store: ContextStore, pattern: string): LogResponse['streams'] {
+  const { deliveries, records } = store.feature(streamFeature)
+  return deliveries
+    .positions(id => matchesName(pattern, id))
+    .map(stream => {
+      const { owner, ownerSetBy } = records.get(stream.id)!.definition
+      // A query handler's caller is derived in the same way.
+      const readers = (deliveries.get(stream.id)?.consumers ?? []).map(({ clientId, memory }) =>
+        readerKey({ clientId, caller: memory && identityOf(memory.owner) })
+      )
+      return { ...stream, readers, trustedOnlyBy: ownerSetBy === 'reader' ? owner : undefined }
+    })
+}
+
 async function readLog(
   store: ContextStore,
   { isLinearizable, lookups, streams: pattern }: LogRequest
 ): Promise<LogResponse> {
   const head = (isLinearizable ? await store.currentLastToken() : store.lastToken()) + 1
-  const streams =
-    pattern === undefined
-      ? []
-      : store.feature(streamFeature).deliveries.positions(id => matchesName(pattern, id))
+  const streams = pattern === undefined ? [] : readStreams(store, pattern)
   const caller = { cancelled: false }
   const timer = store.options.clock.after(SEARCH_MS_MAX, () => {
     caller.cancelled = true

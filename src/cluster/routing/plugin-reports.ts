@@ -19,7 +19,7 @@ export class PluginReports {
     if (text === this.#reports.get(node)?.text) return
     if (report === undefined) this.#reports.delete(node)
     else {
-      const byContext = new Map(report.contexts.map(context => [context.contextId, context]))
+      const byContext = new Map(report.contexts.map(context => [context.contextId, withQuotesApart(context)]))
       const blocked = report.contexts.filter(({ failing }) => failing.some(({ isBlocking }) => isBlocking))
       this.#reports.set(node, {
         report,
@@ -56,4 +56,14 @@ export class PluginReports {
   runs(node: string, contextId: number, revision: number): boolean {
     return (this.contextOn(node, contextId)?.running ?? 0) >= revision && !this.lacks(node, contextId)
   }
+}
+
+/** A node of release 0.5 does not say whether a reason is a quote. That of a blocking failure is none, because the plugin has not started. */
+function withQuotesApart(report: ContextPluginReport): ContextPluginReport {
+  const failing = report.failing.map(one =>
+    one.quote !== undefined || one.isBlocking
+      ? one
+      : { ...one, reason: 'it keeps failing', quote: one.reason }
+  )
+  return { ...report, failing }
 }

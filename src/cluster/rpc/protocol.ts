@@ -359,6 +359,8 @@ export interface ContextPluginReport {
   readonly failing: readonly {
     readonly plugin: string
     readonly reason: string
+    /** The error of the plugin's work, or an empty text. Release 0.5 has no such member, and may put that error into `reason`. */
+    readonly quote?: string
     readonly isBlocking: boolean
   }[]
   /** What the running plugins say about themselves. */
@@ -392,7 +394,7 @@ export interface ProblemReport extends Pick<Problem, 'severity' | 'context' | 'i
   /** Absent if the node has too many problems to describe them all. */
   readonly text?: Pick<
     Problem,
-    'title' | 'meaning' | 'remedy' | 'command' | 'commandNode' | 'isCommandOptional'
+    'title' | 'meaning' | 'quote' | 'quoteSource' | 'remedy' | 'command' | 'commandNode' | 'isCommandOptional'
   >
   /** The number of further problems with the same component, kind and context that the report leaves out. */
   readonly omitted?: number

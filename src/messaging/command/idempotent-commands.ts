@@ -14,6 +14,7 @@ import {
   markAsBaggage,
   markOf,
   overloadError,
+  receiptOwnerOf,
   scanRequestMetaData,
   scanResponse,
   withEmbeddedMessage,
@@ -100,7 +101,8 @@ export class IdempotentCommands {
       key: key ? digest(key) : idDigest,
       id: idDigest,
       payload: digest(payload),
-      ancestors
+      ancestors,
+      owner: receiptOwnerOf(rights)
     }
     const bytes = REQUEST_BYTES + 2 * command.length
     if (!call.memory.fits(bytes)) throw overloadError(call.memory, bytes)

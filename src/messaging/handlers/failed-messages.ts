@@ -11,8 +11,10 @@ export interface FailedMessages {
   readonly name: string
   readonly reason: FailureReason
   readonly count: number
-  /** The code and the text of the latest error. */
+  /** The code and the text of the latest error. For a refusal, it is only the code, except in release 0.5. */
   readonly lastError: string
+  /** The text of a recent refusal, which an interceptor may have written. */
+  readonly quote?: string | undefined
   /** The time of the latest error, in milliseconds since the epoch. */
   readonly lastAtMs: number
 }

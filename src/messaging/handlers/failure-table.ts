@@ -12,6 +12,8 @@ const NAME_CHARACTERS_MAX = 200
 const MESSAGE_CHARACTERS_MAX = 500
 /** A name that has not failed for this long can be evicted. Evicting sooner would let a client churn through metric series. */
 const EVICTION_AGE_MS = 15 * 60_000
+/** No erasure reaches this table. */
+const QUOTE_SHOWN_MS = 15 * 60_000
 const LOG_PERIOD_MS = 60_000
 const LINES_PER_PERIOD_MAX = 20
 
@@ -78,15 +80,19 @@ export class FailureTable {
     if (nowMs - entry.loggedAtMs < LOG_PERIOD_MS || !mayLog(failures, nowMs)) return
     entry.loggedAtMs = nowMs
     const fields = { context, messageName: subject.name, reason: subject.reason, total: entry.count, code }
-    this.log.warn({ ...fields, detail: last.message }, LOG_MESSAGES[kind])
+    const detail = isQuote(subject) ? undefined : last.message
+    this.log.warn({ ...fields, detail }, LOG_MESSAGES[kind])
   }
 
   *rows(): Iterable<FailedMessages> {
-    const offsetMs = this.clock.now() - this.clock.monotonicMs()
+    const nowMs = this.clock.monotonicMs()
+    const offsetMs = this.clock.now() - nowMs
     for (const { entries } of this.#byContext.values()) {
       for (const { subject, count, last, lastAtMs } of entries.values()) {
-        const lastError = `[${last.code}] ${last.message}`
-        yield { ...subject, count, lastError, lastAtMs: Math.round(lastAtMs + offsetMs) }
+        const error = isQuote(subject)
+          ? { lastError: `[${last.code}]`, ...(nowMs - lastAtMs < QUOTE_SHOWN_MS && { quote: last.message }) }
+          : { lastError: `[${last.code}] ${last.message}` }
+        yield { ...subject, count, ...error, lastAtMs: Math.round(lastAtMs + offsetMs) }
       }
     }
   }
@@ -102,6 +108,10 @@ export class FailureTable {
       lines: 0
     }))
   }
+}
+
+function isQuote({ reason }: Subject): boolean {
+  return reason === 'refused'
 }
 
 function keyOf({ kind, reason, name }: Subject): string {

@@ -1,11 +1,13 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
-import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
+import { encodeMessage, isErrorCode, QuotingError, ServerError } from '../../wire/index.js'
 import { truncate } from '../client-text.js'
 import { supportsInstructionResults } from './client-version.js'
 
 const ERROR_CHARACTERS_MAX = 1000
+/** Precedes a client's text in the message of an error, which is all that one node passes to another. */
+const FAILED = ' failed to execute the instruction'
 
 /** The content of an instruction to a client: one member of the `oneof` in `PlatformOutboundInstruction`. */
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
@@ -152,11 +154,18 @@ export class InstructionTracker {
   }
 }
 
+/** Moves the client's text out of the message of an instruction's error, which may have come from another node. */
+export function withQuoteApart(error: unknown): unknown {
+  if (!(error instanceof ServerError) || !error.message.includes(`${FAILED}: `)) return error
+  const end = error.message.indexOf(`${FAILED}: `) + FAILED.length
+  return new QuotingError(error.code, error.message.slice(0, end), error.message.slice(end + ': '.length))
+}
+
 function toServerError({ clientId }: InstructionTarget, error: InstructionAck['error']): ServerError {
   const { errorCode = '', message = '' } = error ?? {}
   const code = isErrorCode(errorCode) ? errorCode : 'AXONIQ-1004'
   return new ServerError(
     code,
-    `${clientId} failed to execute the instruction: ${truncate(message || errorCode, ERROR_CHARACTERS_MAX)}`
+    `${clientId}${FAILED}: ${truncate(message || errorCode, ERROR_CHARACTERS_MAX)}`
   )
 }

@@ -1,7 +1,11 @@
 import { groupBy, type Scheduler } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { InstructionOutcome, InstructionRequest } from '../platform/instruction-tracker.js'
+import {
+  type InstructionOutcome,
+  type InstructionRequest,
+  withQuoteApart
+} from '../platform/instruction-tracker.js'
 import type { Platform } from '../platform/platform.js'
 import { isSameProcessor, type ProcessorIdentity } from './processor-identity.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
@@ -192,7 +196,7 @@ export class EventProcessors {
     })
     const outcomes = await Promise.allSettled(results)
     const failure = outcomes.find(outcome => outcome.status === 'rejected')
-    if (failure !== undefined) throw failure.reason
+    if (failure !== undefined) throw withQuoteApart(failure.reason)
     return (await Promise.all(results)).includes('accepted') ? 'accepted' : 'success'
   }
 

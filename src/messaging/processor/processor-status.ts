@@ -1,5 +1,6 @@
 import { groupBy } from '../../kernel/index.js'
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
+import { type CallRights, HIDDEN_QUOTE, mayReadQuote } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { isSharedStore, type ProcessorIdentity } from './processor-identity.js'
 import type { ProcessorReport } from './processor-reports.js'
@@ -33,6 +34,18 @@ export interface ProcessorStatus extends ProcessorIdentity {
   readonly isRestricted: boolean
   /** Nodes that did not respond. Their clients are missing from `instances`. */
   readonly silentNodes: readonly string[]
+}
+
+/** Returns a status without the errors of its segments, unless the caller may read the events that they could quote. */
+export function statusFor(rights: CallRights, status: ProcessorStatus): ProcessorStatus {
+  if (mayReadQuote(rights, status.context)) return status
+  const instances = status.instances.map(instance => ({
+    ...instance,
+    segments: instance.segments.map(segment =>
+      segment.errorState ? { ...segment, errorState: HIDDEN_QUOTE } : segment
+    )
+  }))
+  return { ...status, instances }
 }
 
 /** Combines client reports into one status per event processor. */

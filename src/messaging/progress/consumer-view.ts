@@ -8,6 +8,7 @@ import {
   type Reached,
   unknown
 } from './copies.js'
+import { readerKey } from './event-logs.js'
 import { readProcessors } from './processor-copies.js'
 import type { ProgressSources } from './progress-sources.js'
 
@@ -41,15 +42,29 @@ export async function viewConsumers(
       const mayHaveCopy =
         copies.length > 0 && (selector.consumer.name.includes('*') || instances.some(isRunBy))
       return instances.map(
-        ({ clientId }) =>
+        ({ clientId, caller }) =>
           excluded.get(clientId) ??
+          byClient.get(readerKey({ caller, clientId })) ??
           byClient.get(clientId) ??
           (mayHaveCopy
             ? unknown(`the handler ${clientId} does not run ${describeConsumer(selector.consumer)}`)
-            : slowest)
+            : ifTrusted(slowest, caller, selector))
       )
     }
   }
+}
+
+/** Returns the progress of a copy that a handler does not run itself, unless a mere reader could have made it up. */
+function ifTrusted(
+  copy: Omit<Copy, 'clientIds'>,
+  caller: string | undefined,
+  { consumer }: ConsumerSelector
+): Reached {
+  const { trustedOnlyBy: owner = caller } = copy
+  if (caller === undefined || owner === caller) return copy
+  return unknown(
+    `${describeConsumer(consumer)} was created by ${owner}, which may only read events. If that application builds the read model, confirm it with "myelin streams assign"`
+  )
 }
 
 async function readStreams(
@@ -63,23 +78,23 @@ async function readStreams(
     lookups: [],
     streams: consumer.name
   })
-  const copies = streams.map(({ id, position, clientIds }): Copy => {
+  const copies = streams.map(({ id, position, clientIds, readers = clientIds, trustedOnlyBy }): Copy => {
     const state =
       position < 0
         ? 'has not been told by a client how far its database has come'
         : describeLag(position, head)
     const reason = `persistent stream ${id} ${state}${clientIds.length > 0 ? '' : ', and has no client'}`
-    return { position: Math.min(position, head), reason, clientIds }
+    return { position: Math.min(position, head), reason, clientIds: readers, trustedOnlyBy }
   })
   const mismatch = copies.length > 0 ? undefined : `there is no ${describeConsumer(consumer)}`
   const withDatabase = new Set(
-    streams.flatMap(({ hasDatabase, clientIds }) => (hasDatabase ? clientIds : []))
+    streams.flatMap(({ hasDatabase, clientIds, readers = clientIds }) => (hasDatabase ? readers : []))
   )
   return {
     head,
     copies,
     excluded: new Map(),
     mismatch,
-    isRunBy: ({ clientId }) => withDatabase.has(clientId)
+    isRunBy: instance => withDatabase.has(readerKey(instance)) || withDatabase.has(instance.clientId)
   }
 }

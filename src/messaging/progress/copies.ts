@@ -12,13 +12,18 @@ export interface Reached {
 
 /** One copy of a read model: a persistent stream, or a processor with one token store. An in-memory token store belongs to one instance. */
 export interface Copy extends Reached {
+  /** For a stream, each is a `readerKey`, because anyone can claim any client id. */
   readonly clientIds: readonly string[]
+  /** See `LogResponse`. */
+  readonly trustedOnlyBy?: string | undefined
 }
 
 /** An instance of an application that handles a query. */
 export interface Answerer {
   readonly clientId: string
   readonly componentName: string
+  /** Undefined without access control. */
+  readonly caller?: string | undefined
 }
 
 /** What one poll has found out about the selected consumers. */

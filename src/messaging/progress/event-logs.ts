@@ -38,6 +38,10 @@ export interface LogResponse {
     /** Whether its clients keep their positions in a database (ADR 65). */
     readonly hasDatabase?: boolean
     readonly clientIds: readonly string[]
+    /** The `readerKey` of each client. Release 0.5 does not send it. */
+    readonly readers?: readonly string[]
+    /** Set to the owner if that is a mere reader, whose progress no other application can trust. */
+    readonly trustedOnlyBy?: string | undefined
   }[]
 }
 

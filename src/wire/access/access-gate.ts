@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { type Settings, token } from '../../kernel/index.js'
 import type { ServerError } from '../server-error.js'
 import type { Operation } from './operation.js'
@@ -21,8 +22,15 @@ export interface Identity {
   readonly name: string
   /** Hash of the token or password that the caller presented. Changing that token or password invalidates this identity. */
   readonly shown?: string | undefined
-  /** Roles as `ROLE@context`. Set this if other nodes cannot look up the caller. A forwarded call carries `id`, `name` and `roles`. */
+  /** Tells one token of the caller from another where `shown` is absent, as in a forwarded call. Read it with `credentialOf`. */
+  readonly credential?: string | undefined
+  /** Roles as `ROLE@context`. Set this if other nodes cannot look up the caller. A forwarded call carries all members but `shown`. */
   readonly roles?: readonly string[] | undefined
+}
+
+/** Returns a text that changes with the caller's token or password, and from which neither can be derived. */
+export function credentialOf({ credential, shown }: Identity): string | undefined {
+  return credential ?? (shown && hash('sha256', shown, 'base64').slice(0, 22))
 }
 
 const PLUGIN_PREFIX = 'plugin/'

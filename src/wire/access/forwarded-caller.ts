@@ -1,5 +1,5 @@
 import { ServerError } from '../server-error.js'
-import type { AccessGate, Identity } from './access-gate.js'
+import { type AccessGate, credentialOf, type Identity } from './access-gate.js'
 import { ALL_RIGHTS, type AuthorizedCall, CallRights, NO_RIGHTS } from './call-rights.js'
 
 /** Maximum size of an encoded caller identity. Nodes of every version close the connection if they receive a larger one. */
@@ -66,8 +66,9 @@ function restrictedRights(identity: Identity, checked: AuthorizedCall): CallRigh
   return new CallRights({ may, check, hold: () => () => {} }, identity, checked.operation)
 }
 
-function serializeIdentity({ id, name, roles }: Identity): string {
-  return JSON.stringify({ id, name, roles })
+function serializeIdentity(identity: Identity): string {
+  const { id, name, roles } = identity
+  return JSON.stringify({ id, name, roles, credential: credentialOf(identity) })
 }
 
 function fits(text: string): boolean {

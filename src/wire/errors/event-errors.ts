@@ -35,7 +35,8 @@ export const EVENT_ERRORS = {
     name: 'RECEIPT_REFUSED',
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
-    summary: 'The context cannot keep a receipt for this request, usually because it holds too many.',
+    summary:
+      'The context cannot keep a receipt for this request, usually because it or the sender holds too many.',
     remedy: 'Retry when some have expired, or raise the context property receipts.max.'
   },
   'AXONIQ-2020': {

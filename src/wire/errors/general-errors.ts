@@ -78,14 +78,15 @@ export const GENERAL_ERRORS = {
     summary:
       'A hook of an interceptor threw an error, or missed its deadline (`myelin.interceptor.timeout`).',
     remedy:
-      'Nothing was stored or routed, unless the hook was one for responses. Check the server log, then fix the plugin or its configuration.'
+      'Nothing was stored or routed, unless the hook was one for responses. See `myelin status` for the cause, then fix the plugin or its configuration.'
   },
   'AXONIQ-6101': {
     name: 'POST_COMMIT_HOOK_EXCEPTION',
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     summary: 'The events were stored, but a post-commit hook of a plugin failed.',
-    remedy: 'Do not repeat the append. Check the server log, then fix the plugin or its configuration.'
+    remedy:
+      'Do not repeat the append. See `myelin status` for the cause, then fix the plugin or its configuration.'
   },
   'AXONIQ-9301': {
     name: 'PLUGINS_DISABLED',

@@ -24,7 +24,11 @@ export enum CreateResult {
 
 export interface CreateStreamRequest {
   streamId: string;
-  initializationProperties: InitializationProperties | undefined;
+  initializationProperties:
+    | InitializationProperties
+    | undefined;
+  /** Myelin's addition: the identity for which the stream is created, such as `application/shop`. An empty one leaves it unassigned. */
+  owner?: string | undefined;
 }
 
 export interface CreateStreamResponse {
@@ -147,6 +151,7 @@ export interface StreamStatus {
   segments: SegmentPosition[];
   progress: StreamProgress | undefined;
   parked: ParkedEvent[];
+  owner?: string | undefined;
 }
 
 export interface UpdateStreamRequest {
@@ -156,7 +161,7 @@ export interface UpdateStreamRequest {
 }
 
 function createBaseCreateStreamRequest(): CreateStreamRequest {
-  return { streamId: "", initializationProperties: undefined };
+  return { streamId: "", initializationProperties: undefined, owner: undefined };
 }
 
 export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
@@ -166,6 +171,9 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
     }
     if (message.initializationProperties !== undefined) {
       InitializationProperties.encode(message.initializationProperties, writer.uint32(18).fork()).join();
+    }
+    if (message.owner !== undefined) {
+      writer.uint32(8010).string(message.owner);
     }
     return writer;
   },
@@ -197,6 +205,14 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
             }
 
             message.initializationProperties = InitializationProperties.decode(reader, reader.uint32());
+            continue;
+          }
+          case 1001: {
+            if (tag !== 8010) {
+              break;
+            }
+
+            message.owner = reader.string();
             continue;
           }
         }
@@ -1365,6 +1381,7 @@ function createBaseStreamStatus(): StreamStatus {
     segments: [],
     progress: undefined,
     parked: [],
+    owner: undefined,
   };
 }
 
@@ -1390,6 +1407,9 @@ export const StreamStatus: MessageFns<StreamStatus> = {
     }
     for (const v of message.parked) {
       ParkedEvent.encode(v!, writer.uint32(8018).fork()).join();
+    }
+    if (message.owner !== undefined) {
+      writer.uint32(8026).string(message.owner);
     }
     return writer;
   },
@@ -1461,6 +1481,14 @@ export const StreamStatus: MessageFns<StreamStatus> = {
             }
 
             message.parked.push(ParkedEvent.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.owner = reader.string();
             continue;
           }
         }

@@ -73,6 +73,9 @@ export interface ChangeStreamRequest {
     { $case: "discard"; value: number }
     | { $case: "paused"; value: boolean }
     | { $case: "split"; value: SplitStream }
+    | //
+    /** The identity of the new owner, such as `application/shop`. The clients of anyone else are disconnected. */
+    { $case: "owner"; value: string }
     | undefined;
 }
 
@@ -646,6 +649,9 @@ export const ChangeStreamRequest: MessageFns<ChangeStreamRequest> = {
       case "split":
         SplitStream.encode(message.change.value, writer.uint32(42).fork()).join();
         break;
+      case "owner":
+        writer.uint32(50).string(message.change.value);
+        break;
     }
     return writer;
   },
@@ -701,6 +707,14 @@ export const ChangeStreamRequest: MessageFns<ChangeStreamRequest> = {
             }
 
             message.change = { $case: "split", value: SplitStream.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.change = { $case: "owner", value: reader.string() };
             continue;
           }
         }

@@ -3,7 +3,8 @@ import {
   type Logger,
   type Reservation,
   retainableSlice,
-  SlicePacker
+  SlicePacker,
+  withoutMessage
 } from '../../kernel/index.js'
 import { type CallRights, NO_RIGHTS } from '../access/call-rights.js'
 import { readsContent } from '../access/operation.js'
@@ -268,7 +269,9 @@ export abstract class ServerCallBase<Method extends GrpcMethod = GrpcMethod>
   /** Logs an unexpected error from a service, which indicates a bug. */
   #report(error: unknown): void {
     const { path, context, peer } = this
-    this.host.log.error({ err: error, path, context, peer }, 'call failed unexpectedly')
+    // Any other service is a plugin's, whose error may quote data. The caller gets the message.
+    const err = /^\/(io\.axoniq|myelin|grpc)\./.test(path) ? error : withoutMessage(error)
+    this.host.log.error({ err, path, context, peer }, 'call failed unexpectedly')
   }
 
   #close(): void {

@@ -212,8 +212,7 @@ export class InterceptedCall {
       this.origin.context,
       error instanceof HookTimeoutError ? error : redact(error)
     )
-    const detail =
-      error instanceof HookTimeoutError ? `: ${error.message}` : '; see the server log for details'
+    const detail = error instanceof HookTimeoutError ? `: ${error.message}` : '; "myelin status" shows why'
     const failed = `The interceptor ${stats.interceptor} failed${detail}`
     return isStored
       ? new ServerError('AXONIQ-6101', `${failed}. The write is stored nevertheless, so do not repeat it`)

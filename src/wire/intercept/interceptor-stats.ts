@@ -9,7 +9,10 @@ import {
   type Logger,
   type Measurement,
   type MetricsSource,
-  type Problem
+  type Problem,
+  type QuoteSource,
+  reasonOf,
+  withoutMessage
 } from '../../kernel/index.js'
 import type { HookName } from './interceptor.js'
 
@@ -34,6 +37,8 @@ interface RecentFailure {
   readonly loggedMs: number
   lastMs: number
   description: string
+  quote: string | undefined
+  quoteSource: QuoteSource
 }
 
 /** Rate-limits the error log, because a buggy interceptor may fail on every message. */
@@ -68,18 +73,20 @@ export class InterceptorStats implements MetricsSource, HealthCheck {
     const nowMs = this.clock.monotonicMs()
     const latest = {
       lastMs: nowMs,
-      description: `Its ${hook} hook ${error instanceof HookTimeoutError ? 'timed out' : 'threw an error'}`
+      description: `Its ${hook} hook ${error instanceof HookTimeoutError ? 'timed out' : 'threw an error'}`,
+      quote: error instanceof HookTimeoutError ? undefined : reasonOf(error),
+      quoteSource: sourceOf(hook)
     }
     const earlier = this.#failures.get(key)
     if (earlier !== undefined && nowMs - earlier.loggedMs < LOG_INTERVAL_MS) Object.assign(earlier, latest)
     else {
       this.#failures.set(key, { context, interceptor, loggedMs: nowMs, ...latest })
-      this.log.error({ interceptor, hook, context, error }, 'interceptor failed')
+      this.log.error({ interceptor, hook, context, error: loggable(error) }, 'interceptor failed')
     }
   }
 
   recordFailedCompensation(context: string, error: unknown): void {
-    this.log.error({ context, error }, "an interceptor's compensation failed")
+    this.log.error({ context, error: loggable(error) }, "an interceptor's compensation failed")
   }
 
   check(): Health {
@@ -111,15 +118,25 @@ export class InterceptorStats implements MetricsSource, HealthCheck {
   }
 }
 
-function toProblem({ context, interceptor, description }: RecentFailure): Problem {
+function loggable(error: unknown): Error {
+  return error instanceof HookTimeoutError ? error : withoutMessage(error)
+}
+
+function sourceOf(hook: HookName): QuoteSource {
+  if (hook.startsWith('command')) return 'commands'
+  return hook.startsWith('query') ? 'queries' : 'events'
+}
+
+function toProblem({ context, interceptor, description, quote, quoteSource }: RecentFailure): Problem {
   return {
     kind: 'interceptorFailing',
     severity: 'degraded',
     context,
     title: `The interceptor ${interceptor} is failing in context ${context}`,
-    // The text of an error may quote a payload, which not everyone who sees the status may read.
     meaning: `${description}. The affected calls are rejected`,
-    remedy: "See the node's log for the cause, and fix the plugin or its configuration",
+    quote,
+    quoteSource,
+    remedy: "Fix the plugin or its configuration. The node's log has the stack trace",
     command: ['plugins']
   }
 }

@@ -1,6 +1,8 @@
 import t, { type Test } from 'tap'
 import { upgradeHealth } from '../../../plugins/cluster/health.js'
+import { rightsOfRoles } from '../../../src/access/index.js'
 import { sleep } from '../../../src/kernel/index.js'
+import type { CallRights } from '../../../src/wire/index.js'
 import { createNodes, join, type MemoryNodes, until, withoutJournal } from '../memory/memory-nodes.js'
 import { virtualTime } from '../memory/virtual-time.js'
 
@@ -38,14 +40,11 @@ t.test('the other nodes show why a member cannot rejoin, but only to those who s
   const [a] = await nodes.form('a', 'b', 'c')
   nodes.crash('b')
   await nodes.start('c', await withoutJournal(nodes, 'c'))
-  const notJoined = (isVisible?: (context: string) => boolean) =>
-    a!.administration.health(isVisible).findings.find(({ kind }) => kind === 'notJoined')
+  const notJoined = (rights?: CallRights) =>
+    a!.administration.health(rights).findings.find(({ kind }) => kind === 'notJoined')
   await until('a knows the reason', () => notJoined() !== undefined)
   t.match(notJoined(), { nodes: ['c'], meaning: /its journal was lost.*"myelin continue-alone -S http:/ })
-  t.equal(
-    notJoined(context => context === 'default'),
-    undefined
-  )
+  t.equal(notJoined(rightsOfRoles('tenant', ['MONITOR@default'])), undefined)
 })
 
 t.test('a split brain that only one node has detected is reported by the others too', async t => {

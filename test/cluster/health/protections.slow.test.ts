@@ -1,4 +1,5 @@
 import t from 'tap'
+import { rightsOfRoles } from '../../../src/access/index.js'
 import { findDependenciesOn } from '../../../src/cluster/health/node-check.js'
 import { findLapses } from '../../../src/cluster/health/protections.js'
 import { FAILURE_TOLERANCE_PROPERTY, type Finding, readTemplate } from '../../../src/cluster/index.js'
@@ -62,7 +63,7 @@ t.test(
       { meaning: /a and b, a context survives no node failure/ },
       { meaning: /only replica is on a/, remedy: /add b and c as PRIMARY.*-c orders -n b -r PRIMARY/ }
     ])
-    t.match(admin.health(context => context === 'scratch').findings, {
+    t.match(admin.health(rightsOfRoles('tenant', ['MONITOR@scratch'])).findings, {
       length: 1,
       0: { remedy: /-c scratch/ }
     })

@@ -10,7 +10,7 @@ import { decodeMessage, encodeMessage, ROLES } from '../../../src/wire/index.js'
 import { listRpcs } from '../../hostile/support/reflection.js'
 import { freePorts } from '../../support/free-ports.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { StreamClient } from '../../support/stream-client.js'
+import { StreamClient, streamProperties } from '../../support/stream-client.js'
 import { until } from '../../support/until.js'
 import { GRPC_CASES, pathOf } from './grpc-cases.js'
 import { CLUSTER_HTTP_CASES, HTTP_CASES, OWN_ROUTES } from './http-cases.js'
@@ -221,9 +221,10 @@ async function handleSubscriptionQuery(): Promise<void> {
 
 /** Makes the stream `stuck` fail at the first event. An administrator creates it, so that any reader may open it. */
 async function failOnFirstEvent(): Promise<void> {
-  const definition = '{"streamId":"stuck","initializationProperties":{"segments":1}}'
-  await callMethod('CONTEXT_ADMIN', 'streams.PersistentStreamService/CreateStream', definition, false)
-  const client = StreamClient.over({ duplex: path => open('SETUP', path) }).open('stuck')
+  const client = StreamClient.over({ duplex: path => open('READ_EVENTS', path) }).open(
+    'stuck',
+    streamProperties()
+  )
   await until('the first event arrives', () => client.events.length > 0)
   client.fail(0, 0)
 }

@@ -190,7 +190,7 @@ t.test('parked events are bounded, and a discard or a replay makes room', async 
   await t.rejects(fixture.streams.skip('s', 0, 2), /parked-max/)
   t.same(await fixture.positions(), [1])
   const record = fixture.streams.records.get('s')!
-  const fullContext = { nowMs: 0, records: Array(5000).fill(record) }
+  const fullContext = { nowMs: 0, records: Array(5000).fill(record), hasShares: false }
   t.match(parkEvent(record, { segment: 0, token: 2, parkedMax: 3 }, fullContext), { code: 'AXONIQ-2311' })
   await t.rejects(change(fixture, { $case: 'discard', value: 2 }), /no parked event 2/)
   await change(fixture, { $case: 'discard', value: 0 })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { ALL_RIGHTS, QuotingError } from '../../../src/wire/index.js'
 import { messagingWith } from '../fixtures.js'
 import { ack, connect, info, processor } from '../platform-fixtures.js'
 
@@ -47,7 +48,8 @@ t.test('instructions', async t => {
     ] as const) {
       const { session, outcome, id } = await pausing()
       session.result(ack(id, false, given))
-      await t.rejects(outcome, { code, message: /client failed to execute the instruction: refused/ })
+      await t.rejects(outcome, { code, message: /client failed to execute the instruction$/ })
+      await t.rejects(QuotingError.shownTo(ALL_RIGHTS, 'default', outcome), { code, message: /: refused$/ })
     }
   })
 

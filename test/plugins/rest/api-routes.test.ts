@@ -274,7 +274,9 @@ t.test('server errors are text with a code, other errors are JSON objects, and b
       product: 'Product'
     }
   })
-  t.match(log.errors, [{ method: 'GET', path: '/bug', error: { message: 'broken' } }])
+  t.match(log.errors, [
+    { method: 'GET', path: '/bug', error: { message: /is not logged/, stack: /api-routes\.test/ } }
+  ])
   t.match(await inject(app, '/nowhere'), { status: 404, body: { error: 'Not Found', path: '/nowhere' } })
   t.match(await inject(app, '/own/'), { status: 404 }, 'a trailing slash')
   const wrongMethod = await inject(app, { method: 'DELETE', url: '/thing/5' })

@@ -71,12 +71,13 @@ function formatNodes(nodes: readonly NodeJson[]): string {
 
 /** Formats a health finding as one line. Its commands get the TLS options of the current command, because they need them too. */
 export function formatFinding(
-  { title, meaning, remedy, since }: HealthReport['findings'][number],
+  { title, meaning, quote, remedy, since }: HealthReport['findings'][number],
   args: ParsedArguments
 ): string {
   const options = formatTlsOptions(args)
   // No final period, because most remedies end with a command that operators copy.
-  const line = `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}`
+  const reported = quote === undefined ? '' : ` Reported error: ${quote}.`
+  const line = `${title} (since ${new Date(since).toISOString()}). ${meaning}.${reported} ${remedy}`
   return escapeLine(line).replace(/ -S '?https:/g, server => options + server)
 }
 

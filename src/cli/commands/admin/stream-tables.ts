@@ -13,6 +13,7 @@ export function lagOf(
 
 /** Formats one row per stream, followed by a line for each segment that is stuck. */
 export function streamTable(found: readonly StreamStatus[], head: number | undefined): string {
+  const hasOwners = found.some(({ owner }) => owner !== undefined)
   const rows = found.map(stream => {
     const { streamId, segments, filter, parked, progress = {} } = stream
     return [
@@ -23,11 +24,14 @@ export function streamTable(found: readonly StreamStatus[], head: number | undef
       ...timeColumns(progress),
       stateOf(stream),
       parked.length,
+      ...(hasOwners ? [stream.owner ?? '-'] : []),
       filter
     ]
   })
-  const headings = ['ID', 'Segments', 'Clients', 'Lag', 'Behind', 'Advanced', 'State', 'Parked', 'Filter']
-  return autoWidthTable([headings, ...rows]) + stuckTable(found)
+  const headings = ['ID', 'Segments', 'Clients', 'Lag', 'Behind', 'Advanced', 'State', 'Parked']
+  return (
+    autoWidthTable([[...headings, ...(hasOwners ? ['Owner'] : []), 'Filter'], ...rows]) + stuckTable(found)
+  )
 }
 
 /** Formats the segments of a stream, the events at which they are stuck, and the parked events. */

@@ -9,9 +9,9 @@ import { lagOf, streamDetails, streamTable } from './stream-tables.js'
 import { byName } from './table.js'
 
 const USAGE =
-  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
-const ACTIONS = ['list', 'skip', 'retry', 'discard', 'pause', 'resume', 'reset', 'resize', 'delete']
-const DESTRUCTIVE_ACTIONS = ['skip', 'discard', 'reset', 'delete']
+  'expected "streams list [ID]", "streams reset ID --to POSITION", "streams resize ID --segments COUNT", "streams assign ID --owner APPLICATION", "streams skip|retry|discard ID [--event TOKEN]" or "streams pause|resume|delete ID"'
+const ACTIONS = ['list', 'skip', 'retry', 'discard', 'pause', 'resume', 'reset', 'resize', 'assign', 'delete']
+const DESTRUCTIVE_ACTIONS = ['skip', 'discard', 'reset', 'assign', 'delete']
 const INT32_MAX = 2 ** 31 - 1
 
 /** The actions that each option applies to. */
@@ -19,6 +19,7 @@ const OPTION_ACTIONS = {
   to: ['reset'],
   segments: ['resize'],
   policy: ['resize'],
+  owner: ['assign'],
   event: ['skip', 'retry', 'discard']
 }
 
@@ -27,9 +28,10 @@ type Change = (client: Client, stream: StreamStatus) => Promise<string>
 
 export const streams: AdminCommand = {
   name: 'streams',
-  summary: 'list persistent streams and their progress, or unblock, pause, reset, resize or delete one',
+  summary:
+    'list persistent streams and their progress, or unblock, pause, reset, resize, assign or delete one',
   description:
-    '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
+    '"streams list ID" shows the segments and parked events of one stream. "streams skip ID" parks the event at which it is stuck, and "streams retry ID" and "streams discard ID" deliver or forget parked events. "streams pause ID" stops its delivery and its findings until "streams resume ID". "streams reset ID --to POSITION" replays or skips events, "streams resize ID --segments COUNT" changes the number of segments, "streams assign ID --owner APPLICATION" hands a stream over, and "streams delete ID" deletes a stream with its positions. See docs/how-to/use-persistent-streams.md.',
   operands: {
     usage: '[action-and-id...]',
     description: `one of ${ACTIONS.join(', ')}, followed by the ID of a stream (default: list)`,
@@ -52,6 +54,10 @@ export const streams: AdminCommand = {
       flags: '--event <token>',
       description:
         'the event to skip (default: the only stuck one), or to retry or discard (default: all parked ones)'
+    },
+    {
+      flags: '--owner <name>',
+      description: 'the application to assign the stream to, or an identity with a /, as an error names it'
     },
     GRPC_OPTION
   ],
@@ -97,6 +103,7 @@ async function parseChange(action: string, args: ParsedArguments): Promise<Chang
     throw new UsageError(USAGE)
   if (action === 'skip') return skip(args, args.integer('event'))
   if (action === 'retry' || action === 'discard') return changeParked(action, args, args.integer('event'))
+  if (action === 'assign') return assign(args)
   if (action === 'pause' || action === 'resume')
     return async (client, { streamId }) => {
       await control(client, streamId, { $case: 'paused', value: action === 'pause' })
@@ -167,6 +174,28 @@ function skip(args: ParsedArguments, wanted: number | undefined): Change {
     await confirmName(args, streamId, `Segment ${segment} of ${streamId} will ${effect}.`)
     await responsesOf(client.call((await loadRpcs()).StreamControl.SkipEvent, [{ streamId, segment, token }]))
     return `Parked event ${token} of ${streamId}. Once the handler is fixed, use "myelin streams retry".`
+  }
+}
+
+function assign(args: ParsedArguments): Change {
+  const name = args.text('owner')
+  if (!name) throw new UsageError(USAGE)
+  const owner = name.includes('/') ? name : `application/${name}`
+  return async (client, { streamId, filter }) => {
+    const selection = filter === '' ? '' : `, and its filter ${JSON.stringify(filter)}`
+    await confirmName(
+      args,
+      streamId,
+      `Only ${owner} will be able to open ${streamId}, which keeps its positions${selection}.`
+    )
+    await control(client, streamId, { $case: 'owner', value: owner }).catch((error: Error) => {
+      // A leader of release 0.5 skips the field that it does not know.
+      if (!error.message.includes('A change is required')) throw error
+      throw new Error(
+        'the leader of the context runs an older version. Nothing was changed. Upgrade all nodes'
+      )
+    })
+    return `Assigned ${streamId} to ${owner}.`
   }
 }
 

@@ -5,6 +5,8 @@ export const TABLES = ['explicit', 'automatic'] as const
 export const KEY_BYTES = 16
 /** The encoding of a claim: `key, u32 fingerprint, u48 attempt, u48 expiresAtMs`. Log entries, receipts and marks all start with it. */
 export const CLAIM_BYTES = 32
+/** A `u32 owner` follows a claim in log entries and receipts, once a context has feature version 8. */
+export const OWNER_BYTES = 4
 const EXPIRY_OFFSET = 26
 
 /** A transaction's request to be the only one that is stored under a key. */
@@ -18,6 +20,8 @@ export interface Claim {
   /** By the wall clock for an automatic key, and otherwise by the `ReceiptClock`. */
   readonly expiresAtMs: number
   readonly table: (typeof TABLES)[number]
+  /** Whose share the receipt counts towards; see `receiptOwnerOf`. With 0, only the bound of the table applies. */
+  readonly owner: number
 }
 
 /** A claim that was granted, and the transaction that it has stored. */
@@ -30,12 +34,18 @@ export function writeClaim(claim: Claim, target: Buffer, offset: number): void {
   target.writeUIntBE(claim.expiresAtMs, offset + EXPIRY_OFFSET, 6)
 }
 
-export function readClaim(source: Buffer, offset: number, table: Claim['table'] = 'explicit'): Claim {
+export function readClaim(
+  source: Buffer,
+  offset: number,
+  table: Claim['table'] = 'explicit',
+  owner = 0
+): Claim {
   return {
     key: source.toString('latin1', offset, offset + KEY_BYTES),
     fingerprint: source.readUInt32BE(offset + KEY_BYTES),
     attempt: source.readUIntBE(offset + KEY_BYTES + 4, 6),
     expiresAtMs: source.readUIntBE(offset + EXPIRY_OFFSET, 6),
-    table
+    table,
+    owner
   }
 }

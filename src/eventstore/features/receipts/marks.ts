@@ -1,6 +1,7 @@
 // A mark is a command's claim in the form in which it travels through a handler into its events. It is `claim, key tag, signature` in
 // Base64. The key tag shows whether a follow-up command has inherited its key. Every part that derives from the command is an
-// HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it.
+// HMAC (RFC 2104) under the context's secret, so a reader can guess nothing from it. The claim's owner is in the low bits of its expiry,
+// which needs no precision, because nodes of release 0.5 recognize a mark by its length.
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import {
@@ -8,6 +9,7 @@ import {
   MARK_SEPARATOR,
   markInBaggage,
   markOf,
+  RECEIPT_OWNERS,
   readEventContent
 } from '../../../wire/index.js'
 import { CLAIM_BYTES, type Claim, KEY_BYTES, readClaim, writeClaim } from './claim.js'
@@ -19,7 +21,7 @@ const SEPARATOR = Buffer.from(MARK_SEPARATOR)
 /** Creates the claim of a new attempt, and its mark. `nonce` must be unique. */
 export function issueMark(
   secret: string,
-  { scope, key, id, payload, ancestors }: CommandLookup,
+  { scope, key, id, payload, ancestors, owner = 0 }: CommandLookup,
   { nonce, expiresAtMs }: { readonly nonce: string; readonly expiresAtMs: number }
 ): { claim: Claim; mark: string } {
   const keyTag = hmac(secret, `tag ${key}`).subarray(0, SIGNED_BYTES - CLAIM_BYTES)
@@ -29,8 +31,9 @@ export function issueMark(
     key: hmac(secret, `key ${scope} ${isInherited ? id : key}`).toString('latin1', 0, KEY_BYTES),
     fingerprint: hmac(secret, `payload ${key} ${payload}`).readUInt32BE(),
     attempt: hmac(secret, `attempt ${nonce}`).readUIntBE(0, 6) || 1,
-    expiresAtMs,
-    table: 'explicit'
+    expiresAtMs: Math.ceil(expiresAtMs / RECEIPT_OWNERS) * RECEIPT_OWNERS + owner,
+    table: 'explicit',
+    owner
   }
   const mark = Buffer.allocUnsafe(MARK_BYTES)
   writeClaim(claim, mark, 0)
@@ -43,9 +46,9 @@ export function issueMark(
 export function verifyMark(secret: string, text: string): Claim | undefined {
   const mark = Buffer.from(text, 'base64url')
   if (secret === '' || mark.length !== MARK_BYTES) return undefined
-  return timingSafeEqual(mark.subarray(SIGNED_BYTES), signatureOf(secret, mark))
-    ? readClaim(mark, 0)
-    : undefined
+  if (!timingSafeEqual(mark.subarray(SIGNED_BYTES), signatureOf(secret, mark))) return undefined
+  const claim = readClaim(mark, 0)
+  return { ...claim, owner: claim.expiresAtMs % RECEIPT_OWNERS }
 }
 
 /** A quick test for whether `causeOf` can find anything. The event need not be valid. */

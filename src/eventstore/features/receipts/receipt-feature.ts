@@ -27,6 +27,8 @@ import {
 
 export const DEFAULT_RECEIPT_LIMITS: ReceiptLimits = { windowMs: 24 * 3_600_000, countMax: 1_000_000 }
 const RECEIPT_FEATURE_VERSION = 7
+/** From this version on, claims have owners. */
+const SHARE_FEATURE_VERSION = 8
 const KEY_CHARACTERS_MAX = 255
 /** A mark has to outlast its handler, however short the window is. */
 const MARK_LIFETIME_MS_MIN = 24 * 3_600_000
@@ -36,6 +38,8 @@ const EXPIRY_INTERVAL_MS = 1000
 export interface AppendIdentity {
   /** The id of the caller's identity. */
   readonly caller: string
+  /** See `receiptOwnerOf`. */
+  readonly owner?: number
   /** May be empty if there is a `mark`. */
   readonly key: string
   /** 0, unless the key is automatic. */
@@ -71,6 +75,13 @@ export class ReceiptApi {
   get counts(): { readonly explicit: number; readonly automatic: number } {
     const { explicit, automatic } = this.state.current
     return { explicit: explicit.count, automatic: automatic.count }
+  }
+
+  /** The number of explicit receipts of the caller that has the most. It is 0 without access control. */
+  get largestOwnerCount(): number {
+    let largest = 0
+    for (const count of this.state.current.explicit.countsByOwner.values()) largest = Math.max(largest, count)
+    return largest
   }
 
   /**
@@ -137,7 +148,7 @@ export class ReceiptApi {
     return Promise.all(statuses)
   }
 
-  #claimOfKey({ caller, key, expiresAtMs, fingerprint }: AppendIdentity): Claim {
+  #claimOfKey({ caller, owner = 0, key, expiresAtMs, fingerprint }: AppendIdentity): Claim {
     if (key === '' || key.length > KEY_CHARACTERS_MAX)
       throw new ServerError(
         'AXONIQ-2010',
@@ -150,8 +161,13 @@ export class ReceiptApi {
       fingerprint: fingerprint && crc32(digest.slice(KEY_BYTES), fingerprint),
       attempt: 0,
       expiresAtMs: expiresAtMs || this.state.current.clock.expiryOf(this.limits.windowMs),
-      table: expiresAtMs === 0 ? 'explicit' : 'automatic'
+      table: expiresAtMs === 0 ? 'explicit' : 'automatic',
+      owner: this.#hasShares ? owner : 0
     }
+  }
+
+  get #hasShares(): boolean {
+    return this.store.featureVersion >= SHARE_FEATURE_VERSION
   }
 
   /** A mark that is not this context's, or has expired, claims nothing. Imported and copied events have such marks. */
@@ -162,7 +178,13 @@ export class ReceiptApi {
     const claim = verifyMark(secret, mark)
     if (claim === undefined || claim.expiresAtMs <= clock.nowMs) return []
     // The window starts with the append, not with the delivery.
-    return [{ ...claim, expiresAtMs: clock.expiryOf(this.limits.windowMs) }]
+    return [
+      {
+        ...claim,
+        expiresAtMs: clock.expiryOf(this.limits.windowMs),
+        owner: this.#hasShares ? claim.owner : 0
+      }
+    ]
   }
 
   async #write<Result>(
@@ -263,7 +285,7 @@ export const receiptFeature = defineFeature({
   name: 'receipts',
   entryKinds: ReceiptEntry,
   keyKinds: ReceiptKeyKind,
-  featureVersion: RECEIPT_FEATURE_VERSION,
+  featureVersion: SHARE_FEATURE_VERSION,
   open: (context, saved: SavedReceipts | undefined) =>
     saved === undefined ? new ReceiptState(context) : new ReceiptState(context).load(saved),
   cut: cutReceipts,

@@ -1,5 +1,5 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
-import { InFlightMap } from '../../../kernel/index.js'
+import { InFlightMap, shareOf } from '../../../kernel/index.js'
 import { type MaybePromise, ServerError } from '../../../wire/index.js'
 import { decodeEntryHeader, type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateServices } from '../../core/feature.js'
@@ -137,7 +137,7 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
   }
 
   #refuseNew(claim: Claim, wallMs: number, countMax: number): ServerError | undefined {
-    const { count, forgottenUntilMs } = this[claim.table]
+    const { count, countsByOwner, forgottenUntilMs } = this[claim.table]
     // An attempt whose receipt may have been dropped is refused, so no delay and no wrong clock can make a resend a duplicate.
     const isExpired = claim.expiresAtMs <= Math.max(wallMs, forgottenUntilMs)
     if (claim.table === 'automatic' && (isExpired || claim.expiresAtMs > wallMs + AUTOMATIC_LIFETIME_MS_MAX))
@@ -145,10 +145,16 @@ export class ReceiptState implements FeatureState<SavedReceipts | undefined> {
         'AXONIQ-2011',
         "This attempt stored nothing, because its automatic key has expired, or lasts over an hour, by the server's clock"
       )
-    if (count < countMax) return undefined
+    const own = countsByOwner.get(claim.owner) ?? 0
+    if (count < countMax && (claim.owner === 0 || own < shareOf(countMax, count - own))) return undefined
+    const { name } = this.context.options
+    const cause =
+      count < countMax
+        ? `the sender has used up its share of the ${countMax} receipts of context ${name}`
+        : `context ${name} already holds its maximum of ${countMax} receipts`
     return new ServerError(
       'AXONIQ-2011',
-      `Nothing was stored, because context ${this.context.options.name} already holds its maximum of ${countMax} receipts. Retry when some have expired, or ask an administrator to raise the context property receipts.max`
+      `Nothing was stored, because ${cause}. Retry when some have expired, or ask an administrator to raise the context property receipts.max`
     )
   }
 }

@@ -2,12 +2,13 @@ import { yieldToEventLoop } from '../../../kernel/index.js'
 import type { AppendResult, StateServices } from '../../core/feature.js'
 import { bucketForContext, decodeSortable, encodeSortable } from '../../core/state/keys.js'
 import type { StateCut } from '../../core/state-cut.js'
-import { CLAIM_BYTES, type Claim, type Receipt, readClaim, writeClaim } from './claim.js'
+import { CLAIM_BYTES, type Claim, OWNER_BYTES, type Receipt, readClaim, writeClaim } from './claim.js'
 import { PageIndex } from './page-index.js'
 
-/** A claim, followed by `u48 firstToken, u32 count`. */
+/** A claim, followed by `u48 firstToken, u32 count`, and in a page with owners by its owner. */
 const RECEIPT_BYTES = CLAIM_BYTES + 10
 const PAGE_RECEIPTS_MAX = 128
+const PAGE_BYTES_MAX = PAGE_RECEIPTS_MAX * (RECEIPT_BYTES + OWNER_BYTES)
 /** A page counts toward the bound until all its receipts have expired, so it may hold only this share of the bound. */
 const PAGE_SHARE_MAX = 0.01
 /** How many pages are loaded or dropped without yielding. */
@@ -18,12 +19,16 @@ export interface SavedTable {
   readonly page: number
   readonly receipts: string
   readonly forgottenUntilMs: number
+  /** The number of the first page with owners. Absent until a receipt has one. */
+  readonly ownersFromPage?: number | undefined
 }
 
 /** What stays in memory of a page. */
 interface Page {
   /** The shard of each receipt in the `PageIndex`. */
   readonly shards: Uint16Array
+  /** The number of receipts of each owner. Absent in a page without owners. */
+  owners?: Map<number, number>
   lastExpiresAtMs: number
   count: number
 }
@@ -39,6 +44,8 @@ export class ReceiptTable {
   readonly #bucket: Buffer
   readonly #index = new PageIndex()
   readonly #pages = new Map<number, Page>()
+  readonly #countsByOwner = new Map<number, number>()
+  #ownersFromPage: number | undefined
   #openNumber = 0
   #open: Buffer | undefined
 
@@ -49,7 +56,13 @@ export class ReceiptTable {
     this.#bucket = bucketForContext(keyKind, context.keySpace)
   }
 
-  async load({ page, receipts, forgottenUntilMs }: SavedTable): Promise<void> {
+  /** The number of receipts of each owner but 0. */
+  get countsByOwner(): ReadonlyMap<number, number> {
+    return this.#countsByOwner
+  }
+
+  async load({ page, receipts, forgottenUntilMs, ownersFromPage }: SavedTable): Promise<void> {
+    this.#ownersFromPage = ownersFromPage
     const { overlay, options } = this.context
     for (let next = 0; next < page; await yieldToEventLoop(options.clock)) {
       const items = await overlay.range(this.#bucket, { gte: encodeSortable(next), limit: PAGES_PER_STEP })
@@ -58,14 +71,18 @@ export class ReceiptTable {
     }
     const open = Buffer.from(receipts, 'base64')
     this.#loadPage(page, open)
-    this.#open = Buffer.concat([open], PAGE_RECEIPTS_MAX * RECEIPT_BYTES)
+    this.#open = Buffer.concat([open], PAGE_BYTES_MAX)
     this.#openNumber = page
     this.forgottenUntilMs = forgottenUntilMs
   }
 
   save(): SavedTable {
-    const { forgottenUntilMs } = this
-    return { page: this.#openNumber, receipts: this.#openReceipts.toString('base64'), forgottenUntilMs }
+    return {
+      page: this.#openNumber,
+      receipts: this.#openReceipts.toString('base64'),
+      forgottenUntilMs: this.forgottenUntilMs,
+      ...(this.#ownersFromPage !== undefined && { ownersFromPage: this.#ownersFromPage })
+    }
   }
 
   /** Returns the newest receipt of a key, which may have expired. Nearly always returns at once if there is none. */
@@ -75,15 +92,19 @@ export class ReceiptTable {
   }
 
   add(claim: Claim, { firstToken, count }: AppendResult, countMax: number): void {
+    if (claim.owner !== 0 && this.#ownersFromPage === undefined) {
+      if (this.#openReceipts.length > 0) this.#closePage()
+      this.#ownersFromPage = this.#openNumber
+    }
     const page = this.#addToIndex(this.#openNumber, claim)
-    const offset = (page.count - 1) * RECEIPT_BYTES
-    this.#open ??= Buffer.alloc(PAGE_RECEIPTS_MAX * RECEIPT_BYTES)
+    const bytes = receiptBytesOf(this.#openNumber, this.#ownersFromPage)
+    const offset = (page.count - 1) * bytes
+    this.#open ??= Buffer.alloc(PAGE_BYTES_MAX)
     writeClaim(claim, this.#open, offset)
     this.#open.writeUIntBE(firstToken, offset + CLAIM_BYTES, 6)
     this.#open.writeUInt32BE(count, offset + CLAIM_BYTES + 6)
-    if (page.count < Math.min(PAGE_RECEIPTS_MAX, PAGE_SHARE_MAX * countMax)) return
-    this.context.overlay.put(this.#bucket, encodeSortable(this.#openNumber), Buffer.from(this.#openReceipts))
-    this.#openNumber++
+    if (bytes > RECEIPT_BYTES) this.#open.writeUInt32BE(claim.owner, offset + RECEIPT_BYTES)
+    if (page.count >= Math.min(PAGE_RECEIPTS_MAX, PAGE_SHARE_MAX * countMax)) this.#closePage()
   }
 
   /** Returns the numbers of the first few pages whose receipts have all expired. */
@@ -96,10 +117,11 @@ export class ReceiptTable {
 
   dropExpired(nowMs: number): void {
     for (const number of this.expiredPages(nowMs)) {
-      const { shards, count, lastExpiresAtMs } = this.#pages.get(number)!
+      const { shards, owners = [], count, lastExpiresAtMs } = this.#pages.get(number)!
       for (const shard of shards.subarray(0, count)) this.#index.remove(shard, number)
       this.#pages.delete(number)
       this.count -= count
+      for (const [owner, owned] of owners) addCount(this.#countsByOwner, owner, -owned)
       this.forgottenUntilMs = Math.max(this.forgottenUntilMs, lastExpiresAtMs)
       this.context.overlay.delete(this.#bucket, encodeSortable(number))
     }
@@ -107,15 +129,24 @@ export class ReceiptTable {
 
   get #openReceipts(): Buffer {
     const count = this.#pages.get(this.#openNumber)?.count ?? 0
-    return this.#open?.subarray(0, count * RECEIPT_BYTES) ?? Buffer.alloc(0)
+    const bytes = receiptBytesOf(this.#openNumber, this.#ownersFromPage)
+    return this.#open?.subarray(0, count * bytes) ?? Buffer.alloc(0)
+  }
+
+  #closePage(): void {
+    this.context.overlay.put(this.#bucket, encodeSortable(this.#openNumber), Buffer.from(this.#openReceipts))
+    this.#openNumber++
   }
 
   #loadPage(number: number, receipts: Buffer): void {
-    for (let at = 0; at < receipts.length; at += RECEIPT_BYTES)
-      this.#addToIndex(number, readClaim(receipts, at))
+    const bytes = receiptBytesOf(number, this.#ownersFromPage)
+    for (let at = 0; at < receipts.length; at += bytes) {
+      const owner = bytes > RECEIPT_BYTES ? receipts.readUInt32BE(at + RECEIPT_BYTES) : 0
+      this.#addToIndex(number, readClaim(receipts, at, undefined, owner))
+    }
   }
 
-  #addToIndex(number: number, { key, expiresAtMs }: Claim): Page {
+  #addToIndex(number: number, { key, expiresAtMs, owner }: Claim): Page {
     let page = this.#pages.get(number)
     if (page === undefined) {
       page = { shards: new Uint16Array(PAGE_RECEIPTS_MAX), lastExpiresAtMs: 0, count: 0 }
@@ -124,6 +155,11 @@ export class ReceiptTable {
     page.shards[page.count++] = this.#index.add(key, number)
     page.lastExpiresAtMs = Math.max(page.lastExpiresAtMs, expiresAtMs)
     this.count++
+    if (owner !== 0) {
+      page.owners ??= new Map()
+      addCount(page.owners, owner, 1)
+      addCount(this.#countsByOwner, owner, 1)
+    }
     return page
   }
 
@@ -143,16 +179,35 @@ export class ReceiptTable {
   }
 }
 
-/** Shortens each page of a table to the receipts before the cut. */
-export async function cutTable(cut: StateCut, keyKind: number, saved: SavedTable): Promise<SavedTable> {
-  const shorten = (page: Buffer) => {
-    let end = 0
-    while (end < page.length && page.readUIntBE(end + CLAIM_BYTES, 6) < cut.nextToken) end += RECEIPT_BYTES
-    return page.subarray(0, end)
+function receiptBytesOf(page: number, ownersFromPage = Number.POSITIVE_INFINITY): number {
+  return RECEIPT_BYTES + (page >= ownersFromPage ? OWNER_BYTES : 0)
+}
+
+function addCount(counts: Map<number, number>, owner: number, change: number): void {
+  const count = (counts.get(owner) ?? 0) + change
+  if (count === 0) counts.delete(owner)
+  else counts.set(owner, count)
+}
+
+/**
+ * Shortens each page of a table to the receipts before the cut. They lose their owners, because the copy may get members that run
+ * release 0.5 even if its source has none.
+ */
+export async function cutTable(
+  cut: StateCut,
+  keyKind: number,
+  { ownersFromPage, ...saved }: SavedTable
+): Promise<SavedTable> {
+  const shorten = (number: number, page: Buffer) => {
+    const bytes = receiptBytesOf(number, ownersFromPage)
+    const receipts: Buffer[] = []
+    for (let at = 0; at < page.length && page.readUIntBE(at + CLAIM_BYTES, 6) < cut.nextToken; at += bytes)
+      receipts.push(page.subarray(at, at + RECEIPT_BYTES))
+    return Buffer.concat(receipts)
   }
   for await (const [key, page] of cut.items(keyKind)) {
-    const shortened = shorten(page)
+    const shortened = shorten(decodeSortable(key, key.length - 8), page)
     if (shortened.length > 0) await cut.put(key, shortened)
   }
-  return { ...saved, receipts: shorten(Buffer.from(saved.receipts, 'base64')).toString('base64') }
+  return { ...saved, receipts: shorten(saved.page, Buffer.from(saved.receipts, 'base64')).toString('base64') }
 }

@@ -54,7 +54,7 @@ type NewEvent = Buffer | { readonly tagged: Buffer }
 /** Implements the RPCs of the EventScheduler, DcbEventScheduler and Schedules services. */
 export class ScheduleApi {
   /** The last schedule that this node has postponed because a plugin refused its event. `atMs` is wall-clock time. */
-  lastRefusal: { readonly token: string; readonly atMs: number } | undefined
+  lastRefusal: { readonly token: string; readonly atMs: number; readonly quote: string } | undefined
   #upgraded: Promise<void> | undefined
   /** Wall-clock time that differs for each postponed event, so that those events keep their order. */
   #postponedAtMs = 0
@@ -227,9 +227,9 @@ export class ScheduleApi {
     const dueMs = this.#postponedAtMs + (isRefused ? REFUSAL_RETRY_MS : HOOK_RETRY_MS)
     const body = encodeScheduleBody({ token: digestOf(event), replaces: token, dueMs, event: EMPTY })
     await this.#propose(ScheduleEntry.postpone, body, key)
-    if (isRefused) this.lastRefusal = { token: redactToken(token), atMs: clock.now() }
+    if (isRefused) this.lastRefusal = { token: redactToken(token), atMs: clock.now(), quote: error.message }
     log.warn(
-      { context: this.store.name, token: redactToken(token), dueMs, reason: error.message },
+      { context: this.store.name, token: redactToken(token), dueMs, code: error.code },
       'postponed a scheduled event because the plugins did not accept it'
     )
   }

@@ -84,8 +84,9 @@ export class SchedulePublisher implements LeaderTask {
 
   #logFailure(token: string, failure: ServerError | undefined): void {
     if (failure === undefined) return
+    // The message names the aggregate. The list of schedules shows it to those who may read events.
     this.store.options.log.error(
-      { context: this.store.name, token: redactToken(token), reason: failure.message },
+      { context: this.store.name, token: redactToken(token), code: failure.code },
       'marked a scheduled event as failed because it can never be published'
     )
   }

@@ -1,3 +1,4 @@
+import { shareOf } from '../../../kernel/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import { PARKED_ERROR_BYTES_MAX, retainedText } from './retained-text.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
@@ -24,7 +25,7 @@ export interface Skip {
 export function parkEvent(
   record: StreamRecord,
   { segment, token, parkedMax }: Skip,
-  context: { readonly nowMs: number; readonly records: Iterable<StreamRecord> }
+  context: { readonly nowMs: number; readonly records: readonly StreamRecord[]; readonly hasShares: boolean }
 ): StreamRecord | ServerError {
   const { generation, stalls, errors, parked = [] } = record
   const refuse = (reason: string) =>
@@ -41,16 +42,26 @@ export function parkEvent(
     return refuse(
       'The cause may be a later event of its batch, which is now being delivered one event at a time. Try again shortly, and restart the application if its handler hangs'
     )
-  const total = [...context.records].reduce((sum, each) => sum + (each.parked?.length ?? 0), 0)
+  const total = countParked(context.records)
   if (others.length >= parkedMax || total >= CONTEXT_PARKED_MAX)
     return refuse(
       `A stream may have ${parkedMax} parked events (myelin.streams.parked-max), and a context ${CONTEXT_PARKED_MAX}. Retry or discard some first`
+    )
+  const { owner } = record.definition
+  const own = countParked(context.records.filter(({ definition }) => definition.owner === owner))
+  if (context.hasShares && owner !== undefined && own >= shareOf(CONTEXT_PARKED_MAX, total - own))
+    return refuse(
+      `${owner} has used up its share of the ${CONTEXT_PARKED_MAX} parked events of the context. Retry or discard some first`
     )
   const { type, id, attempts } = suspect
   const error = retainedText(errors[segment] ?? '', PARKED_ERROR_BYTES_MAX)
   others.push({ token, type, id, segment, attempts, error, parkedAtMs: context.nowMs, isRetrying: false })
   const skipped = withProgress(record, [{ generation, segment, position: token, error: '' }])
   return { ...skipped, parked: others.sort((a, b) => a.token - b.token) }
+}
+
+function countParked(records: readonly StreamRecord[]): number {
+  return records.reduce((sum, { parked }) => sum + (parked?.length ?? 0), 0)
 }
 
 /** Returns the record with one parked event, or all for token -1, removed or marked for a retry. Returns AXONIQ-2311 for an unknown token. */

@@ -61,6 +61,10 @@ export class StreamDelivery {
     return [...this.#consumers].map(({ clientId }) => clientId)
   }
 
+  get consumers(): Consumer[] {
+    return [...this.#consumers]
+  }
+
   get storedErrors(): StreamRecord['errors'] {
     return this.deps.state.current.records.get(this.id)?.errors ?? {}
   }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { token } from '../../../kernel/index.js'
+import { shareOf, token } from '../../../kernel/index.js'
 import type {
   InitializationProperties,
   ResetStreamConfiguration
@@ -22,22 +22,24 @@ import type { TagChangeLog } from './retagged-events.js'
 import { cutStreams } from './stream-cut.js'
 import { invalidRequestError, quoteTruncated } from './stream-errors.js'
 import type { SelectionRequest, StreamOptions } from './stream-options.js'
-import { STALL_FEATURE_VERSION, type StreamDefinition, type StreamRecord } from './stream-record.js'
+import { checkOwner, ownershipOf, RESERVED_PREFIX, type StreamCaller } from './stream-ownership.js'
+import {
+  OWNER_FEATURE_VERSION,
+  STALL_FEATURE_VERSION,
+  type StreamDefinition,
+  type StreamRecord
+} from './stream-record.js'
 import { type StreamChange, StreamEntry, StreamKeyKind, StreamState } from './stream-state.js'
 import type { ParkedEvent, PersistentStreamSummary, SegmentStatus, StreamProgress } from './stream-summary.js'
 
 const NAME_LENGTH_MAX = 500
 const DEFINITION_BYTES_MAX = 32_768
 const PARAMETERS_MAX = 1000
-/** The start of the ids that plugins use. */
-const RESERVED_PREFIX = 'myelin-'
 
 /** A client that opens or creates a stream. */
-export interface StreamClient extends Pick<SelectionRequest, 'caller' | 'memory'> {
-  /** Set if the caller becomes the owner of a stream that it creates. */
-  readonly isOwner?: boolean
-  /** Set if the caller may read events, but not manage the streams of the context. */
-  readonly isReader?: boolean
+export interface StreamClient extends StreamCaller, Pick<SelectionRequest, 'memory'> {
+  /** Whom the caller creates the stream for, if not for itself. An empty owner leaves the stream unassigned. */
+  readonly owner?: string | undefined
   /** Set if the caller keeps its positions in a database. */
   readonly isProjection?: boolean
   /** Set if the caller's options are checked. An import, in contrast, starts a stream where the application has left off. */
@@ -85,8 +87,10 @@ export class StreamApi {
   async create(
     id: string,
     properties: InitializationProperties,
-    { isOwner, isReader, isStrict, isProjection, ...client }: StreamClient = { caller: '' }
+    creator: StreamClient = { caller: '' }
   ): Promise<boolean> {
+    const { caller, memory, kind, owner = caller, isStrict, isProjection } = creator
+    if (owner !== caller && owner !== '') checkOwnerId(owner)
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
     const initial = { segments, ...(isStrict && { from: initialPosition }) }
     const definition = {
@@ -95,7 +99,7 @@ export class StreamApi {
       parameters: sequencingPolicy?.parameter ?? [],
       filter,
       ...(this.store.featureVersion >= STALL_FEATURE_VERSION && { initial }),
-      ...(isOwner && { owner: client.caller }),
+      ...ownershipOf(creator, owner),
       ...(isProjection && { isProjection })
     }
     if (isProjection) await this.#requireProjections()
@@ -108,33 +112,30 @@ export class StreamApi {
     // Read the head first, so that events appended while the filter is being validated are included in the stream.
     const position = initialPosition === HEAD ? this.store.lastToken() : positionBefore(initialPosition)
     checkName('id', id)
-    await this.#checkPartitioning(definition, segments, client)
-    const streamsMax = isReader ? this.#streamsMaxFor(client.caller) : this.options.streamsMax
+    await this.#checkPartitioning(definition, segments, { caller, memory })
+    const hasShare = owner === caller && (kind === 'reader' || kind === 'manager')
+    const streamsMax = hasShare ? this.#streamsMaxFor(creator) : this.options.streamsMax
     return this.#administer({ kind: 'create', id, definition, segments, position, streamsMax })
   }
 
-  /** Throws AXONIQ-1001 if a reader opens the stream of someone else, whose events it could otherwise take and acknowledge. */
-  checkAccess(id: string, { caller, isReader }: StreamClient): void {
-    const owner = this.state.current.records.get(id)?.definition.owner ?? caller
-    if (!isReader || (owner === caller && !id.startsWith(RESERVED_PREFIX))) return
-    throw new ServerError(
-      'AXONIQ-1001',
-      `The persistent stream ${quoteTruncated(id)} belongs to another application or to a plugin. Use another id, or grant ${caller} the role USE_CONTEXT or CONTEXT_ADMIN`
-    )
+  /** Throws AXONIQ-1001 unless the caller may open a stream; see `checkOwner`. */
+  checkAccess(id: string, caller: StreamCaller, filter?: string): void {
+    checkOwner({ context: this.store.name, id, definition: this.records.get(id)?.definition }, caller, filter)
   }
 
   /**
-   * Returns how many streams the context may have for a reader to create one: it gets half of what the others leave free. The limit is
-   * checked when the entry is applied, so concurrent requests cannot exceed it.
+   * Returns how many streams the context may have for a caller to create one for itself. A mere reader gets only half of what the others
+   * leave free. The limit is checked when the entry is applied, so concurrent requests cannot exceed it.
    */
-  #streamsMaxFor(reader: string): number {
+  #streamsMaxFor({ caller, kind }: StreamCaller): number {
     const { streamsMax } = this.options
     const records = [...this.state.current.records.values()]
-    const others = records.filter(({ definition }) => definition.owner !== reader).length
-    const allowed = Math.min(streamsMax, others + Math.ceil((streamsMax - others) / 2))
+    const others = records.filter(({ definition }) => definition.owner !== caller).length
+    const share = kind === 'reader' ? Math.ceil((streamsMax - others) / 2) : shareOf(streamsMax, others)
+    const allowed = Math.min(streamsMax, others + share)
     if (records.length < allowed || records.length >= streamsMax) return allowed
     throw invalidRequestError(
-      `${reader} has used up its share of the ${streamsMax} persistent streams of context ${this.store.name}. Delete a stream or raise myelin.streams.streams-max`
+      `${caller} has used up its share of the ${streamsMax} persistent streams of context ${this.store.name}. Delete a stream or raise myelin.streams.streams-max`
     )
   }
 
@@ -171,17 +172,31 @@ export class StreamApi {
     await this.#administer({ kind: 'skip', id, segment, token, parkedMax: this.options.parkedMax })
   }
 
-  /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy (StreamControl.ChangeStream). */
+  /** Retries or discards parked events, or pauses or resumes a stream, or changes its policy or owner (StreamControl.ChangeStream). */
   async change(
     { streamId: id, change }: ChangeStreamRequest,
     client: StreamClient = { caller: '' }
   ): Promise<void> {
     if (change === undefined)
-      throw invalidRequestError('A change is required: retry, discard, paused or split')
+      throw invalidRequestError('A change is required: retry, discard, paused, split or owner')
+    if (change.$case === 'owner') return this.#assign(id, change.value)
     await this.#prepareControl(id)
     if (change.$case === 'split') await this.#split(id, change.value, client)
     else if (change.$case === 'paused') await this.#administer({ kind: 'pause', id, isPaused: change.value })
     else await this.#administer({ kind: change.$case, id, token: change.value })
+  }
+
+  async #assign(id: string, owner: string): Promise<void> {
+    checkOwnerId(owner)
+    await this.store.requireFeatureVersion(OWNER_FEATURE_VERSION, 'Assigning a stream')
+    await this.ready()
+    await this.#administer({ kind: 'assign', id, owner })
+    const error = new ServerError(
+      'AXONIQ-1001',
+      `The persistent stream ${quoteTruncated(id)} now belongs to ${owner}`
+    )
+    for (const consumer of this.deliveries.get(id)?.consumers ?? [])
+      if (consumer.caller !== owner) consumer.end(error)
   }
 
   async #split(
@@ -399,7 +414,15 @@ function checkDefinition(definition: StreamDefinition): void {
     )
 }
 
-function checkName(what: 'id' | 'name', text: string): void {
+function checkOwnerId(owner: string): void {
+  checkName('owner', owner)
+  if (!/^[^/]+\/./.test(owner))
+    throw invalidRequestError(
+      `The owner of a persistent stream must be an identity such as application/NAME, not ${quoteTruncated(owner)}`
+    )
+}
+
+function checkName(what: 'id' | 'name' | 'owner', text: string): void {
   if (text === '' || text.length > NAME_LENGTH_MAX)
     throw invalidRequestError(
       `The ${what} of a persistent stream must have 1 to ${NAME_LENGTH_MAX} characters, but has ${text.length}`
@@ -413,7 +436,7 @@ export const streamFeature = defineFeature({
   keyKinds: StreamKeyKind,
   // An error text may quote an event.
   eventKeyKinds: [StreamKeyKind.record],
-  featureVersion: STALL_FEATURE_VERSION,
+  featureVersion: OWNER_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   cut: cutStreams,
   serve: (store, state, deps: StreamDeps) => new StreamApi(store, state, deps),

@@ -2,6 +2,8 @@ import type { ParkedEvent, Suspect } from './stream-summary.js'
 
 /** The feature version that introduced stalls, parked events, pauses and the sequencing policy by tag. */
 export const STALL_FEATURE_VERSION = 7
+/** The feature version that introduced handing a stream over, and the owners' shares of the parked events. */
+export const OWNER_FEATURE_VERSION = 8
 /** The most segments of one stream whose stalls are recorded. Every replica keeps them in memory. */
 export const STALLS_MAX = 32
 
@@ -12,8 +14,10 @@ export interface StreamDefinition {
   readonly parameters: readonly string[]
   /** An expression in the event search language. An empty filter matches all events. */
   readonly filter: string
-  /** The identity of the caller that created the stream. Absent without access control, and if an administrator created it. */
+  /** The identity that the stream belongs to. Absent without access control, and until an administrator's stream is assigned. */
   readonly owner?: string
+  /** Whether a mere reader has chosen itself as the owner. Absent if the stream was created without access control, or by release 0.5. */
+  readonly ownerSetBy?: 'reader' | 'manager'
   /** Set if a client with a store created the stream. Only then may clients seek, and the policy never changes (ADR 65). */
   readonly isProjection?: boolean
   /** The options that the stream was created with. Absent if that was before feature version 7, which records later changes too. */

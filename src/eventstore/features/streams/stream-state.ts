@@ -9,6 +9,7 @@ import { changeParked, parkEvent, type Skip } from './parked-events.js'
 import { DELETED_TEXT, ERASED_TEXT } from './retained-text.js'
 import { invalidRequestError, unknownStreamError } from './stream-errors.js'
 import {
+  OWNER_FEATURE_VERSION,
   resetStream,
   resizeStream,
   type SegmentProgress,
@@ -49,6 +50,7 @@ export type StreamChange = { readonly id: string } & (
   | ({ readonly kind: 'skip' } & Skip)
   | { readonly kind: 'retry' | 'discard'; readonly token: number }
   | { readonly kind: 'pause'; readonly isPaused: boolean }
+  | { readonly kind: 'assign'; readonly owner: string }
   | ({ readonly kind: 'split'; readonly segments: number } & Pick<StreamDefinition, 'policy' | 'parameters'>)
   | { readonly kind: 'delete' }
 )
@@ -157,7 +159,12 @@ export class StreamState implements FeatureState<number | undefined> {
       const { progress, abandonedSinceMs } = change
       return withProgress(abandonedSinceMs === undefined ? record : { ...record, abandonedSinceMs }, progress)
     }
-    if (change.kind === 'skip') return parkEvent(record, change, { nowMs, records: this.records.values() })
+    if (change.kind === 'skip') {
+      const hasShares = this.context.featureVersion >= OWNER_FEATURE_VERSION
+      return parkEvent(record, change, { nowMs, records: [...this.records.values()], hasShares })
+    }
+    if (change.kind === 'assign')
+      return { ...record, definition: { ...record.definition, owner: change.owner, ownerSetBy: 'manager' } }
     if (change.kind === 'pause') return withPause(record, change.isPaused, nowMs)
     if (change.kind === 'split') return this.#split(this.#remember(record), change)
     if (change.kind === 'reset') {

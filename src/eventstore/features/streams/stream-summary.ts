@@ -52,6 +52,7 @@ export interface PersistentStreamSummary extends StreamProgress {
   /** The sequencing policy, followed by its parameters. */
   readonly policy: string
   readonly filter: string
+  readonly owner?: string | undefined
   readonly clients: number
   readonly segmentCount: number
   readonly isInError: boolean

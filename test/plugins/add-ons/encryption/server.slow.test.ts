@@ -227,7 +227,7 @@ t.test('a paused plugin exposes the ciphertext, which is of no use elsewhere', a
 
   await server.activate('encryption', { key: 'secret:master', fields: FIELDS }, 'copy')
   t.match(await failure(collect(copy.stream(), 1)), { code: 'AXONIQ-6100' }, 'a missing key is not null')
-  t.match(JSON.stringify(server.log), /event copied \(Joined\) is lost.*ignore-lost-keys/)
+  t.match(await server.get('/v1/public/health-report'), /event copied \(Joined\) is lost.*ignore-lost-keys/)
   await server.activate('encryption', { 'ignore-lost-keys': true }, 'copy')
   t.strictSame((await collect(copy.stream(), 1))[0]!.data, joined('7', null).data)
 })

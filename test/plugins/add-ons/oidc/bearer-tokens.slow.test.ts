@@ -19,8 +19,8 @@ t.test(
     const { gate, identify } = assemble(t, provider)
     const token = await provider.accessToken()
     const expected = { id: 'authenticator/oidc/oidc:shop', name: 'oidc:shop', roles: ['USE_CONTEXT@default'] }
-    t.strictSame(await identify(token), expected)
-    t.strictSame(await gate.identify({ authorization: `Bearer ${token}`, from: '10.0.0.1' }), expected)
+    t.hasStrict(await identify(token), expected)
+    t.hasStrict(await gate.identify({ authorization: `Bearer ${token}`, from: '10.0.0.1' }), expected)
     t.notOk(gate.may(await identify(token), 'LIST_EVENTS', 'own'))
     t.notOk(gate.may(await identify('shop'), 'LIST_EVENTS', 'default'))
 

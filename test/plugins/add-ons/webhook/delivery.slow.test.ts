@@ -31,7 +31,7 @@ t.test(
     const named = `The webhook receiver at ${receiver.url} responded with status 500`
     await until('the status names it', async () => (await status()).replace(/\s+/g, ' ').includes(named))
     await append('B')
-    t.match(JSON.stringify(server.log), named)
+    t.notMatch(JSON.stringify(server.log), named)
     t.notMatch(JSON.stringify(server.log) + (await status()), /hidden|whsec_/)
     receiver.respond = response => response.end()
     await receiver.hasAccepted(0, 1)

@@ -109,10 +109,21 @@ async function send(
   event: EventRecord
 ): Promise<Omit<KeyedAppendResult, 'count'>> {
   const receipts = leader.store.feature(receiptFeature)
+  // Some receipts have no owner, as if access control had been turned off for a while.
+  const owner = key.charCodeAt(key.length - 1) % 3
   const [status] =
-    kind === 'command' ? await receipts.lookUp([{ scope: '', key, id: key, payload: '', ancestors: [] }]) : []
+    kind === 'command'
+      ? await receipts.lookUp([{ scope: '', key, id: key, payload: '', ancestors: [], owner }])
+      : []
   if (status?.is === 'applied') return { firstToken: status.firstToken, isRepeat: true }
   if (status?.is === 'refused') throw new ServerError(status.code, status.message)
-  const identity = { caller: '', key: status ? '' : key, mark: status?.mark, expiresAtMs, fingerprint: 0 }
+  const identity = {
+    caller: '',
+    owner,
+    key: status ? '' : key,
+    mark: status?.mark,
+    expiresAtMs,
+    fingerprint: 0
+  }
   return receipts.append(identity, propose => append(leader, [event], leader.store.firstToken(), { propose }))
 }

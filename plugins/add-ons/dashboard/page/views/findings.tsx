@@ -49,7 +49,7 @@ export function Findings({ kinds, state }: { kinds: readonly string[]; state: St
 
 /** Shows a finding of the health report, with its impact and remedy. */
 export function FindingCard({ finding, state }: FindingProps) {
-  const { severity, title, since, meaning, remedy, contexts, nodes } = finding
+  const { severity, title, since, meaning, quote, remedy, contexts, nodes } = finding
   // A command either comes last, after a colon, or stands in double quotes.
   const [advice, command] = remedy.split(/: (?=myelin [^"]*$)/)
   const parts = advice!.split(/"(myelin [^"]*)"/)
@@ -62,6 +62,11 @@ export function FindingCard({ finding, state }: FindingProps) {
         </span>
       </div>
       <p>{meaning}.</p>
+      {quote && (
+        <p>
+          <strong>Reported error:</strong> {quote}
+        </p>
+      )}
       <p>
         <strong>What to do:</strong>{' '}
         {parts.map((part, i) =>

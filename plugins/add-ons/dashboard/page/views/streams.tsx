@@ -54,6 +54,7 @@ export function Streams({ state }: { state: State }) {
           ['Events behind', formatNumber(stream.lag)],
           ['Time behind', formatDuration(stream.lagMs)],
           ['Last advanced', advancedAtMs ? `${formatDuration(state.nowMs - advancedAtMs)} ago` : NO_VALUE],
+          ['Owner', stream.owner ?? NO_VALUE],
           ['Sequencing policy', stream.policy || 'Default'],
           ['Filter', stream.filter || 'All events']
         ]}
