@@ -17,7 +17,7 @@ import { AdminGroup, checkpointClusterId } from './metadata/admin-group.js'
 import type { ClusterDeps, NodeServices } from './metadata/cluster-deps.js'
 import { receiptLimits, storageQuotaBytes } from './metadata/context-properties.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import type { ContextRecord, NodeRecord } from './metadata/records.js'
+import { type ContextRecord, type NodeRecord, storesEvents } from './metadata/records.js'
 import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
@@ -283,7 +283,22 @@ export class Cluster {
         if (group === ADMIN_GROUP) this.#notify()
       }
     })
+    options.consensus.holdFeatureVersions(group => this.#awaitsOlderMember(group))
     this.#timer = options.clock.every(POLL_MS, () => this.#poll())
+  }
+
+  /** A context that is created from an existing store starts on one node, and the others join afterwards. */
+  #awaitsOlderMember(group: number): boolean {
+    const { metadata } = this.admin
+    const context = metadata.contexts.find(record => record.group === group)
+    if (context === undefined) return false
+    const { members = [] } = this.options.consensus.membershipOf(group) ?? {}
+    return metadata
+      .membersOf(context)
+      .some(
+        ({ id, node, role }) =>
+          storesEvents(role) && this.reports.isOlder(node) && !members.some(member => member.id === id)
+      )
   }
 
   /** Whether this node has been removed from its cluster, and has not finished removing its replicas. */

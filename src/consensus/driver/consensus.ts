@@ -83,6 +83,11 @@ export class Consensus {
     this.#shared.listeners.push(listener)
   }
 
+  /** Keeps a group from raising its feature version while `isHeld` returns true, because that would lock out a member that has yet to join. */
+  holdFeatureVersions(isHeld: (group: number) => boolean): void {
+    this.#shared.featureVersions.isHeld = isHeld
+  }
+
   /** Number of log bytes that a restart would have to replay. */
   get replayBytes(): number {
     return this.options.log.stats.liveBytes

@@ -58,6 +58,8 @@ export function createSharedResources(options: ConsensusOptions) {
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
     transfers: new TransferManager({ clock, log: logger, limits: options.transfer ?? {} }),
+    /** See `Consensus.holdFeatureVersions`. */
+    featureVersions: { isHeld: (_group: number) => false },
     listeners: options.events === undefined ? [] : [options.events],
     metrics
   }

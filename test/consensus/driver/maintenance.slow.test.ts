@@ -10,6 +10,21 @@ function withFeatureVersion(featureVersionMax: number): Recorder {
   return recorder
 }
 
+t.test('the feature version is not raised while it is held', async t => {
+  const cluster = await TestCluster.start({ machine: () => withFeatureVersion(2) })
+  await cluster.advance(3000)
+  let isHeld = true
+  for (const { consensus, machine } of cluster.nodes) {
+    consensus.holdFeatureVersions(() => isHeld)
+    machine.featureVersionMax = 3
+  }
+  await cluster.advance(4000)
+  t.equal(cluster.leader!.status.membership.rules, 2)
+  isHeld = false
+  await cluster.advance(4000)
+  t.equal(cluster.leader!.status.membership.rules, 3)
+})
+
 t.test('the feature version is raised through the log once every member supports it', async t => {
   const versions = [2, 2, 1]
   let built = 0

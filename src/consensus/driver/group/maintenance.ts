@@ -33,7 +33,10 @@ export function runMaintenance(group: Group, nowMs: number, shared: SharedResour
  * Proposes a higher feature version once every member has reported support for that version. This ensures that all members apply each
  * entry in the same way during a rolling upgrade.
  */
-function proposeFeatureVersion({ replica, peers }: Group, { logger }: SharedResources): void {
+function proposeFeatureVersion(
+  { replica, peers }: Group,
+  { logger, featureVersions }: SharedResources
+): void {
   const { rules: current = 1, members, self } = replica.membership
   let supported = replica.machine.featureVersionMax ?? 1
   for (const member of members) {
@@ -41,7 +44,8 @@ function proposeFeatureVersion({ replica, peers }: Group, { logger }: SharedReso
       supported = Math.min(supported, peers.reportOf(member.id)?.featureVersionMax ?? 1)
     }
   }
-  if (supported <= current || !replica.proposeMetadata({ rules: supported })) return
+  if (supported <= current || featureVersions.isHeld(replica.group)) return
+  if (!replica.proposeMetadata({ rules: supported })) return
   // Every new group sets an initial feature version. That is not an upgrade, so it is not logged.
   if (replica.membership.rules === undefined) return
   logger.info(
