@@ -19,7 +19,7 @@ import {
   AccessGate,
   activeAccessGate,
   BrowserPages,
-  goneRoutes,
+  formerRoutes,
   HttpEndpoint,
   type HttpRoute,
   HttpRoutes,
@@ -113,7 +113,7 @@ export class HttpPort {
       ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions, logins)),
       ...this.contributions.flatMap(contribution => contribution.routes)
     ]
-    await main.listen([...routes, ...goneRoutes(routes)])
+    await main.listen([...routes, ...formerRoutes(routes)])
     this.endpoint.port = main.port
     if (pages !== undefined) this.dashboard.url = main.url(hostName)
     if (actuatorPort === undefined) return

@@ -63,7 +63,7 @@ export {
   type RouteInput
 } from './http/http-routes.js'
 export { clusterWideResponse, missingNodeHeaders, SILENT_NODES_HEADER } from './http/missing-nodes.js'
-export { formerPathOf, goneRoutes } from './http/moved-routes.js'
+export { formerPathOf, formerRoutes } from './http/moved-routes.js'
 export type {
   BodyDescription,
   ContentDescription,

@@ -33,22 +33,33 @@ async function routesIn(url: string): Promise<string[]> {
   )
 }
 
-await t.test(`each route of ${LAST_RELEASE} is still served, or says that it is gone`, async t => {
-  const before = await routesIn(`${released.url}/v3/api-docs`)
-  const now = await routesIn(`${current.url}/internal/api-docs`)
-  const gone = before.filter(route => !now.includes(route))
-  const moved = now.flatMap(route => {
-    const [method, path] = route.split(' ')
-    const former = formerPathOf(path!)
-    return former === undefined ? [] : `${method} ${former}`
-  })
-  t.same(gone.toSorted(), [...moved, 'GET /v1/public/verdict'].sort())
-  const headers = { 'AxonIQ-Access-Token': tokenOf(current) }
-  for (const route of gone) {
-    const [method, path] = route.replace(/\{\w+\}/g, 'default').split(' ')
-    t.equal((await fetch(current.url + path!, { method: method!, headers })).status, 410, route)
+await t.test(
+  `each route of ${LAST_RELEASE} is still served, although the moved ones are no longer described`,
+  async t => {
+    const before = await routesIn(`${released.url}/v3/api-docs`)
+    const now = await routesIn(`${current.url}/internal/api-docs`)
+    const gone = before.filter(route => !now.includes(route))
+    const moved = now.flatMap(route => {
+      const [method, path] = route.split(' ')
+      const former = formerPathOf(path!)
+      return former === undefined ? [] : `${method} ${former}`
+    })
+    t.same(gone.toSorted(), [...moved, 'GET /v1/public/verdict'].sort())
+    for (const route of gone) {
+      const [method, path] = route.replace(/\{\w+\}/g, 'nothing').split(' ')
+      const statusOf = async (path: string, headers = {}) =>
+        (await fetch(current.url + path, { method: method!, headers })).status
+      t.equal(await statusOf(path!), 401, route)
+      if (method !== 'GET' || /verdict|wait/.test(path!)) continue
+      const headers = { 'AxonIQ-Access-Token': tokenOf(current) }
+      t.equal(
+        await statusOf(path!, headers),
+        await statusOf(path!.replace('/v1/', '/internal/'), headers),
+        route
+      )
+    }
   }
-})
+)
 
 await t.test(`this version's commands work on a node of ${LAST_RELEASE}`, async t => {
   await allSettled(released.url, tokenOf(released))
@@ -89,8 +100,17 @@ await t.test(`this version's commands work on a node of ${LAST_RELEASE}`, async 
   }
 })
 
-await t.test(`a command of ${LAST_RELEASE} is told what to do`, async t => {
-  for (const command of ['status', 'backup create first', 'transfer-leadership -g default -n single']) {
+await t.test(`the commands of ${LAST_RELEASE} work on a node of this version`, async t => {
+  await allSettled(current.url, tokenOf(current))
+  for (const [command, expected] of [
+    ['status', /^0 OK - /],
+    ['processors', /^0/],
+    ['erasures', /^0/],
+    ['quarantine list', /^0/],
+    ['backup create first', /^0/],
+    ['backup list', /first/],
+    ['transfer-leadership -g default -n single', /^0/]
+  ] as const) {
     const args = [
       join(checkout, 'bin/myelin.cjs'),
       ...command.split(' '),
@@ -99,13 +119,10 @@ await t.test(`a command of ${LAST_RELEASE} is told what to do`, async t => {
       '-t',
       tokenOf(current)
     ]
-    const { stdout, stderr } = spawnSync(process.execPath, args, {
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, {
       env: inheritedEnvironment,
       encoding: 'utf8'
     })
-    t.match(
-      stdout + stderr,
-      /410 Gone.*Nothing was changed. Use the myelin command of the version that this node runs/
-    )
+    t.match(`${status} ${stdout}${stderr}`, expected, command)
   }
 })

@@ -190,7 +190,7 @@ export function processorRoutes({
     defineRoute({
       ...COMMON,
       method: 'DELETE',
-      path: '/internal/processors/:processor',
+      path: '/internal/absent-processors/:processor',
       operation: 'DISMISS_EVENT_PROCESSOR',
       audit: true,
       summary: 'Dismiss a processor that has no instance',

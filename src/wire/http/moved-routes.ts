@@ -1,4 +1,4 @@
-import { BadRequest, type HttpRoute } from './http-routes.js'
+import type { HttpRoute } from './http-routes.js'
 
 /** The paths that release 0.5 serves below `/v1` instead. Each may be a route's pattern, or the path and query of a request. */
 const MOVED = [
@@ -12,22 +12,10 @@ export function formerPathOf(path: string): string | undefined {
   return MOVED.some(pattern => pattern.test(path)) ? path.replace('/internal/', '/v1/') : undefined
 }
 
-/**
- * Returns routes that respond with status 410 where the command line of release 0.5 expects one of `routes`. It would take a 404 for a
- * missing plugin, and its request might match another route.
- */
-export function goneRoutes(routes: readonly HttpRoute[]): HttpRoute[] {
-  return routes.flatMap(({ method, path }) => {
-    const former = path === '/v1/public/health-report' ? '/v1/public/verdict' : formerPathOf(path)
-    return former === undefined
-      ? []
-      : { method, path: former, operation: 'AUTHENTICATED', audit: false, handle: refuse }
+/** Returns the moved ones among `routes` under their former paths, for the command line and the scripts of release 0.5 (ADR 51). */
+export function formerRoutes(routes: readonly HttpRoute[]): HttpRoute[] {
+  return routes.flatMap(route => {
+    const path = route.path === '/v1/public/health-report' ? '/v1/public/verdict' : formerPathOf(route.path)
+    return path === undefined ? [] : { ...route, path }
   })
-}
-
-function refuse(): never {
-  throw new BadRequest(
-    'This route was removed in Myelin 1.0. Nothing was changed. Use the myelin command of the version that this node runs',
-    410
-  )
 }

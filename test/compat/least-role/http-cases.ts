@@ -69,7 +69,7 @@ ANY GET /v1/components/shop/subscription-query-metric/query/find?context=orders
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/instructions?client=one
 CONTEXT_ADMIN|USE_CONTEXT|ADMIN GET /v1/components/shop/processors?context=orders
 CONTEXT_ADMIN|USE_CONTEXT|ADMIN GET /v1/components/shop/processors?context=null
-CONTEXT_ADMIN|USE_CONTEXT DELETE /internal/processors/view?context=orders => 404
+CONTEXT_ADMIN|USE_CONTEXT DELETE /internal/absent-processors/view?context=orders => 404
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/pause?PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/start?PROCESSOR
 CONTEXT_ADMIN|USE_CONTEXT PATCH /v1/components/shop/processors/view/segments/split?PROCESSOR

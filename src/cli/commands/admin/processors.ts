@@ -113,7 +113,7 @@ async function dismiss(found: readonly ProcessorJson[], client: AdminClient): Pr
       `${contexts.length} contexts have this processor, so nothing was changed; add -c ${contexts.join(' or -c ')}`
     )
   const query = new URLSearchParams({ context: contexts[0]! })
-  await client.change('DELETE', `/internal/processors/${encodeURIComponent(name)}?${query}`)
+  await client.change('DELETE', `/internal/absent-processors/${encodeURIComponent(name)}?${query}`)
   return client.isJson ? '{}\n' : `Dismissed processor ${escapeLine(name)}\n`
 }
 
