@@ -17,8 +17,13 @@ import { AdminGroup, checkpointClusterId } from './metadata/admin-group.js'
 import type { ClusterDeps, NodeServices } from './metadata/cluster-deps.js'
 import { receiptLimits, storageQuotaBytes } from './metadata/context-properties.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import { type ContextRecord, type NodeRecord, storesEvents } from './metadata/records.js'
-import { CHANGE_SCHEMA, type FieldVersions } from './metadata/schema.js'
+import type { ContextRecord, NodeRecord } from './metadata/records.js'
+import {
+  CHANGE_SCHEMA,
+  type FieldVersions,
+  PEER_FEATURE_VERSION_MIN,
+  PEER_STORE_FEATURE_VERSION
+} from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
 import { recoverReplica } from './recovery/recover-replica.js'
@@ -283,22 +288,17 @@ export class Cluster {
         if (group === ADMIN_GROUP) this.#notify()
       }
     })
-    options.consensus.holdFeatureVersions(group => this.#awaitsOlderMember(group))
+    options.consensus.limitFeatureVersions(group => this.#featureVersionLimit(group))
     this.#timer = options.clock.every(POLL_MS, () => this.#poll())
   }
 
-  /** A context that is created from an existing store starts on one node, and the others join afterwards. */
-  #awaitsOlderMember(group: number): boolean {
-    const { metadata } = this.admin
-    const context = metadata.contexts.find(record => record.group === group)
-    if (context === undefined) return false
-    const { members = [] } = this.options.consensus.membershipOf(group) ?? {}
-    return metadata
-      .membersOf(context)
-      .some(
-        ({ id, node, role }) =>
-          storesEvents(role) && this.reports.isOlder(node) && !members.some(member => member.id === id)
-      )
+  /**
+   * Returns the highest feature version that a group may adopt. Until the whole cluster is upgraded, a context keeps to the previous
+   * release's, even if all its members are new: it, a copy of it or its preserved store may still be given an older member.
+   */
+  #featureVersionLimit(group: number): number {
+    const isUpgrading = group !== ADMIN_GROUP && this.admin.featureVersion === PEER_FEATURE_VERSION_MIN
+    return isUpgrading ? PEER_STORE_FEATURE_VERSION : Number.POSITIVE_INFINITY
   }
 
   /** Whether this node has been removed from its cluster, and has not finished removing its replicas. */

@@ -271,7 +271,7 @@ t.test("a command's receipt counts for its sender, and not for its handler", asy
   t.has(await lookUp('d', 1), { is: 'new' })
 })
 
-t.test('a cut shortens the pages, and leaves them in the format without owners', async t => {
+t.test('a cut shortens the pages with owners, and those without', async t => {
   const { member, store, receipts } = await open(t, undefined, 400)
   for (const i of range(2)) await appendWith(store, { key: `old-${i}` }, PLAIN)
   member.machine.useFeatureVersion!(8)
@@ -294,9 +294,8 @@ t.test('a cut shortens the pages, and leaves them in the format without owners',
       put: (_key: Buffer, page: Buffer) => lengths.push(page.length)
     }
     const saved = await cutTable(cut as never, ReceiptKeyKind.explicit, state.explicit.save())
-    t.notOk('ownersFromPage' in saved)
     return [...lengths, Buffer.byteLength(saved.receipts, 'base64')]
   }
-  t.strictSame(await lengthsAt(5), [2 * 42, 3 * 42, 0])
-  t.strictSame(await lengthsAt(8), [2 * 42, 4 * 42, 2 * 42])
+  t.strictSame(await lengthsAt(5), [2 * 42, 3 * 46, 0])
+  t.strictSame(await lengthsAt(8), [2 * 42, 4 * 46, 2 * 46])
 })

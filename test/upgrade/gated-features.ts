@@ -199,13 +199,17 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /older version|different version|another version/
   },
   {
-    name: 'assigning a persistent stream',
+    name: 'assigning a persistent stream, even in a context whose only member is upgraded',
     since: '1.0.0',
-    attempt: server =>
-      withClient(server, 'default', client => {
+    async attempt(server, round) {
+      const context = `assigned-${round}`
+      const { name: node } = JSON.parse(await rest(server, 'GET', '/v1/public/me'))
+      await createContext(server, context, { roles: [{ node, role: 'PRIMARY' }] })
+      return withClient(server, context, client => {
         const change = { $case: 'owner', value: 'application/shop' } as const
         return collect(client.call(rpcs.StreamControl.ChangeStream, [{ streamId: 'any', change }]))
-      }).then(() => 'ignored', String),
+      }).then(() => 'ignored', String)
+    },
     accepted: /has no persistent stream/,
     refused: /older version|A change is required/
   },

@@ -23,6 +23,8 @@ export type FieldVersions = number | { readonly [word: string]: FieldVersions }
 
 /** The feature version of the previous release. A node that supports less cannot be in a cluster with this one (ADR 51). */
 export const PEER_FEATURE_VERSION_MIN = 4
+/** The feature version of the previous release's event store. */
+export const PEER_STORE_FEATURE_VERSION = 7
 
 /** The feature version that introduced the role `BACKUP`, and the expiry and usage of tokens. */
 export const ACCOUNTS_FEATURE_VERSION = 5

@@ -83,9 +83,9 @@ export class Consensus {
     this.#shared.listeners.push(listener)
   }
 
-  /** Keeps a group from raising its feature version while `isHeld` returns true, because that would lock out a member that has yet to join. */
-  holdFeatureVersions(isHeld: (group: number) => boolean): void {
-    this.#shared.featureVersions.isHeld = isHeld
+  /** Keeps each group from raising its feature version above `limitOf`, which would lock out a member that has yet to join. */
+  limitFeatureVersions(limitOf: (group: number) => number): void {
+    this.#shared.featureVersions.limitOf = limitOf
   }
 
   /** Number of log bytes that a restart would have to replay. */

@@ -58,8 +58,8 @@ export function createSharedResources(options: ConsensusOptions) {
     outbox,
     commitNotices: new CommitNotices(timing.commitNoticeMs, clock, metrics),
     transfers: new TransferManager({ clock, log: logger, limits: options.transfer ?? {} }),
-    /** See `Consensus.holdFeatureVersions`. */
-    featureVersions: { isHeld: (_group: number) => false },
+    /** See `Consensus.limitFeatureVersions`. */
+    featureVersions: { limitOf: (_group: number) => Number.POSITIVE_INFINITY },
     listeners: options.events === undefined ? [] : [options.events],
     metrics
   }

@@ -275,7 +275,7 @@ export class ContextStore implements ApiServices {
       if (waitedMs >= FEATURE_VERSION_WAIT_MS)
         throw new ServerError(
           'AXONIQ-2311',
-          `${subject} cannot be used in context ${this.name} yet: one of the context's nodes runs an older version of Myelin, or has not reported its version. Nothing was changed. Upgrade and start all of its nodes ("myelin cluster" lists them)`,
+          `${subject} cannot be used in context ${this.name} yet: a node of the cluster runs an older version of Myelin, or has not reported its version. Nothing was changed. Upgrade and start all nodes ("myelin cluster" lists them)`,
           { status: GrpcStatus.FAILED_PRECONDITION }
         )
       await sleep(this.options.clock, FEATURE_VERSION_POLL_MS)

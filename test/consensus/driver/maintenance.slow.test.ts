@@ -10,17 +10,17 @@ function withFeatureVersion(featureVersionMax: number): Recorder {
   return recorder
 }
 
-t.test('the feature version is not raised while it is held', async t => {
+t.test('the feature version is not raised above its limit', async t => {
   const cluster = await TestCluster.start({ machine: () => withFeatureVersion(2) })
   await cluster.advance(3000)
-  let isHeld = true
+  let limit = 2
   for (const { consensus, machine } of cluster.nodes) {
-    consensus.holdFeatureVersions(() => isHeld)
+    consensus.limitFeatureVersions(() => limit)
     machine.featureVersionMax = 3
   }
   await cluster.advance(4000)
   t.equal(cluster.leader!.status.membership.rules, 2)
-  isHeld = false
+  limit = 9
   await cluster.advance(4000)
   t.equal(cluster.leader!.status.membership.rules, 3)
 })

@@ -38,14 +38,13 @@ function proposeFeatureVersion(
   { logger, featureVersions }: SharedResources
 ): void {
   const { rules: current = 1, members, self } = replica.membership
-  let supported = replica.machine.featureVersionMax ?? 1
+  let supported = Math.min(replica.machine.featureVersionMax ?? 1, featureVersions.limitOf(replica.group))
   for (const member of members) {
     if (member.id !== self && storesLog(member)) {
       supported = Math.min(supported, peers.reportOf(member.id)?.featureVersionMax ?? 1)
     }
   }
-  if (supported <= current || featureVersions.isHeld(replica.group)) return
-  if (!replica.proposeMetadata({ rules: supported })) return
+  if (supported <= current || !replica.proposeMetadata({ rules: supported })) return
   // Every new group sets an initial feature version. That is not an upgrade, so it is not logged.
   if (replica.membership.rules === undefined) return
   logger.info(

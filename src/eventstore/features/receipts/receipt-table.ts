@@ -189,21 +189,13 @@ function addCount(counts: Map<number, number>, owner: number, change: number): v
   else counts.set(owner, count)
 }
 
-/**
- * Shortens each page of a table to the receipts before the cut. They lose their owners, because the copy may get members that run
- * release 0.5 even if its source has none.
- */
-export async function cutTable(
-  cut: StateCut,
-  keyKind: number,
-  { ownersFromPage, ...saved }: SavedTable
-): Promise<SavedTable> {
+/** Shortens each page of a table to the receipts before the cut. */
+export async function cutTable(cut: StateCut, keyKind: number, saved: SavedTable): Promise<SavedTable> {
   const shorten = (number: number, page: Buffer) => {
-    const bytes = receiptBytesOf(number, ownersFromPage)
-    const receipts: Buffer[] = []
-    for (let at = 0; at < page.length && page.readUIntBE(at + CLAIM_BYTES, 6) < cut.nextToken; at += bytes)
-      receipts.push(page.subarray(at, at + RECEIPT_BYTES))
-    return Buffer.concat(receipts)
+    const bytes = receiptBytesOf(number, saved.ownersFromPage)
+    let end = 0
+    while (end < page.length && page.readUIntBE(end + CLAIM_BYTES, 6) < cut.nextToken) end += bytes
+    return page.subarray(0, end)
   }
   for await (const [key, page] of cut.items(keyKind)) {
     const shortened = shorten(decodeSortable(key, key.length - 8), page)
