@@ -40,8 +40,8 @@ export interface AccessAdministration {
   readonly passwords: PasswordHasher
   /** Creates or updates an application. Resolves with its new token, or with '' if the token is unchanged. */
   saveApplication(application: SaveApplicationRequest): Promise<string>
-  /** Replaces the application's token and resolves with the new one. The old token stops working. */
-  renewToken(application: string, expires?: Expires): Promise<string>
+  /** Replaces the application's token and resolves with the new one. The old token stops working, at once or after `overlap`, a duration such as `1h`. */
+  renewToken(application: string, expires?: Expires, overlap?: string): Promise<string>
   /** Records that these tokens are in use. Resolves with false, and records nothing, until all nodes support that. */
   recordTokenUse(tokenHashes: readonly string[]): Promise<boolean>
   deleteApplication(name: string): Promise<void>

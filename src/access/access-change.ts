@@ -7,9 +7,11 @@ export type AccessChange =
   /** If the token is omitted, the application must already exist and keeps its token. See `NewToken` for `expiry`. */
   | {
       readonly kind: 'saveApplication'
-      readonly application: Omit<ApplicationRecord, keyof NewToken | 'usage'> & Partial<NewToken>
+      readonly application: Omit<ApplicationRecord, keyof NewToken | 'formerToken' | 'usage'> &
+        Partial<NewToken>
     }
-  | ({ readonly kind: 'renewToken'; readonly name: string } & NewToken)
+  /** With `overlapEndsAtMs`, the old token remains valid until then, or until its own expiry. */
+  | ({ readonly kind: 'renewToken'; readonly name: string; readonly overlapEndsAtMs?: number } & NewToken)
   /** A node has seen these tokens in use. It also starts to track all others. */
   | { readonly kind: 'recordTokenUse'; readonly tokenHashes: readonly string[]; readonly atMs: number }
   | { readonly kind: 'deleteApplication'; readonly name: string }
@@ -43,9 +45,12 @@ export function applyAccessChange(
       return withApplication(state, withToken({ ...application, tokenHash, tokenPrefix }, found))
     }
     case 'renewToken': {
-      const { name, tokenHash, tokenPrefix, expiry = null } = change
+      const { name, tokenHash, tokenPrefix, expiry = null, overlapEndsAtMs } = change
       const found = findApplication(state, name)
-      return withApplication(state, withToken({ ...found, tokenHash, tokenPrefix, expiry }, found))
+      const renewed = withToken({ ...found, tokenHash, tokenPrefix, expiry }, found)
+      if (overlapEndsAtMs === undefined) return withApplication(state, renewed)
+      const expiresAtMs = Math.min(overlapEndsAtMs, found.expiry?.atMs ?? overlapEndsAtMs)
+      return withApplication(state, { ...renewed, formerToken: { tokenHash: found.tokenHash, expiresAtMs } })
     }
     case 'recordTokenUse': {
       const { atMs } = change
@@ -89,14 +94,24 @@ export function withoutTokenUsage(state: AccessState): AccessState {
   return { ...state, applications: state.applications.map(({ usage: _, ...application }) => application) }
 }
 
-/** Carries over the expiry and the usage of the former record, if it had the same token. */
+/** Carries over the expiry, the usage and the overlap of the former record, if it had the same token. */
 function withToken(
-  { expiry: given, usage: _, ...application }: Omit<ApplicationRecord, 'expiry'> & NewToken,
+  {
+    expiry: given,
+    usage: _usage,
+    formerToken: _formerToken,
+    ...application
+  }: Omit<ApplicationRecord, 'expiry'> & NewToken,
   former: ApplicationRecord | undefined
 ): ApplicationRecord {
   const same = former?.tokenHash === application.tokenHash ? former : undefined
   const expiry = given === undefined ? same?.expiry : given
-  return { ...application, ...(expiry && { expiry }), ...(same?.usage && { usage: same.usage }) }
+  return {
+    ...application,
+    ...(expiry && { expiry }),
+    ...(same?.formerToken && { formerToken: same.formerToken }),
+    ...(same?.usage && { usage: same.usage })
+  }
 }
 
 function withApplication(state: AccessState, application: ApplicationRecord): AccessState {

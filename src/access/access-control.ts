@@ -161,8 +161,10 @@ export class AccessControl implements AccessGate {
     const fromMs = this.#expiryCheckedAtMs
     const nowMs = this.options.clock.now()
     this.#expiryCheckedAtMs = nowMs
-    const isDue = ({ expiry }: ApplicationRecord) =>
-      expiry !== undefined && expiry.atMs <= nowMs && expiry.atMs > fromMs
+    const isDue = ({ expiry, formerToken }: ApplicationRecord) =>
+      [expiry?.atMs, formerToken?.expiresAtMs].some(
+        atMs => atMs !== undefined && atMs <= nowMs && atMs > fromMs
+      )
     if (this.options.state().applications.some(isDue)) this.changed()
   }
 

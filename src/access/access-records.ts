@@ -9,6 +9,8 @@ export interface ApplicationRecord {
   /** The first characters of the token, which let operators tell tokens apart. */
   readonly tokenPrefix: string
   readonly expiry?: TokenExpiry
+  /** The token that this one has replaced, if it was to remain valid for a while. */
+  readonly formerToken?: { readonly tokenHash: string; readonly expiresAtMs: number }
   /** Absent until the nodes have begun to track the token. */
   readonly usage?: TokenUsage
   readonly grants: Grants

@@ -8,6 +8,7 @@ import type { TokenExpiry } from './access-records.js'
 const CHARACTERS_MIN = 16
 const PREFIX_CHARACTERS = 4
 const LIFETIME_MS_MAX = 100 * 365 * 86_400_000
+const OVERLAP_MS_MAX = 30 * 86_400_000
 
 /** Generates a random access token. */
 export function newToken(): string {
@@ -32,6 +33,13 @@ export function toStoredToken(token: string): StoredToken {
   if (token.length < CHARACTERS_MIN)
     throw new ServerError('AXONIQ-2311', `The token must be at least ${CHARACTERS_MIN} characters long`)
   return { tokenHash: hashToken(token), tokenPrefix: token.slice(0, PREFIX_CHARACTERS) }
+}
+
+/** Returns how long a replaced token remains valid. Throws AXONIQ-2311 unless `text` is a duration of up to 30 days. */
+export function parseOverlapMs(text: string): number {
+  const overlapMs = /^\d+[smhd]$/.test(text) ? parseDuration(text, 's')! : 0
+  if (overlapMs > 0 && overlapMs <= OVERLAP_MS_MAX) return overlapMs
+  throw new ServerError('AXONIQ-2311', 'The overlap must be a duration from 1s to 30d, such as 1h')
 }
 
 /** Parses an `Expires`, and returns null for `never`. Throws AXONIQ-2311 if it is invalid, or not in the future. */

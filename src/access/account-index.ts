@@ -7,6 +7,8 @@ import type { Grants } from './grants.js'
 interface Caller extends Identity {
   readonly grants: Grants
   readonly expiresAtMs?: number | undefined
+  /** The same caller with the token that it had before. */
+  readonly former?: Caller | undefined
 }
 
 const CACHED_TOKENS_MAX = 10_000
@@ -22,8 +24,16 @@ export class AccountIndex {
     readonly state: AccessState,
     private readonly clock: Pick<Clock, 'now'>
   ) {
-    for (const { name, tokenHash, grants, expiry } of state.applications) {
-      const caller = { id: applicationId(name), name, grants, shown: tokenHash, expiresAtMs: expiry?.atMs }
+    for (const { name, tokenHash, grants, expiry, formerToken } of state.applications) {
+      const account = { id: applicationId(name), name, grants }
+      const former = formerToken && {
+        ...account,
+        shown: formerToken.tokenHash,
+        expiresAtMs: formerToken.expiresAtMs
+      }
+      const caller = { ...account, shown: tokenHash, expiresAtMs: expiry?.atMs, former }
+      // Another application may have been registered with the former token since.
+      if (former !== undefined && !this.#byHash.has(former.shown)) this.#byHash.set(former.shown, former)
       this.#byHash.set(tokenHash, caller)
       this.#byId.set(caller.id, caller)
     }
@@ -52,23 +62,27 @@ export class AccountIndex {
   }
 
   /** Returns the caller's grants, or undefined if the caller was deleted, its token or password has changed, or its token has expired. */
-  grantsOf({ id, shown }: Identity): Grants | undefined {
-    const known = this.#byId.get(id)
-    if (shown === undefined) return known?.grants
-    return shown === known?.shown && !this.#hasExpired(known) ? known.grants : undefined
+  grantsOf(identity: Identity): Grants | undefined {
+    if (identity.shown === undefined) return this.#byId.get(identity.id)?.grants
+    const known = this.#withCredential(identity)
+    return known !== undefined && !this.#hasExpired(known) ? known.grants : undefined
   }
 
   /** Returns when the token that the caller presented expired, or undefined if it has not. */
-  expiredAtMs({ id, shown }: Identity): number | undefined {
-    const known = this.#byId.get(id)
-    return known !== undefined && shown === known.shown && this.#hasExpired(known)
-      ? known.expiresAtMs
-      : undefined
+  expiredAtMs(identity: Identity): number | undefined {
+    const known = this.#withCredential(identity)
+    return known !== undefined && this.#hasExpired(known) ? known.expiresAtMs : undefined
   }
 
   /** Returns the hash of the token or password that the caller presented. A certificate stands for its application's token. */
   credentialOf({ id, shown }: Identity): string | undefined {
     return shown ?? this.#byId.get(id)?.shown
+  }
+
+  #withCredential({ id, shown }: Identity): Caller | undefined {
+    const known = this.#byId.get(id)
+    if (shown === known?.shown) return known
+    return shown === known?.former?.shown ? known?.former : undefined
   }
 
   #hasExpired({ expiresAtMs }: Caller): boolean {

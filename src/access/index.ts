@@ -22,7 +22,14 @@ export {
   EMPTY_ACCESS_STATE,
   type TokenExpiry
 } from './access-records.js'
-export { hashToken, newToken, parseExpiry, systemTokenFile, toStoredToken } from './access-token.js'
+export {
+  hashToken,
+  newToken,
+  parseExpiry,
+  parseOverlapMs,
+  systemTokenFile,
+  toStoredToken
+} from './access-token.js'
 export { MASK } from './audit-details.js'
 export { AuditLog, type AuditOutcome, CLIENT_CLOSED_REQUEST, outcomeOf } from './audit-log.js'
 export { type AuthenticationRequest, Authenticator } from './authenticator.js'

@@ -33,8 +33,8 @@ export function expiringTokens({ applications }: AccessState, nowMs: number): Pr
       title: `The ${isOne ? 'token' : 'tokens'} of ${formatList(names)} ${verb}`,
       meaning: `${when}. An application with an expired token cannot call the cluster`,
       remedy:
-        'Delete an application that is no longer used. Otherwise renew its token, which revokes the old one at once, and deploy the new one',
-      command: ['renew-token', '-a', tokens[0]!.name],
+        'Delete an application that is no longer used. Otherwise renew its token, and deploy the new one while the old one still works',
+      command: ['renew-token', '-a', tokens[0]!.name, '--overlap', '1d'],
       isCommandOptional: true
     }
   })

@@ -6,6 +6,7 @@ import {
   newToken,
   type PasswordHasher,
   parseExpiry,
+  parseOverlapMs,
   requireAdministratorPassword,
   type SaveApplicationRequest,
   type SaveUserRequest,
@@ -37,14 +38,17 @@ export class ClusterAccess implements AccessAdministration {
     return effectiveToken
   }
 
-  async renewToken(name: string, expires?: Expires): Promise<string> {
+  async renewToken(name: string, expires?: Expires, overlap?: string): Promise<string> {
     const token = newToken()
     const stored = toStoredToken(token)
     await this.#send({
       kind: 'renewToken',
       name,
       ...stored,
-      ...this.#expiryOf(name, expires, stored.tokenHash)
+      ...this.#expiryOf(name, expires, stored.tokenHash),
+      ...(overlap !== undefined && {
+        overlapEndsAtMs: Math.floor(this.cluster.options.clock.now()) + parseOverlapMs(overlap)
+      })
     })
     return token
   }

@@ -85,6 +85,37 @@ t.test('an expired token is refused, and its open calls end', async t => {
   t.ok(identify(token), 'a clock that was ahead does no lasting harm')
 })
 
+t.test('a replaced token can overlap with the new one, as the same application', async t => {
+  const { accounts, control, clock, identify } = createNode()
+  const first = await accounts.saveApplication({ ...SHOP, expires: '3h' })
+  const ended: Error[] = []
+  control.hold({
+    identity: identify(first),
+    operation: 'LIST_EVENTS',
+    context: 'a',
+    refuse: error => ended.push(error)
+  })
+  for (const overlap of ['1', '0s', '31d'])
+    await t.rejects(accounts.renewToken('shop', undefined, overlap), { code: 'AXONIQ-2311' })
+  const second = await accounts.renewToken('shop', undefined, '1h')
+  await accounts.saveApplication({ ...SHOP, description: 'changed' })
+  clock.advance(HOUR_MS - 1)
+  control.checkExpiry()
+  t.same([identify(first).id, identify(second).id, ended], ['application/shop', 'application/shop', []])
+  clock.advance(1)
+  control.checkExpiry()
+  t.match(ended, [{ message: /expired/ }])
+  t.throws(() => identify(first), /expired/)
+
+  const third = await accounts.renewToken('shop', '1d', '1d')
+  clock.advance(2 * HOUR_MS)
+  t.throws(() => identify(second), /expired/, 'an overlap does not extend an expiry')
+  const fourth = await accounts.renewToken('shop', undefined, '1h')
+  await accounts.renewToken('shop')
+  for (const token of [third, fourth])
+    t.throws(() => identify(token), /not valid/, 'a renewal without one revokes both')
+})
+
 t.test('an expiry is never dropped unless that is asked for', async t => {
   const { accounts, clock, shop } = createNode()
   const remainingDays = () => shop().expiry && (shop().expiry!.atMs - clock.now()) / DAY_MS

@@ -52,7 +52,7 @@ t.test('a processor is changed only if its name and the options select exactly o
       ['pause', 'mail'],
       /2 processors .* add -c orders --token-store '\$\(db\)' or -c stock --token-store ''$/
     ],
-    [['pause', 'post'], /no connected client runs a matching processor named post/],
+    [['pause', 'post'], /there is no matching processor named post/],
     [['pause'], /expected "processors list/],
     [['stop', 'mail'], /expected "processors list/]
   ] as const) {

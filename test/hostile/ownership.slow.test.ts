@@ -31,7 +31,7 @@ await t.test('an application never gets the stream of another, whatever its role
   await join(reader, 'mail', 'payloadType != "Fraud"')
   t.match(await failure(join(shop, 'mail')), {
     ...REFUSED,
-    message: /belongs to application\/reader.*streams assign ID -c shop --owner application\/shop/
+    message: /belongs to application\/reader.*streams assign "\w+" -c shop --owner application\/shop/
   })
   t.match(await myelin('streams -c shop'), /mail .* application\/reader/)
   await myelin('streams delete mail -c shop --yes')

@@ -145,7 +145,7 @@ await t.test('no route shows them to anyone else', async t => {
     for (const [method, path] of requests) {
       const text = await send(node, 'other', path, method)
       if (text.includes(SECRET)) t.fail(`${method} ${path} on ${node} has ${sourcesIn(text)}`)
-      if (text.includes('(hidden from')) hidden++
+      if (text.includes('(hidden, because')) hidden++
     }
   t.ok(hidden >= 12, `${hidden} responses would have had one`)
 })
@@ -175,7 +175,7 @@ await t.test('nor does a list or an error over gRPC', async t => {
     )
     const text = JSON.stringify(await call(other))
     t.notMatch(text, SECRET)
-    t.match(text, '(hidden from')
+    t.match(text, '(hidden, because')
   }
 })
 

@@ -76,6 +76,7 @@ await t.test(`this version's commands work on a node of ${LAST_RELEASE}`, async 
     ['recoveries', /^0/],
     ['register-application -a shop -r MONITOR@default --expires 1d', /Nothing was changed/],
     ['register-application -a shop -r MONITOR@default', /AccessToken is/],
+    ['renew-token -a shop --overlap 1h', /Nothing was changed/],
     ['renew-token -a shop', /AccessToken is/],
     ['applications', /never +unknown/],
     ['quarantine purge nothing --yes', /nothing/],

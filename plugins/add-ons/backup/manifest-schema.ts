@@ -72,6 +72,7 @@ const ClusterMetadata = Type.Object({
           description: Text,
           tokenHash: Text,
           tokenPrefix: Text,
+          formerToken: Optional(Type.Object({ tokenHash: Text, expiresAtMs: Uint48 })),
           expiry: Optional(Type.Object({ atMs: Uint48, lifetimeMs: Uint48 })),
           grants: Grants,
           metaData: TextMap

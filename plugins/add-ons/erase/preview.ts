@@ -144,8 +144,8 @@ export function objectionsTo({ versions, constants }: Masking, allowed: readonly
     .map(({ version, other, fields, suspects }) => {
       const missing = formatList(fields.map(({ path }) => path))
       const hint =
-        suspects.length > 0 ? ` Only the former has ${formatList(suspects.slice(0, ROWS_MAX))}.` : ''
-      return `${version.type}: ${missing} not found in ${describe(version)}, but in ${describe(other)}.${hint} If the data has another name there, add a --field for it. If not, add --allow-missing '${version.name}'.`
+        suspects.length > 0 ? ` These would stay in it: ${formatList(suspects.slice(0, ROWS_MAX))}.` : ''
+      return `${version.type}: ${missing} not found in ${describe(version)}, unlike in ${describe(other)}.${hint} If the data has another name there, add a --field for it. If not, add --allow-missing '${version.name}'.`
     })
   const unknown = versions.unknownFields
     .map(({ type, path }) => (type === undefined ? path : `${type}:${path}`))

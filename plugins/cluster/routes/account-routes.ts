@@ -99,11 +99,19 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       operation: 'RENEW_APP_TOKEN',
       audit: true,
       summary: 'Generate a new token for an application',
-      query: Type.Object({ expires: Type.Optional(TokenExpires) }),
+      query: Type.Object({
+        expires: Type.Optional(TokenExpires),
+        overlap: Type.Optional(
+          Type.String({
+            description: 'How long the old token remains valid. By default, it is revoked at once.',
+            examples: ['1h']
+          })
+        )
+      }),
       responses: TOKEN,
       errors: [...APPLICATION.errors, 'AXONIQ-2311'],
       handle: async ({ params, query }) => ({
-        body: await access.renewToken(params.name, query.expires || undefined)
+        body: await access.renewToken(params.name, query.expires || undefined, query.overlap)
       })
     }),
     defineRoute({

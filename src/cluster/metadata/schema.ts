@@ -62,7 +62,11 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
       groups: { name: 2, roles: ROLE },
       contexts: { name: 2, replicationGroup: 2, metaData: 2, dcb: 2 },
       access: {
-        applications: { ...APPLICATION, usage: { trackedSinceMs: 5, lastUsedAtMs: 5 } },
+        applications: {
+          ...APPLICATION,
+          formerToken: { tokenHash: 5, expiresAtMs: 5 },
+          usage: { trackedSinceMs: 5, lastUsedAtMs: 5 }
+        },
         users: USER
       },
       adminMetaData: 4
@@ -114,7 +118,7 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
     kind: 1,
     change: {
       saveApplication: { kind: 1, application: APPLICATION },
-      renewToken: { kind: 1, name: 1, ...TOKEN },
+      renewToken: { kind: 1, name: 1, ...TOKEN, overlapEndsAtMs: 5 },
       recordTokenUse: { kind: 5, tokenHashes: 5, atMs: 5 },
       deleteApplication: { kind: 1, name: 1 },
       saveUser: { kind: 1, user: USER },

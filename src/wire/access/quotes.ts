@@ -5,7 +5,7 @@ import { ServerError } from '../server-error.js'
 import type { CallRights } from './call-rights.js'
 
 /** Takes the place of a quote in a list. It is not empty, because clients take an empty error for none. */
-export const HIDDEN_QUOTE = '(hidden from callers who may not read the data)'
+export const HIDDEN_QUOTE = '(hidden, because it may quote data; see docs/concepts/security.md#error-texts)'
 
 /** Returns whether a caller may see a quote. One without a context may come from any, and one about a message may quote events too. */
 export function mayReadQuote(rights: CallRights, context = '*', source: QuoteSource = 'events'): boolean {

@@ -1,6 +1,5 @@
 import type { ApplicationJson, ClientJson, SaveApplicationBody } from '../../../api/index.js'
 import type { AdminCommand } from '../../cli-command.js'
-import type { ParsedArguments } from '../../options.js'
 import { autoWidthTable, byName, sortedTable } from './table.js'
 
 export const applications: AdminCommand = {
@@ -40,14 +39,9 @@ const EXPIRES = {
     'when the token expires: after a duration such as 90d, at a time such as 2030-01-31T12:00:00Z, or never (default: as before, with the same lifetime for a new token)'
 }
 
-/** Returns the option `--expires`. Throws if the node would ignore it, as one of release 0.5 does. Such a node lacks the role BACKUP too. */
-async function readExpires(
-  args: ParsedArguments,
-  client: Parameters<AdminCommand['run']>[1]
-): Promise<string | undefined> {
-  const expires = args.text('expires')
-  if (expires === undefined || expires === 'never') return expires
-  if ((await client.get<string[]>('/v1/roles/application')).includes('BACKUP')) return expires
+/** Throws if the node would ignore `--expires` or `--overlap`, as one of release 0.5 does. Such a node lacks the role BACKUP too. */
+async function requireExpiringTokens(client: Parameters<AdminCommand['run']>[1]): Promise<void> {
+  if ((await client.get<string[]>('/v1/roles/application')).includes('BACKUP')) return
   throw new Error('Nothing was changed, because tokens cannot expire until all nodes have been upgraded')
 }
 
@@ -82,7 +76,8 @@ export const registerApplication: AdminCommand = {
       warn(`A token must be at least ${TOKEN_CHARACTERS_MIN} characters long; nothing was changed`)
       return ''
     }
-    const expires = await readExpires(args, client)
+    const expires = args.text('expires')
+    if ((expires ?? 'never') !== 'never') await requireExpiringTokens(client)
     const created = await client.change<SaveApplicationBody>('POST', '/v1/applications', {
       name: args.required('application'),
       description: args.text('description') ?? null,
@@ -101,19 +96,24 @@ export const renewToken: AdminCommand = {
   name: 'renew-token',
   summary: "replace an application's token with a new one",
   description:
-    'The old token stops working immediately, and the streams that were opened with it are closed.',
+    'The old token stops working, immediately or after --overlap, and the streams that were opened with it are closed.',
   options: [
     { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
-    EXPIRES
+    EXPIRES,
+    { flags: '--overlap <duration>', description: 'how long the old token remains valid, at most 30d' }
   ],
-  example: 'renew-token -a shop --expires 90d',
+  example: 'renew-token -a shop --overlap 1h',
   run: async (args, client) => {
-    const expires = await readExpires(args, client)
-    const query = expires === undefined ? '' : `?${new URLSearchParams({ expires })}`
+    const [expires, overlap] = [args.text('expires'), args.text('overlap')]
+    if ((expires ?? 'never') !== 'never' || overlap !== undefined) await requireExpiringTokens(client)
+    const query = new URLSearchParams({
+      ...(expires && { expires }),
+      ...(overlap !== undefined && { overlap })
+    })
     return showToken(
       await client.change(
         'PATCH',
-        `/v1/applications/${encodeURIComponent(args.required('application'))}${query}`
+        `/v1/applications/${encodeURIComponent(args.required('application'))}?${query}`
       )
     )
   }

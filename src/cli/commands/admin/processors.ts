@@ -54,9 +54,7 @@ export const processors: AdminCommand = {
       )
       .sort(byName(processor => `${processor.context}\n${processor.name}`))
     if (name !== undefined && found.length === 0)
-      throw new Error(
-        `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
-      )
+      throw new Error(`there is no matching processor named ${name}; run "myelin processors" to list them`)
     if (action === 'dismiss') return dismiss(found, client)
     const running = found.filter(({ isAbsent }) => !isAbsent)
     if (isChange) return change(requireSingle(running.length > 0 ? running : found), args, client)

@@ -43,6 +43,6 @@ export function checkOwner(
     if (owner === undefined || (kind !== 'reader' && filter === definition.filter)) return
   } else if (owner === undefined && kind !== 'reader') return
   throw refuse(
-    `${owner === undefined ? 'has not been assigned to an application' : `belongs to ${owner}`}. Use another id, or have an operator delete the stream or hand it over with "myelin streams assign ID -c ${context} --owner ${caller}"`
+    `${owner === undefined ? 'has not been assigned to an application' : `belongs to ${owner}`}. Use another id, or have an operator delete the stream or hand it over with "myelin streams assign ${quoteTruncated(id)} -c ${context} --owner ${caller}"`
   )
 }

@@ -148,7 +148,7 @@ t.test('a version that lacks a field, or an enum, stops the erasure until the op
   t.equal(refused.exitCode, 5)
   t.match(
     refused.errors,
-    /\$\.email not found in version 1, but in version 2\. Only the former has \$\.mail\..*'Changed@1'/
+    /\$\.email not found in version 1, unlike in version 2\. These would stay in it: \$\.mail\..*'Changed@1'/
   )
   t.match(refused.errors, /Joined:\$\.diet may be an enum/)
   t.match(refused.output, /If one is an enum.*\n {2}Joined:\$\.country\n/)
