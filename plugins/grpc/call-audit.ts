@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type AuditLog, type AuditOutcome, LogRateLimiter, outcomeOf } from '../../src/access/index.js'
+import { type AuditLog, type AuditOutcome, outcomeOf } from '../../src/access/index.js'
 import type { Clock, Timer } from '../../src/kernel/index.js'
 import { type CallAudit, GrpcStatusError, type ServerCallBase } from '../../src/wire/grpc/index.js'
 import {
@@ -12,8 +12,6 @@ import {
 
 /** How long the record of an instruction waits for the stream to end, which would tell its outcome. */
 const OUTCOME_WAIT_MS = 1000
-/** Bounds what a mere reader can make one stream log in a minute. */
-const READER_INSTRUCTIONS_MAX = 1000
 
 /** Returns the audit of a call from a client or a plugin. */
 export function auditCall(call: ServerCallBase, log: AuditLog, clock: Clock): CallAudit {
@@ -51,7 +49,7 @@ class RequestAudit implements CallAudit {
   }
 
   abandoned(): void {
-    this.#write('unknown')
+    this.#write(this.#details === undefined ? 'rejected' : 'unknown')
   }
 
   #write(outcome: AuditOutcome, error?: unknown): void {
@@ -65,7 +63,6 @@ class RequestAudit implements CallAudit {
  * whose method describes no instructions gets one record.
  */
 class InstructionAudit implements CallAudit {
-  readonly #limiter: LogRateLimiter | undefined
   /** The first instruction says what the stream is about, so every record repeats it. */
   #first: AuditDetails | undefined
   #latest: AuditDetails | undefined
@@ -78,9 +75,7 @@ class InstructionAudit implements CallAudit {
     private readonly log: AuditLog,
     private readonly clock: Clock
   ) {
-    const { audit, operation } = call.method
-    if (isReadOnly(operation!)) this.#limiter = new LogRateLimiter(clock, READER_INSTRUCTIONS_MAX)
-    if (typeof audit !== 'function') this.#note({})
+    if (typeof call.method.audit !== 'function') this.#note({})
   }
 
   received(message: Buffer): void {
@@ -115,8 +110,8 @@ class InstructionAudit implements CallAudit {
     if (this.#timer === undefined) return
     this.#timer.cancel()
     this.#timer = undefined
-    const line = this.#limiter === undefined ? {} : this.#limiter.next('')
-    if (line !== undefined) this.log.write({ ...recordOf(this.call, this.#latest, outcome, error), ...line })
+    const isRoutine = isReadOnly(this.call.method.operation!)
+    this.log.write({ ...recordOf(this.call, this.#latest, outcome, error), isRoutine })
   }
 }
 

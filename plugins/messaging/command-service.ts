@@ -40,7 +40,7 @@ export function commandService(
     const response = idempotent?.dispatch(call, command, received)
     if (response !== undefined) return void response.then(reply).catch(error => call.fail(error))
     const router = commands.context(call.context)
-    const pending = router.dispatch(command, reply)
+    const pending = router.dispatch(idempotent?.withoutMark(call.context, command) ?? command, reply)
     if (pending !== undefined) call.onCancel(() => router.abandon(pending))
   }
   return {

@@ -123,13 +123,13 @@ export function processorHealth({
         })
       )
       const abandoned = progress.abandoned().map(
-        ({ context, name, application, work }): Problem => ({
+        ({ context, name, application, position, lag }): Problem => ({
           kind: 'processorFailing',
           severity: 'degraded',
           context,
           isClusterWide: true,
           title: `An event processor of ${context} has no instance: ${name}`,
-          meaning: `No client has run it for over a minute, and it has not passed event ${work!.nextToken}. Events behind: ${work!.lag}`,
+          meaning: `It has been down, or has kept crashing, for over a minute. ${lag === undefined ? 'How far it has come is unknown' : `It has not passed event ${position}. Events behind: ${lag}`}`,
           remedy: `Start the application ${application}, or find out why it crashes. If the processor was removed or renamed on purpose`,
           command: ['processors', 'dismiss', name, '-c', context]
         })

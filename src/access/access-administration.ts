@@ -1,4 +1,4 @@
-import { token } from '../kernel/index.js'
+import { systemClock, token } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
 import type { AccessState, UserRecord } from './access-records.js'
 import { applicationId, userId } from './account-index.js'
@@ -67,12 +67,13 @@ export function rejectOwnAccountChange(caller: Identity | undefined, user: strin
 export function requireRemainingAdministrator(
   { applications, users }: AccessState,
   caller: Identity | undefined,
-  { name, grants = [] }: { readonly name: string; readonly grants?: Grants }
+  { name, grants = [] }: { readonly name: string; readonly grants?: Grants },
+  nowMs = systemClock.now()
 ): void {
   if (caller?.id !== applicationId(name)) return
   const remaining = [
     { grants },
-    ...applications.filter(other => other.name !== name),
+    ...applications.filter(other => other.name !== name && !(other.expiry && other.expiry.atMs <= nowMs)),
     ...users.filter(({ password }) => password !== undefined)
   ]
   if (remaining.some(account => isAdministrator(account.grants))) return

@@ -12,6 +12,7 @@ import {
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AccessState, ApplicationRecord } from './access-records.js'
 import { AccountIndex } from './account-index.js'
+import { quoteName } from './audit-log.js'
 import { AuthenticationCache } from './authentication-cache.js'
 import type { Authenticator } from './authenticator.js'
 import { AuthenticatorChain, resultOf } from './authenticator-chain.js'
@@ -118,7 +119,7 @@ export class AccessControl implements AccessGate {
 
   acceptLogin(provider: string, principal: Principal, from: string): Identity {
     const identity = this.authenticationCache.addLogin(resultOf(`login/${provider}`, principal))
-    this.options.audit.info({ from, provider }, `[${identity.name}] logged in`)
+    this.options.audit.info({ from, provider }, `[${quoteName(identity.name)}] logged in`)
     return identity
   }
 
@@ -203,7 +204,7 @@ export class AccessControl implements AccessGate {
       if (!isCorrect)
         throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
       if (isVerified) this.#passwordCache.add(sourceKey(source), password, user!.shown!)
-      this.options.audit.info({ from }, `[${name}] logged in`)
+      this.options.audit.info({ from }, `[${quoteName(name)}] logged in`)
       return external ?? user!
     } finally {
       end(isCorrect)
@@ -294,7 +295,7 @@ export class AccessControl implements AccessGate {
         ? this.#unauthorizedLog.next(user)
         : this.#unauthenticatedLog.next(clientNetworkKey(from))
     if (line !== undefined)
-      this.options.audit.warn({ ...fields, ...line }, `[${user}] access denied: ${reason}`)
+      this.options.audit.warn({ ...fields, ...line }, `[${quoteName(user)}] access denied: ${reason}`)
     return new ServerError(code, message, { cause: reason })
   }
 }

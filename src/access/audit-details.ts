@@ -3,8 +3,8 @@ import type { AuditDetails } from '../wire/index.js'
 export const MASK = '******'
 
 const FIELDS_MAX = 16
-/** Each field has a bound of its own, so that padding one cannot push another out of the record. */
-const FIELD_CHARACTERS_MAX = 4096
+/** Each field has a bound of its own, so that padding one cannot push another out of the record. It fits all properties of a context. */
+const FIELD_CHARACTERS_MAX = 512 * 1024
 const TEXT_CHARACTERS_MAX = 512
 /** Counted for each value, so that the number of empty ones is bounded too. */
 const VALUE_CHARACTERS = 8
@@ -12,8 +12,8 @@ const DEPTH_MAX = 4
 const OMITTED = '...'
 const SECRET_NAME = /password|secret|credential|authorization|api.?key|token$/i
 const URL_START = /:\/\/|^\s*https?:/i
-/** Many services put a webhook's token into its path. */
-const HTTP_SEGMENT_CHARACTERS_MAX = 19
+/** The fields that name a target. It must not be able to hide by looking like a URL. */
+const TARGET_NAME = /^(user|application|context|stream)$/
 
 /**
  * Returns a bounded copy of the details, or undefined if they are empty. Masks what may be a credential: texts with names such as
@@ -37,6 +37,8 @@ interface Budget {
 function copyMember([name, value]: [string, unknown], budget: Budget, depth: number): [string, unknown] {
   // A number is no secret, and the position of an event is called a token too.
   const isSecret = SECRET_NAME.test(name) && typeof value !== 'number' && typeof value !== 'boolean'
+  if (depth === 0 && typeof value === 'string' && TARGET_NAME.test(name))
+    return [name, truncate(value, budget)]
   return [copyText(name, budget), isSecret ? MASK : copyValue(value, budget, depth)]
 }
 
@@ -66,20 +68,24 @@ function copyAll<Item>(
 
 function copyText(text: string, budget: Budget): string {
   // Mask first, because a URL that has lost its host would show its password in that place.
-  const safe = URL_START.test(text) ? withoutCredentials(text) : text
+  return truncate(URL_START.test(text) ? withoutCredentials(text) : text, budget)
+}
+
+function truncate(text: string, budget: Budget): string {
   const lengthMax = Math.min(TEXT_CHARACTERS_MAX, Math.max(0, budget.characters))
-  budget.characters -= VALUE_CHARACTERS + Math.min(safe.length, lengthMax)
-  return safe.length > lengthMax ? safe.slice(0, lengthMax) + OMITTED : safe
+  budget.characters -= VALUE_CHARACTERS + Math.min(text.length, lengthMax)
+  return text.length > lengthMax ? text.slice(0, lengthMax) + OMITTED : text
 }
 
 /** Keeps what says where a URL leads. It is parsed as its user will parse it, so that it cannot be made to show another host. */
 function withoutCredentials(text: string): string {
   const url = URL.parse(text)
   if (url === null || url.host === '') return text.slice(0, text.search(URL_START)) + MASK
-  const isHttp = url.protocol.startsWith('http')
+  // Many services put a webhook's token into its path.
+  if (url.protocol.startsWith('http')) return `${url.origin}/${url.pathname + url.search === '/' ? '' : MASK}`
   const path = url.pathname
     .split('/')
-    .map(name => (/[@;]/.test(name) || (isHttp && name.length > HTTP_SEGMENT_CHARACTERS_MAX) ? MASK : name))
+    .map(name => (/[@;]/.test(name) ? MASK : name))
     .join('/')
   return `${url.protocol}//${url.host}${path}${url.search === '' ? '' : `?${MASK}`}`
 }

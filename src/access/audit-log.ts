@@ -23,8 +23,8 @@ export interface AuditRecord {
   readonly status?: number | string | undefined
   /** Whether the call needs no credentials. */
   readonly isOpen: boolean
-  /** How many earlier instructions of the same stream were not recorded. */
-  readonly skipped?: number | undefined
+  /** Whether a mere reader can cause any number of such records, as by opening a persistent stream. */
+  readonly isRoutine?: boolean
 }
 
 /** The status of a call whose caller disconnected before the outcome was known, as in nginx. */
@@ -33,6 +33,8 @@ export const CLIENT_CLOSED_REQUEST = 499
 /** Anyone can cause a rejection, so its record is kept short. */
 const LIMITED_ACTION_CHARACTERS_MAX = 200
 const LIMITED_FIELD_CHARACTERS_MAX = 200
+/** Per caller and minute. Without a limit, a reader could rotate the records of real changes out of the log within seconds. */
+const ROUTINE_RECORDS_MAX = 120
 
 /** Returns the outcome that an HTTP status stands for. Each error code has such a status too. */
 export function outcomeOf(status: number): AuditOutcome {
@@ -44,6 +46,7 @@ export function outcomeOf(status: number): AuditOutcome {
 export class AuditLog {
   readonly #byNetwork: LogRateLimiter
   readonly #byIdentity: LogRateLimiter
+  readonly #routine: LogRateLimiter
 
   constructor(
     private readonly log: Logger,
@@ -52,18 +55,20 @@ export class AuditLog {
   ) {
     this.#byNetwork = new LogRateLimiter(clock)
     this.#byIdentity = new LogRateLimiter(clock)
+    this.#routine = new LogRateLimiter(clock, ROUTINE_RECORDS_MAX)
   }
 
-  write({ rights, action, from, details, outcome, status, isOpen, skipped }: AuditRecord): void {
+  write({ rights, action, from, details, outcome, status, isOpen, isRoutine }: AuditRecord): void {
     const { isIdentified, identity } = rights
     const isLimited = this.isGuarded && (!isIdentified || isOpen || outcome === 'rejected')
-    const line = isLimited ? this.#nextLine(rights, from) : {}
+    const line = isLimited ? this.#nextLine(rights, from) : isRoutine ? this.#routine.next(identity.id) : {}
     if (line === undefined) return
-    const request = details && sanitizeDetails(details, isLimited ? LIMITED_FIELD_CHARACTERS_MAX : undefined)
+    const request =
+      details && sanitizeDetails(details, isLimited || isRoutine ? LIMITED_FIELD_CHARACTERS_MAX : undefined)
     // A user and an application may have the same name.
     const caller = isIdentified ? identity.id : undefined
     this.log.info(
-      { request, caller, from, outcome, status, skipped, ...line },
+      { request, caller, from, outcome, status, ...line },
       `[${quoteName(identity.name)}] ${isLimited ? action.slice(0, LIMITED_ACTION_CHARACTERS_MAX) : action}`
     )
   }
@@ -82,6 +87,6 @@ export class AuditLog {
 }
 
 /** Quotes a name that could pass for the rest of a record. */
-function quoteName(name: string): string {
+export function quoteName(name: string): string {
   return /[\s[\]"=]/.test(name) ? JSON.stringify(name) : name
 }

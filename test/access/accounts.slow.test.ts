@@ -126,6 +126,8 @@ await t.test('the role BACKUP takes and lists backups, and can do nothing else',
     for (const body of [{ url }, { folder: url }])
       t.equal((await send('job', '/internal/backups', body)).status, 403, url)
   t.equal((await send('job', '/internal/backups/recovery', { context: 'default', into: 'copy' })).status, 403)
+  for (const folder of ['axonserver.yml', 'plugins/x'])
+    t.equal((await send('job', '/internal/backups', { folder })).status, 400, folder)
   t.equal((await send('job', '/v1/public/applications')).status, 403)
   t.equal((await send('job', '/internal/backups', { url: 's3://backups/shop/daily' })).status, 202)
 })

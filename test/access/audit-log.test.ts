@@ -18,13 +18,10 @@ const RECORD = {
 t.test('a URL keeps its destination, and loses its credentials', async t => {
   for (const [url, expected] of [
     ['s3://backups/myelin/a-prefix-that-is-rather-long', 's3://backups/myelin/a-prefix-that-is-rather-long'],
-    [
-      'https://ann:hunter2@shop.example:8443/events?key=hunter2#hunter2',
-      'https://shop.example:8443/events?******'
-    ],
+    ['https://ann:hunter2@shop.example:8443/events?key=hunter2#hunter2', 'https://shop.example:8443/******'],
     ['https:ann:hunter2@shop.example', 'https://shop.example/'],
-    ['https://chat.example/hooks/hunter2hunter2hunter2', 'https://chat.example/hooks/******'],
-    ['https://evil.example/?@shop.example', 'https://evil.example/?******'],
+    ['https://chat.example/hooks/hunter2', 'https://chat.example/******'],
+    ['https://evil.example/?@shop.example', 'https://evil.example/******'],
     [`https://ann:${'hunter2'.repeat(100)}@shop.example`, 'https://shop.example/'],
     ['s3://KEY:hunter2/hunter2@backups', 's3******'],
     ['jdbc:postgresql://ann:hunter2@db/shop', 'jdbc:postgresql******']
@@ -58,8 +55,14 @@ t.test('a record is bounded, and padding one field does not hide another', async
     bytes: Buffer.from('content')
   }
   const sanitized = sanitizeDetails({ ...padding, roles: ['ADMIN@*'], ...Object.fromEntries(many) })!
-  t.ok(JSON.stringify(sanitized).length < 10_000)
+  t.ok(JSON.stringify(sanitized).length < 1_000_000)
   t.match(sanitized, { text: /x\.\.\.$/, map: { '...': '...' }, bytes: '...', roles: ['ADMIN@*'] })
+})
+
+t.test('a target cannot hide as a URL, nor a property behind others', async t => {
+  const padding = Array.from({ length: 120 }, (_, i) => [`key${i}`, 'x'.repeat(500)])
+  const details = { user: '://eve', properties: { ...Object.fromEntries(padding), 'receipts.max': '1' } }
+  t.same(sanitizeDetails(details), details)
 })
 
 t.test('neither a name nor a detail can forge a line or a field', async t => {
@@ -86,6 +89,9 @@ t.test('rejections are logged at a limited rate, and never crowd out a change', 
     for (let i = 0; i < 30; i++) log.write({ ...RECORD, outcome })
     t.equal(take().length, outcome === 'rejected' ? 10 : 30, outcome)
   }
+  for (let i = 0; i < 1000; i++) log.write({ ...RECORD, outcome: 'failed', isRoutine: true })
+  log.write(RECORD)
+  t.equal(take().length, 121, 'nor does what a reader can cause')
   clock.advance(60_000)
   log.write({ ...RECORD, outcome: 'rejected' })
   t.match(take(), [{ skipped: 20 }])

@@ -164,7 +164,7 @@ await t.test('a record says what was changed, without secrets or the subjects of
       request: {
         name: 'webhook',
         context: 'default',
-        properties: { url: 'https://shop.example/events?', types: 'Paid' }
+        properties: { url: 'https://shop.example/', types: 'Paid' }
       }
     },
     { request: { context: 'default', subjectCount: 1 } },

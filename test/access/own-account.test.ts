@@ -20,6 +20,8 @@ t.test('an application cannot delete itself unless another administrator can sig
     )
   t.throws(deleteSelf({}), /ops is the last administrator/)
   t.throws(deleteSelf({ users: [{ name: 'ann', grants }] }), /last administrator/, 'ann has no password')
+  const expired = { ...application('deploy'), expiry: { atMs: 1, lifetimeMs: 1 } }
+  t.throws(deleteSelf({ applications: [application('ops'), expired] }), /last administrator/)
   t.doesNotThrow(deleteSelf({ users: [{ name: 'ann', password: 'hash', grants }] }))
   t.doesNotThrow(deleteSelf({ applications: [application('ops'), application('deploy')] }))
 })

@@ -117,8 +117,8 @@ t.test('a Spring Boot application', { skip, timeout: 540_000 }, async t => {
       )
       const metaData = events.map(({ metadata }) => new Map(Object.entries(metadata)))
       t.same(
-        metaData.map(entries => entries.has(MARK_BAGGAGE_KEY)),
-        [true, true, true]
+        metaData.map(entries => Boolean(entries.get(MARK_BAGGAGE_KEY))),
+        [true, false, true]
       )
       t.same(
         metaData.map(entries => markInBaggage(entries) !== undefined),

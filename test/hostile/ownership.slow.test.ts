@@ -56,9 +56,10 @@ await t.test('an operator hands a stream over, which ends the calls of its forme
         ])
       )
     )
-  t.match(await assign(reader, 'application/reader'), REFUSED)
+  for (const other of [reader, billing]) t.match(await assign(other, 'application/billing'), REFUSED)
+  const admin = await open(t, 'admin', ADMIN_TOKEN)
   for (const owner of ['', 'shop', 'a/'.repeat(300)])
-    t.match(await assign(shop, owner), { code: 'AXONIQ-2311' })
+    t.match(await assign(admin, owner), { code: 'AXONIQ-2311' })
 })
 
 await t.test("a mere reader gets an administrator's stream only if it is meant to", async t => {
@@ -71,6 +72,16 @@ await t.test("a mere reader gets an administrator's stream only if it is meant t
   await create('prepared', 'application/reader')
   await t.resolves(join(reader, 'prepared'))
   t.match(await failure(join(shop, 'prepared')), REFUSED)
+})
+
+await t.test('an application cannot prepare a stream for another, or for a plugin', async t => {
+  const create = (streamId: string, owner?: string) =>
+    collect(billing.call(CreateStream, [{ streamId, owner, initializationProperties: streamProperties() }]))
+  t.match(await failure(create('planted', 'application/shop')), REFUSED)
+  t.match(await failure(create('myelin-webhook')), REFUSED)
+  await create('planted', '')
+  t.match(await failure(join(shop, 'planted')), { message: /belongs to application\/billing/ })
+  await myelin('streams delete planted -c shop --yes')
 })
 
 await t.test('a rule ignores the streams of others, even under the client id of the handler', async t => {

@@ -174,6 +174,18 @@ t.test('a rule may take the key from the payload', async t => {
   t.equal(await countOf(type), 4, 'without the field, the message id counts')
 })
 
+t.test('a follow-up that copies the metadata of a command does not get its mark', async t => {
+  const baggage: unknown[] = []
+  const followUp = await handle('Other', ({ metadata }) => void baggage.push(metadata['uberctx-myelin-mark']))
+  const type = await handle('ById', async ({ type, metadata }) => {
+    baggage.push(metadata['uberctx-myelin-mark'])
+    await near.commands.dispatch({ type: followUp, metadata })
+    await store(type)
+  })
+  await near.commands.dispatch({ type, metadata: { 'uber-trace-id': 'a:00b:0:1' } })
+  t.match(baggage, [/^b~myelin~/, /^$/])
+})
+
 t.test('a key may be binary, as a UUID is in Axon Framework 4', async t => {
   const type = await handle('ByKey', ({ type }) => store(type))
   for (const byte of [0xfe, 0xfe, 0xff])

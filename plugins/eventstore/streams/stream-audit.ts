@@ -23,13 +23,12 @@ const ROUTINE_TAGS: readonly unknown[] = [(2 << 3) | 2, (3 << 3) | 2]
 
 /** What the audit log records about changes to persistent streams. */
 export const STREAM_AUDIT: AuditTable = {
-  /** Opening a stream may create it, and a seek moves its position. The other instructions are the ordinary work of a consumer. */
+  /** Opening a stream may create it. The other instructions are the ordinary work of its owner. */
   OpenStream(message) {
     // A consumer sends these for each batch, so they are not decoded. The length proves that no other field follows.
     if (ROUTINE_TAGS.includes(message[0]) && message[1]! < 128 && message[1] === message.length - 2)
       return undefined
     const { request } = decodeInstruction(message)
-    if (request?.$case === 'seek') return { seek: request.value }
     if (request?.$case !== 'open') return undefined
     const { streamId, clientId, initializationProperties } = request.value
     return { stream: streamId, client: clientId, ...describeDefinition(initializationProperties) }

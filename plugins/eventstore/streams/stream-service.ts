@@ -64,6 +64,7 @@ const decodeGetProgressRequest = requestDecoder('myelin.GetProgressRequest', Get
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CONTROL = '/myelin.StreamControl'
 const CHANGE = 'CHANGE_PERSISTENT_STREAM'
+const ASSIGN = 'ASSIGN_PERSISTENT_STREAM'
 /** How long a node that is shutting down waits for clients to finish their batches. */
 const REVOKE_TIMEOUT_MS = 2000
 
@@ -119,7 +120,9 @@ export function streamService(
       }),
       leaderMethod(`${CONTROL}/ChangeStream`, CHANGE, async (request, call) => {
         const client = { caller: call.rights.identity.id, memory: call.memory }
-        await streamsOf(call).change(decodeChangeStreamRequest(request), client)
+        const decoded = decodeChangeStreamRequest(request)
+        if (decoded.change?.$case === 'owner') requireAssigner(call)
+        await streamsOf(call).change(decoded, client)
         return Buffer.alloc(0)
       }),
       leaderMethod(`${CONTROL}/GetProgress`, 'LIST_PERSISTENT_STREAMS', async (request, call) => {
@@ -156,6 +159,15 @@ function callerOf({ rights, context }: ServerCall): StreamCaller {
   return { caller, kind: rights.may(context, CHANGE) ? 'manager' : 'reader' }
 }
 
+/** An application could otherwise give another a stream whose filter hides events from it. */
+function requireAssigner({ rights, context }: ServerCall): void {
+  if (rights.may(context, ASSIGN)) return
+  throw new ServerError(
+    'AXONIQ-1001',
+    `Nothing was changed: choosing the owner of a persistent stream needs the role CONTEXT_ADMIN in context ${context}`
+  )
+}
+
 async function create(streams: StreamApi, request: Buffer, call: ServerCall): Promise<Buffer> {
   const { streamId, initializationProperties, owner } = decodeCreateStreamRequest(request)
   if (initializationProperties === undefined)
@@ -163,12 +175,15 @@ async function create(streams: StreamApi, request: Buffer, call: ServerCall): Pr
       'AXONIQ-2311',
       'A new persistent stream requires initialization properties, including at least the number of segments'
     )
-  // Administrators create streams for others. `USE_CONTEXT` alone does not grant this operation.
-  const isAdministrator = call.rights.may(call.context, 'LIST_CONNECTED_APPS')
+  const caller = callerOf(call)
+  if (owner && owner !== caller.caller) requireAssigner(call)
+  // Administrators create streams for others.
+  const isAdministrator = call.rights.may(call.context, ASSIGN)
+  if (!isAdministrator && !streams.records.has(streamId)) streams.checkAccess(streamId, caller)
   const isCreated = await streams.create(streamId, initializationProperties, {
-    ...callerOf(call),
+    ...caller,
     memory: call.memory,
-    owner: owner ?? (isAdministrator ? '' : undefined)
+    owner: isAdministrator ? (owner ?? '') : undefined
   })
   return encodeMessage(CreateStreamResponse, {
     result: isCreated ? CreateResult.created : CreateResult.already_exists

@@ -351,7 +351,8 @@ function absentJson({
   context,
   application,
   tokenStoreIdentifier,
-  work
+  position,
+  lag
 }: AbsentProcessor): ProcessorJson {
   return {
     name,
@@ -361,8 +362,8 @@ function absentJson({
     fullName: name,
     warnings: [],
     tokenStoreIdentifier,
-    lag: 0,
-    ...work,
+    ...(lag !== undefined && { lag }),
+    ...(lag && { nextToken: position! }),
     isStalled: false,
     components: [application],
     isAbsent: true,

@@ -34,6 +34,7 @@ const IdField = { command: 1, response: 7 } as const
 /** Protobuf tags of `Command.payload` and `SerializedObject.data`. */
 const PAYLOAD_TAG = 34
 const DATA_TAG = 26
+const BAGGAGE_KEY_BYTES = Buffer.from(MARK_BAGGAGE_KEY)
 /** Estimated memory of a call and its promises, which outlive a cancellation. */
 const REQUEST_BYTES = 8 * 1024
 /** A response may hold personal data, so it is not kept for long. */
@@ -119,6 +120,14 @@ export class IdempotentCommands {
     })
       .then(response => withEmbeddedMessage(response, IdField.response, Buffer.from(id)))
       .finally(() => memory.close())
+  }
+
+  /** Returns a command that no rule names without the mark that it has inherited as baggage, for which its events could pass. */
+  withoutMark(context: string, command: Buffer): Buffer {
+    const mayHaveMark = this.deps.rules(context).idempotency.length > 0 && command.includes(BAGGAGE_KEY_BYTES)
+    return mayHaveMark && scanRequestMetaData(command).has(MARK_BAGGAGE_KEY)
+      ? withMetaDataText(command, MARK_BAGGAGE_KEY, '')
+      : command
   }
 
   #join(request: Request): Promise<Buffer> {

@@ -1,5 +1,5 @@
 import { groupBy, type Scheduler } from '../../kernel/index.js'
-import { ServerError } from '../../wire/index.js'
+import { ERROR_CODES, ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import {
   type InstructionOutcome,
@@ -196,7 +196,8 @@ export class EventProcessors {
     })
     const outcomes = await Promise.allSettled(results)
     const failure = outcomes.find(outcome => outcome.status === 'rejected')
-    if (failure !== undefined) throw withQuoteApart(failure.reason)
+    if (failure !== undefined)
+      throw withQuoteApart(clients.length > 1 ? asPartialFailure(failure.reason) : failure.reason)
     return (await Promise.all(results)).includes('accepted') ? 'accepted' : 'success'
   }
 
@@ -227,6 +228,12 @@ export class EventProcessors {
       `No client has claimed a segment of ${describe(status)}. Start the processor first.`
     )
   }
+}
+
+/** A client chooses its error code. One that blames the request would have the audit log say that the other clients did nothing either. */
+function asPartialFailure(error: unknown): unknown {
+  const isRejection = error instanceof ServerError && ERROR_CODES[error.code].httpStatus < 500
+  return isRejection ? new ServerError('AXONIQ-1004', error.message) : error
 }
 
 function clientsOf({ instances }: ProcessorStatus, clientId: string): ConnectedClient[] {

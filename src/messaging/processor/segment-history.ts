@@ -37,7 +37,11 @@ export class SegmentHistory {
     const atMs = this.clock.monotonicMs()
     const previous = this.#entries.get(key)
     const segments: Entry['segments'] = previous?.segments ?? new Map()
-    for (const report of reports) if (isHealthy(report)) segments.set(segmentKey(report), { report, atMs })
+    const healthy = reports.filter(isHealthy)
+    // Whatever has set one segment back has probably done so with the others.
+    if (healthy.some(one => one.tokenPosition < (segments.get(segmentKey(one))?.report.tokenPosition ?? -1)))
+      segments.clear()
+    for (const report of healthy) segments.set(segmentKey(report), { report, atMs })
     this.#entries.set(key, { segments, steadySinceMs: isSteady && previous ? previous.steadySinceMs : atMs })
   }
 
@@ -63,7 +67,7 @@ export function isSteady(before: EventProcessorInfo | undefined, after: EventPro
     before.segmentStatus.filter(isHealthy).map(one => [segmentKey(one), one.tokenPosition])
   )
   return (
-    held.size > 0 === after.segmentStatus.some(isHealthy) &&
+    (held.size === 0 || after.segmentStatus.some(isHealthy)) &&
     after.segmentStatus.every(
       one => !isHealthy(one) || (!one.replaying && one.tokenPosition >= (held.get(segmentKey(one)) ?? -1))
     )

@@ -34,16 +34,27 @@ export interface KnownProcessors {
 /** A known processor that has no instance. */
 export interface AbsentProcessor extends KnownProcessor {
   readonly context: string
-  /** The monotonic time at which this node has noticed the absence. */
+  /** The monotonic time at which this node has noticed the absence. A run without any progress does not restart it. */
   readonly sinceMs: number
-  /** The first event that it has yet to handle, and how many events there are from that one on. */
-  readonly work: { readonly nextToken: number; readonly lag: number } | undefined
+  /** Where it has stopped. Unknown if no node has seen that, as when a single node fails together with the application. */
+  readonly position?: number
+  /** How many events it is behind. Unknown like `position`, unless the context has no events. */
+  readonly lag: number | undefined
 }
 
 /** The last measurement of a processor, as far as it says where the processor would stop. */
 interface Sighting extends ProcessorIdentity {
   readonly position: number
+  readonly head: number
   readonly isFiltered: boolean
+}
+
+/** What this node remembers of a context's processors, by `knownKey`. */
+interface Observation {
+  readonly absent: Map<string, AbsentProcessor>
+  /** The last absence of each processor that has returned, but has not got any further. */
+  readonly relapsing: Map<string, AbsentProcessor>
+  readonly sightings: Map<string, Sighting>
 }
 
 interface AbsentProcessorsDeps extends Pick<MessagingComponents, 'served' | 'clock'> {
@@ -55,8 +66,7 @@ interface AbsentProcessorsDeps extends Pick<MessagingComponents, 'served' | 'clo
 
 /** Finds the processors that have lost all their instances. Nobody reports on those, so the cluster has to remember that they exist. */
 export class AbsentProcessors {
-  /** By context, and then by `knownKey`. */
-  #contexts = new Map<string, { absent: Map<string, AbsentProcessor>; sightings: Map<string, Sighting> }>()
+  #contexts = new Map<string, Observation>()
   readonly #saving = new SingleFlight<void>()
 
   constructor(private readonly deps: AbsentProcessorsDeps) {}
@@ -117,12 +127,16 @@ export class AbsentProcessors {
     const runsOf = indexRuns(statuses)
     const unknown = new Set(statuses)
     const sightings = new Map<string, Sighting>()
+    const relapsing = new Map<string, AbsentProcessor>()
     const missing: KnownProcessor[] = []
     const changed: KnownProcessor[] = []
     for (const processor of known.of(context)) {
       const running = runsOf(processor)
       const sighting = (running[0] && sightingOf(running[0])) ?? before?.sightings.get(knownKey(processor))
       if (sighting !== undefined) sightings.set(knownKey(processor), sighting)
+      const absence = before?.absent.get(knownKey(processor)) ?? before?.relapsing.get(knownKey(processor))
+      if (absence !== undefined && (running.length === 0 || !hasRecovered(sighting, absence)))
+        relapsing.set(knownKey(processor), absence)
       for (const status of running) unknown.delete(status)
       const { position, ...returned } = processor
       if (running.length === 0) missing.push(processor)
@@ -132,13 +146,20 @@ export class AbsentProcessors {
     if (missing.length > 0) {
       const stops = await this.#findStops(context, missing, sightings)
       for (const [i, processor] of missing.entries()) {
-        const { position, work } = stops[i]!
-        const sinceMs = before?.absent.get(knownKey(processor))?.sinceMs ?? this.deps.clock.monotonicMs()
-        absent.set(knownKey(processor), { ...processor, context, sinceMs, work })
-        if (processor.position === undefined) changed.push({ ...processor, position })
+        const { position, lag } = stops[i]!
+        const sinceMs = relapsing.get(knownKey(processor))?.sinceMs ?? this.deps.clock.monotonicMs()
+        absent.set(knownKey(processor), {
+          ...processor,
+          context,
+          sinceMs,
+          lag,
+          ...(position !== undefined && { position })
+        })
+        if (processor.position === undefined && position !== undefined)
+          changed.push({ ...processor, position })
       }
     }
-    this.#contexts.set(context, { absent, sightings })
+    this.#contexts.set(context, { absent, relapsing, sightings })
     if (!known.isKeeper(context)) return []
     // A restricted client must not replace the record of one that is not.
     const stored = new Set(known.of(context).map(knownKey))
@@ -146,30 +167,34 @@ export class AbsentProcessors {
     return [...changed, ...added]
   }
 
-  /** Returns where each processor has stopped, and its work from there on. One that no node remembers has stopped at the head. */
+  /** Returns the first event that each processor has yet to handle, and its lag. */
   async #findStops(context: string, processors: readonly KnownProcessor[], sightings: Map<string, Sighting>) {
     const { sources, served } = this.deps
-    const lookups = []
-    for (const processor of processors) {
-      const position = processor.position ?? (await this.#lastPosition(sightings.get(knownKey(processor))))
-      lookups.push({
-        position,
-        events: sources.isDcb(context) ? eventNamesFor(served.rules(context), processor.name) : []
-      })
-    }
-    const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
-    return found.map(({ position }) => ({
-      position,
-      work: position < head ? { nextToken: position, lag: head - position } : undefined
+    const positions: (number | undefined)[] = []
+    for (const processor of processors)
+      positions.push(processor.position ?? (await this.#lastPosition(sightings.get(knownKey(processor)))))
+    const lookups = processors.map(({ name }, i) => ({
+      position: positions[i] ?? 0,
+      events: sources.isDcb(context) ? eventNamesFor(served.rules(context), name) : []
     }))
+    const { head, found } = await sources.read({ context, isLinearizable: false, lookups })
+    return found.map(({ position }, i) =>
+      positions[i] === undefined && position < head
+        ? { position: undefined, lag: undefined }
+        : { position, lag: head - position }
+    )
   }
 
   /** The processor may have advanced after it was last measured. */
-  async #lastPosition(sighting: Sighting | undefined): Promise<number> {
-    if (sighting === undefined) return Number.MAX_SAFE_INTEGER
+  async #lastPosition(sighting: Sighting | undefined): Promise<number | undefined> {
+    if (sighting === undefined) return undefined
     const token = provenTokenPosition(lastReports(await this.deps.sources.history(sighting)))
     return Math.max(sighting.position, positionOfToken(token ?? 0, sighting.isFiltered))
   }
+}
+
+function hasRecovered(sighting: Sighting | undefined, { position = -1 }: AbsentProcessor): boolean {
+  return sighting === undefined || sighting.position > position || sighting.position >= sighting.head
 }
 
 export function knownKey({ name, application }: Pick<KnownProcessor, 'name' | 'application'>): string {

@@ -43,8 +43,9 @@ export async function viewConsumers(
         copies.length > 0 && (selector.consumer.name.includes('*') || instances.some(isRunBy))
       return instances.map(
         ({ clientId, caller }) =>
-          excluded.get(clientId) ??
+          excluded.get(readerKey({ caller, clientId })) ??
           byClient.get(readerKey({ caller, clientId })) ??
+          // A leader of release 0.5 lists the clients of a stream by their ids alone.
           byClient.get(clientId) ??
           (mayHaveCopy
             ? unknown(`the handler ${clientId} does not run ${describeConsumer(selector.consumer)}`)

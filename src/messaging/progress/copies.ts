@@ -12,7 +12,7 @@ export interface Reached {
 
 /** One copy of a read model: a persistent stream, or a processor with one token store. An in-memory token store belongs to one instance. */
 export interface Copy extends Reached {
-  /** For a stream, each is a `readerKey`, because anyone can claim any client id. */
+  /** Each is a `readerKey`, because anyone can claim any client id. */
   readonly clientIds: readonly string[]
   /** See `LogResponse`. */
   readonly trustedOnlyBy?: string | undefined
@@ -30,7 +30,7 @@ export interface Answerer {
 export interface Consumers {
   readonly head: number
   readonly copies: Copy[]
-  /** The clients that may not answer, however far their copy has come. */
+  /** By `readerKey`, the clients that may not answer, however far their copy has come. */
   readonly excluded: ReadonlyMap<string, Reached>
   /** Why the selector matches no consumer, or undefined if it matches one. */
   readonly mismatch: string | undefined

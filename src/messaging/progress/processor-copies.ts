@@ -1,5 +1,5 @@
 import { isSharedStore } from '../processor/processor-identity.js'
-import type { ProcessorStatus } from '../processor/processor-status.js'
+import type { ProcessorInstance, ProcessorStatus } from '../processor/processor-status.js'
 import { isHealthy } from '../processor/segments.js'
 import {
   type ConsumerSelector,
@@ -10,6 +10,7 @@ import {
   type Reached,
   unknown
 } from './copies.js'
+import { readerKey } from './event-logs.js'
 import type { OpenStreams } from './open-streams.js'
 import { mayHaveHandledOnlyEvent, type ProcessorPosition, positionOfToken } from './processor-position.js'
 import type { ProgressSources } from './progress-sources.js'
@@ -40,13 +41,16 @@ export async function readProcessors(
   const copies = statuses.map((status, i) => toCopy(status, readings[i]!, found[i]!.position, head))
   const subject = describeConsumer(consumer)
   const excluded = new Map<string, Reached>()
-  for (const [i, status] of statuses.entries())
-    for (const id of overtakenClients(status, readings[i]!))
-      excluded.set(
-        id,
-        unknown(`${id} is behind in a segment of ${subject} that another instance has claimed too`)
-      )
-  for (const id of silentClients) excluded.set(id, unknown(`${id} does not report on ${subject}`))
+  const silent = new Set(silentClients)
+  for (const [i, { instances }] of statuses.entries())
+    for (const instance of instances) {
+      const { client, segments } = instance
+      const exclude = (state: string) =>
+        excluded.set(readerKey(client), unknown(`${client.clientId} ${state}`))
+      if (silent.has(client.clientId) && segments.length === 0) exclude(`does not report on ${subject}`)
+      else if (isOvertaken(instance, readings[i]!))
+        exclude(`is behind in a segment of ${subject} that another instance has claimed too`)
+    }
   for (const node of silentNodes)
     copies.push({ ...unknown(`${node}, whose clients may run ${subject}, does not respond`), clientIds: [] })
   // A processor that streams all events needs no list.
@@ -88,7 +92,7 @@ function toCopy({ name, instances }: ProcessorStatus, reading: Reading, next: nu
   const copy = (position: number, state: string) => ({
     position,
     reason: `event processor ${name} ${state}`,
-    clientIds: instances.map(({ client }) => client.clientId)
+    clientIds: instances.map(({ client }) => readerKey(client))
   })
   if (!instances.some(({ isRunning }) => isRunning)) return copy(-1, 'is paused')
   if (!isComplete) {
@@ -113,13 +117,9 @@ function toCopy({ name, instances }: ProcessorStatus, reading: Reading, next: nu
   return copy(next, describeLag(next, head) + hint)
 }
 
-/** Such a client has probably lost its claim. But it may also have a clone of the database, which keeps the token store's identifier. */
-function overtakenClients({ instances }: ProcessorStatus, { position = 0, isFiltered }: Reading): string[] {
-  return instances
-    .filter(({ segments }) =>
-      segments.some(
-        segment => isHealthy(segment) && positionOfToken(segment.tokenPosition, isFiltered) < position
-      )
-    )
-    .map(({ client }) => client.clientId)
+/** Such an instance has probably lost its claim. But it may also have a clone of the database, which keeps the token store's identifier. */
+function isOvertaken({ segments }: ProcessorInstance, { position = 0, isFiltered }: Reading): boolean {
+  return segments.some(
+    segment => isHealthy(segment) && positionOfToken(segment.tokenPosition, isFiltered) < position
+  )
 }

@@ -77,10 +77,10 @@ export class ProgressMonitor {
     )
   }
 
-  /** Returns the processors that have work, and have had no instance for a minute. */
+  /** Returns the processors that have or may have work, and have had no instance for a minute. */
   abandoned(): AbsentProcessor[] {
     const cutoffMs = this.deps.clock.monotonicMs() - GRACE_MS
-    return this.deps.absent.list().filter(({ work, sinceMs }) => work !== undefined && sinceMs <= cutoffMs)
+    return this.deps.absent.list().filter(({ lag, sinceMs }) => lag !== 0 && sinceMs <= cutoffMs)
   }
 
   /** Returns the reports of this node's clients, without the leftovers that the latest sample has found. */

@@ -33,6 +33,8 @@ export const OPERATIONS = {
   GET_TAGS: ['READ_EVENTS', 'USE_CONTEXT'],
   /** Axon Server does not document names for the next two operations. Opening a persistent stream requires LIST_EVENTS. */
   CHANGE_PERSISTENT_STREAM: PROCESSORS,
+  /** Myelin's own operation, which is needed in addition to create a stream for another application, or to hand one over. */
+  ASSIGN_PERSISTENT_STREAM: ['ADMIN', 'CONTEXT_ADMIN'],
   LIST_PERSISTENT_STREAMS: ['ADMIN', 'CONTEXT_ADMIN', ...READING],
   /** Myelin's own operation. A reader may skip only in the streams that it may open, where it could just as well acknowledge the event. */
   SKIP_STREAM_EVENT: ['CONTEXT_ADMIN', ...READING],

@@ -109,6 +109,17 @@ t.test('merge chooses the smallest segment, after other clients have released it
   t.same(b.instructions.at(-1), 'mergeEventProcessorSegment 3')
 })
 
+t.test('one client cannot have an instruction that others have carried out count as rejected', async t => {
+  const { messaging } = messagingWith()
+  const [liar] = [connectProcessor(messaging, 'liar'), connectProcessor(messaging, 'honest')]
+  liar.respondWith('nothing')
+  const pausing = messaging.processors.pause(processorIdentity)
+  while (liar.instructions.length === 0) await new Promise(setImmediate)
+  const error = { errorCode: 'AXONIQ-1001', message: 'no', location: '', details: [] }
+  liar.session.result({ instructionId: liar.id()!, success: false, error })
+  await t.rejects(pausing, { code: 'AXONIQ-1004' })
+})
+
 t.test('a merge stops when a release fails', async t => {
   const { messaging } = messagingWith()
   const a = connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 2)] })

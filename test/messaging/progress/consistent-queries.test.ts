@@ -87,7 +87,7 @@ t.test("in a DCB context, only the client's own classic stream makes its positio
   const cluster = new ProgressCluster({})
   cluster.isDcb = true
   cluster.processor('one', at(9), { caller: 'shop' })
-  const handler = cluster.handler('one')
+  const handler = cluster.handler('one', 'answers', 'shop')
   for (const caller of ['forger', 'shop']) {
     cluster.streams = [{ context: 'default', reader: readerKey({ caller, clientId: 'one' }), position: 10 }]
     await cluster.failure({ id: caller })
@@ -163,6 +163,15 @@ t.test('an instance that has not reported yet is not judged by the progress of a
     cluster.handler('new', component)
     t.match(await cluster.failure(), /the handler new does not run event processor p/)
   }
+})
+
+t.test("another application's report under the handler's client id does not count for it", async t => {
+  const cluster = new ProgressCluster({})
+  cluster.processor('one', at(9), { caller: 'shop' })
+  cluster.processor('one', { ...at(0), tokenStoreIdentifier: 'other' }, { caller: 'billing' })
+  const handler = cluster.handler('one', 'answers', 'shop')
+  await cluster.failure({ id: 'q' })
+  t.same(handler.calls, ['query q'])
 })
 
 t.test('all rules that name a query apply', async t => {

@@ -121,8 +121,8 @@ export class ProgressCluster extends TestCluster {
     return client
   }
 
-  handler(clientId: string, component = 'answers'): Handler {
-    const handler = new Handler(this.get('b').queries, { clientId, component })
+  handler(clientId: string, component = 'answers', caller?: string): Handler {
+    const handler = new Handler(this.get('b').queries, { clientId, component, ...(caller && { caller }) })
     this.network.settle()
     return handler
   }

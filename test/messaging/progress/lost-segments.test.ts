@@ -93,6 +93,24 @@ t.test('queries are answered while the segments of an idle instance await their 
     }
 })
 
+t.test(
+  'they still are when an instance that stood by has claimed only some, unless it starts over',
+  async t => {
+    const claims = [
+      [at(9, undefined), /answered/],
+      [at(2, undefined), /unclaimed/],
+      [withSegments(at(9, undefined), { replaying: true }), /unclaimed/]
+    ] as const
+    for (const [claim, outcome] of claims) {
+      const { cluster, one, two, ask } = await setUp(at(), at(9, 9))
+      two.kill()
+      await cluster.pass()
+      one.info = claim
+      t.match(await ask(), outcome)
+    }
+  }
+)
+
 t.test('an unclaimed segment has passed the events that its DCB processor does not read', async t => {
   const { cluster, two, ask } = await setUp(at(10, undefined), at(undefined, 10), { events: 'Wanted' })
   cluster.isDcb = true

@@ -165,6 +165,25 @@ t.test('a crash loop is a stall, although neither a run nor a pause lasts a minu
   t.match(findings, [/is stalled.*event 5/])
 })
 
+t.test('so is one whose token store is in memory, and has a new id in each run', async t => {
+  const cluster = new ProgressCluster()
+  const findings = []
+  for (const [run, token] of [4, 4, 4, 5].entries()) {
+    const processor = cluster.processor(`run ${run}`, { ...at(token), tokenStoreIdentifier: `memory ${run}` })
+    await cluster.pass(10_000)
+    processor.kill()
+    findings.push((await findingsAfter(cluster, 30)).length)
+  }
+  t.same(findings, [0, 1, 1, 0])
+})
+
+t.test('a processor that has died unseen, together with its node, has an unknown lag', async t => {
+  const cluster = new ProgressCluster()
+  cluster.known = [{ name: 'p', application: 'answers', tokenStoreIdentifier: 'store' }]
+  t.match(await findingsAfter(cluster), [/has no instance.*How far it has come is unknown/])
+  t.notOk('position' in cluster.known[0]!)
+})
+
 t.test('the lag is unknown for a sum of positions, and while a segment has never been seen', async t => {
   for (const info of [at(189), at(9, undefined)]) {
     const cluster = new ProgressCluster()

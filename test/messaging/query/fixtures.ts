@@ -24,6 +24,7 @@ import {
   SubscriptionQueryResponse
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
+import { identifiedOwner } from '../../support/admission.js'
 import { unhurriedScheduler } from '../../support/scheduler.js'
 import { defaultOptions } from '../fixtures.js'
 
@@ -85,6 +86,7 @@ export function queriesWith(
 }
 
 export interface HandlerOptions {
+  readonly caller?: string
   readonly clientId?: string
   readonly component?: string
   readonly query?: string
@@ -100,6 +102,7 @@ export class Handler {
   constructor(queries: QueryRouter, options: HandlerOptions = {}) {
     const { clientId = 'handler', component = 'answers', query = 'find' } = options
     const { permits = 1_000_000, context = 'default' } = options
+    if (options.caller !== undefined) this.out.memory.transfer(identifiedOwner(options.caller, context))
     this.stream = queries.openHandlerStream(context, this.out)
     this.stream.subscribe({ name: query, resultName: 'Item', clientId, componentName: component })
     this.stream.addPermits(clientId, permits)

@@ -110,20 +110,20 @@ t.test(
     )
     await send(...Array.from({ length: 1100 }, (_, i) => `{"seek":${i + 2}}`))
     clock.advance(1000)
-    t.equal(take().length, 998)
+    t.equal(take().length, 118)
     clock.advance(60_000)
     await send('{"seek":0}')
     calls[0]!.call.fail(new ServerError('AXONIQ-2311', 'No'))
-    t.match(take(), [{ request: { seek: 0 }, outcome: 'failed', status: 'AXONIQ-2311', skipped: 102 }])
+    t.match(take(), [{ request: { seek: 0 }, outcome: 'failed', status: 'AXONIQ-2311', skipped: 982 }])
     stream.destroy()
   }
 )
 
-t.test('a seek cannot hide behind an acknowledgement', async t => {
+t.test('the opening of a stream cannot hide behind an acknowledgement', async t => {
   const describe = STREAM_AUDIT.OpenStream as (message: Buffer) => unknown
   const encode = (request: StreamRequest['request']) => encodeMessage(StreamRequest, { request })
   const ack = encode({ $case: 'acknowledgeProgress', value: { segment: 1, position: 7 } })
-  const seek = { segment: 1, token: 0 }
+  const open = { streamId: 'a', clientId: 'c', initializationProperties: undefined }
   t.equal(describe(ack), undefined)
-  t.same(describe(Buffer.concat([ack, encode({ $case: 'seek', value: seek })])), { seek })
+  t.same(describe(Buffer.concat([ack, encode({ $case: 'open', value: open })])), { stream: 'a', client: 'c' })
 })

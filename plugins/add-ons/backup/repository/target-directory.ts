@@ -7,6 +7,8 @@ import { INCOMPLETE_FILE, MANIFEST_FILES } from '../manifest.js'
 import type { NodeDirectories } from '../node-directories.js'
 
 const RESERVED: readonly string[] = [INCOMPLETE_FILE, INCOMPLETE_FILE + TEMPORARY_SUFFIX, ...MANIFEST_FILES]
+/** The default location is the node's working directory, where a backup with such a name could keep the node from starting. */
+const NODE_FILE = /^(config|log|plugins|secrets|security)$|\.(json|pid|properties|ya?ml)$/i
 
 /**
  * Resolves the requested backup directory, which is absolute or relative to `location`, to a real path. Throws a BadRequest unless the
@@ -32,6 +34,9 @@ export async function resolveTargetDirectory(
     throw new BadRequest(
       `${name} contains ${reserved}, which is reserved for a file of the backup format: choose another name`
     )
+  const [top = ''] = relative(root, directory).split(sep)
+  if (NODE_FILE.test(top))
+    throw new BadRequest(`${top} is reserved for the node's own files: choose another name`)
   for (const used of await Promise.all(
     [own.events, own.state, own.journal].map(path => resolveLinks(fs, path))
   ))
