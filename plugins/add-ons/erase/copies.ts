@@ -132,7 +132,12 @@ function inspectScheduled(item: StoredItem, search: CopySearch, copies: Copies):
     (item.tag.includes(`${subject.key}=${subject.id}`) || isAbout(subject, original, literals, masking))
   const copied = literals.filter(each => masking?.values.isOne(each)).map(each => fieldOf(type, each.path))
   // Decisions may depend on an event with tags, so it is never blanked.
-  const masked = isAttributed && masking ? maskEvent(original, [...masking.fields, ...copied]) : undefined
+  const identity = {
+    identifiers: item.tag.map(tag => tag.slice(tag.indexOf('=') + 1)),
+    rules: masking?.rules ?? []
+  }
+  const masked =
+    isAttributed && masking ? maskEvent(original, [...masking.fields, ...copied], identity) : undefined
   const erased = masking ? masked : isAttributed && item.tag.length === 0 && { event: blankEvent(original) }
   if (masked !== undefined) masking!.add(type, masked)
   const event = erased ? erased.event : undefined
@@ -170,7 +175,7 @@ function isAbout(
     mayIdentify(each, { key, id }) && (key === undefined || stemOf(each.path[0]!) === '')
   if (!masking || !members.some(isBare) || !holdsValue(literals, masking)) return false
   const removed = new ErasedValues()
-  maskEvent(event, withoutReplacements(masking), removed)
+  maskEvent(event, withoutReplacements(masking), { identifiers: [id], rules: masking.rules }, removed)
   return masking.values.includesAll(removed)
 }
 

@@ -20,6 +20,7 @@ import {
   startCompaction
 } from './erasure.js'
 import { type Field, parseField } from './fields.js'
+import { fetchEncryptionRules } from './identifiers.js'
 import { fetchMemberProgress, type MemberProgress } from './members.js'
 import {
   describeMasking,
@@ -184,18 +185,19 @@ class EraseRun {
     const skipFlag = masking ? 'skip-unreadable' : 'skip-tagged'
     const needsSkip = skipped > 0 && !args.has(skipFlag)
     const isRefused = needsSkip || (isMatching && objections.length > 0)
-    for (const objection of objections) warn(objection)
     const selectionCode = isRefused ? EXIT_CODES.refused : isMatching ? 0 : EXIT_CODES.noMatch
     if (isRefused || args.has('dry-run') || (!hasWork && plan.earlier === undefined)) {
       const reason = isRefused && !needsSkip ? ', because of the objections above' : ''
       const advice = needsSkip && hasWork ? ` Add --${skipFlag} to erase the other events.` : ''
-      return this.#result(selectionCode, [preview, `Nothing was changed${reason}.${advice}`], {
+      if (!server.isJson) terminal.print(`${preview}\n`)
+      for (const objection of objections) warn(objection)
+      return this.#result(selectionCode, [`Nothing was changed${reason}.${advice}`], {
         ...counts,
         changed: false
       })
     }
 
-    warn(preview)
+    for (const text of [preview, ...objections]) warn(text)
     if (hasWork) await confirmName(args, context, 'This cannot be undone.')
     const signal = terminal.interruption()
     try {
@@ -247,7 +249,8 @@ class EraseRun {
     if (newest?.state === APPLYING) await this.#awaitApplied(id!)
 
     const scanner = await Scanner.open(client, this.#progress('Searching', 'events'))
-    const masking = fields.length > 0 ? new Masking(fields, subject) : undefined
+    const masking =
+      fields.length > 0 ? new Masking(fields, subject, await fetchEncryptionRules(client)) : undefined
     const selection = await this.#select(scanner, conditions, masking)
     if (masking) await sampleVersions(client, scanner.firstToken, masking)
     const hasLostEvents = scanner.firstToken > 0

@@ -13,8 +13,9 @@ import {
 } from '../../../src/wire/generated/event.js'
 import { encodeMessage, eventWithToken, wrapMessage } from '../../../src/wire/index.js'
 import type { Field } from './fields.js'
+import { fetchEncryptionRules } from './identifiers.js'
 import { maskEvent } from './masking.js'
-import { readEvents } from './stored-events.js'
+import { readForMasking } from './stored-events.js'
 
 const service = rpcs.EventTransformationService
 const DESCRIPTION = /^myelin erase: (\d+) events, tokens [0-9a-f]+$/
@@ -67,6 +68,7 @@ export async function prepareErasure(
 ): Promise<string> {
   const { tokens, fields } = changes
   const description = describe(changes)
+  const rules = fields.length > 0 ? await fetchEncryptionRules(client) : []
   const newest = await newestTransformation(client, signal)
   const resumed =
     newest?.state === TransformationState.ACTIVE && newest.description === description ? newest : undefined
@@ -80,8 +82,14 @@ export async function prepareErasure(
     if (fields.length === 0)
       for (const token of remaining) yield encode({ $case: 'deleteEvent', value: { token } })
     else
-      for await (const { token, event } of readEvents(client, remaining, undefined, signal)) {
-        const masked = maskEvent(event, fields)
+      for await (const { token, event, identity } of readForMasking(
+        client,
+        remaining,
+        rules,
+        undefined,
+        signal
+      )) {
+        const masked = maskEvent(event, fields, identity)
         if (masked === undefined)
           throw new Error(`Event ${token} can no longer be read. Check "myelin plugins"`)
         yield Buffer.concat([

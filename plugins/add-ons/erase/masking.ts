@@ -1,6 +1,7 @@
 /** Masks the fields of one event, and looks for their values elsewhere. Nothing here calls a server. */
 import { type InterceptedMessage, READ, readEventContent, type TypedValue } from '../../../src/wire/index.js'
 import { type Field, fieldsFor, isTypeMarker, parsePayload } from './fields.js'
+import type { Identity } from './identifiers.js'
 import type { Member, Value } from './payload.js'
 import { type Example, PayloadMask } from './payload-mask.js'
 import { maskText } from './shapes.js'
@@ -11,8 +12,10 @@ export const BLANK_TYPE = 'empty'
 const RESERVED_PREFIX = 'myelin.'
 /** Readers see this metadata key only while the plugin `encryption` is not there to decrypt the event. */
 const ENCRYPTED_KEY = 'myelin.encryption'
-/** A shorter value occurs within other text by chance, so it counts only as a whole string. */
+/** A shorter value occurs within other text by chance, so it counts only as a whole word. */
 const DISTINCTIVE_LENGTH_MIN = 6
+/** Scripts without letter case, such as Chinese, have no spaces between words either. */
+const WORD_CHARACTER = '[\\p{LC}\\p{N}]'
 const VALUES_MAX = 1000
 
 export interface Masked {
@@ -41,6 +44,7 @@ export class ErasedValues {
   isIncomplete = false
   readonly #values = new Set<string>()
   readonly #needles: string[] = []
+  readonly #words: { readonly text: string; readonly pattern: RegExp }[] = []
 
   get isEmpty(): boolean {
     return this.#values.size === 0
@@ -54,7 +58,11 @@ export class ErasedValues {
     this.#values.add(lower)
     const quoted = JSON.stringify(lower)
     if (lower.length >= DISTINCTIVE_LENGTH_MIN) this.#needles.push(...new Set([lower, quoted.slice(1, -1)]))
-    else if (isString) this.#needles.push(quoted)
+    else if (lower.length > 1 && /\p{L}/u.test(lower)) {
+      const escaped = lower.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&')
+      const pattern = new RegExp(`(?<!${WORD_CHARACTER})${escaped}(?!${WORD_CHARACTER})`, 'u')
+      this.#words.push({ text: lower, pattern })
+    } else if (isString) this.#needles.push(quoted)
   }
 
   includesAll(others: ErasedValues): boolean {
@@ -70,12 +78,15 @@ export class ErasedValues {
   /** Returns whether a text contains one of the values, in any letter case. */
   areIn(text: string): boolean {
     const lower = text.toLowerCase()
-    return this.#needles.some(needle => lower.includes(needle))
+    return (
+      this.#needles.some(needle => lower.includes(needle)) ||
+      this.#words.some(({ text, pattern }) => lower.includes(text) && pattern.test(lower))
+    )
   }
 
   areInLiteral({ value, isString }: Omit<Literal, 'path'>): boolean {
     // A mask may contain an erased value by chance.
-    return this.areIn(isString ? JSON.stringify(value) : value) && maskText(value) !== value
+    return this.areIn(isString ? `"${value}"` : value) && maskText(value) !== value
   }
 
   /** Like `areIn`, for a tag value or an aggregate identifier, which may also be a short number. */
@@ -92,6 +103,7 @@ export class ErasedValues {
 export function maskEvent(
   event: Buffer,
   fields: readonly Field[],
+  identity?: Identity,
   values?: ErasedValues
 ): Masked | undefined {
   const { message, seal } = READ.event(event)
@@ -102,7 +114,10 @@ export function maskEvent(
   if (own.length > 0 && data.length > 0) {
     const parsed = parsePayload(data)
     if (parsed === undefined) return undefined
-    payload = new PayloadMask(parsed, own)
+    payload = new PayloadMask(parsed, own, {
+      identifiers: [readEventContent(event).event.aggregateIdentifier, ...(identity?.identifiers ?? [])],
+      rules: identity?.rules.filter(rule => rule.type === type) ?? []
+    })
     const masked = payload.result()
     if (masked !== undefined) message!.setPayload({ data: Buffer.from(masked) })
     if (values !== undefined) addErased(payload.erased, values)

@@ -1,13 +1,22 @@
 /** Masks the fields of one payload, such that the application can still load it. */
 import { type Field, formatStep, isTypeMarker, select } from './fields.js'
-import { applyEdits, type Edit, JAVA_CLASS, type Member, type Payload, type Value } from './payload.js'
+import { type Identity, identifiersIn, subjectsIn } from './identifiers.js'
+import {
+  applyEdits,
+  type Edit,
+  JAVA_CLASS,
+  type Member,
+  type Payload,
+  type Value,
+  withDescendants
+} from './payload.js'
 import { isConstantLike, maskNumbers, maskText } from './shapes.js'
 import { hasDuplicates } from './xml.js'
 
 /** What a class can call a member. Any other name is the key of a map, and thus data. */
 const MEMBER_NAME = /^[\p{L}_$@#][\p{L}\p{N}_$:-]*$/u
 /** The names under which applications often record which subtype an object is. */
-const DISCRIMINATOR = /^_?(type|kind|class|className)$|^_tag$/
+const DISCRIMINATOR = /^_?(type|kind|class|className)$|^_tag$|[a-z](Type|Kind|_type|_kind)$/
 const TYPE_NAME = /^[a-zA-Z][\w.$-]*$/
 
 /** A field's value, as it is written before and after masking. */
@@ -25,18 +34,32 @@ export class PayloadMask {
   readonly constants = new Map<string, string>()
   /** The paths of the strings that stay, because they may be type markers. */
   readonly keptPaths = new Set<string>()
+  /** The paths of the objects whose members stay, although their names may be the keys of a map. */
+  readonly keptKeys = new Set<string>()
+  /** The paths of the identifiers that stay within a field. */
+  readonly keptIdentifiers = new Set<string>()
+  /** The fields that name an identifier, which stays. */
+  readonly identifierFields = new Set<Field>()
+  /** The fields whose replacement is not applied, because it would move encrypted data to another subject's key. */
+  readonly subjectFields = new Set<Field>()
+  readonly #identifiers: ReadonlySet<Value>
+  /** The subjects of the encrypted values that no field selects. */
+  readonly #subjects: ReadonlySet<Value>
   readonly #selected = new Map<Field, Value[]>()
   /** The values that a path selects, as opposed to those within them. */
   readonly #named = new Set<Value>()
   readonly #hasSmallNames: boolean
+  readonly #replaced = new Set<Value>()
   readonly #visited = new Set<Value>()
   readonly #edits: Edit[] = []
 
   /** Throws if a replacement does not fit. */
   constructor(
     private readonly payload: Payload,
-    fields: readonly Field[]
+    fields: readonly Field[],
+    identity: Identity = { identifiers: [], rules: [] }
   ) {
+    this.#identifiers = identifiersIn(payload.root, identity)
     this.#hasSmallNames = !hasOnlyCapitals(payload.root.members)
     for (const field of fields) {
       const selected = select(payload.root, field.steps)
@@ -45,11 +68,17 @@ export class PayloadMask {
       this.#selected.set(field, values)
       for (const value of values) this.#named.add(value)
     }
+    const selected = withDescendants(this.#named)
+    this.#subjects = new Set(
+      subjectsIn(payload.root, identity.rules).flatMap(({ subject, encrypted }) =>
+        encrypted.every(value => selected.has(value)) ? [] : subject
+      )
+    )
     // A replacement takes precedence over the default mask of an enclosing value.
     for (const [field, values] of this.#selected)
       if (field.replacement) for (const value of values) this.#replace(value, field)
     for (const [field, values] of this.#selected)
-      if (!field.replacement) for (const value of values) this.#mask(value, field.path)
+      if (!field.replacement) for (const value of values) this.#mask(value, field)
   }
 
   /** Returns the masked text, or undefined if it is the same. Throws if Java could not load it. */
@@ -74,34 +103,49 @@ export class PayloadMask {
     return before === after ? undefined : { before, after }
   }
 
-  #replace(value: Value, { text: field, replacement }: Field): void {
+  #replace(value: Value, field: Field): void {
+    const { replacement } = field
     const { format, text } = this.payload
     const edits = value.replace(replacement!)
     if (edits === undefined)
       throw new Error(
-        `Nothing was changed, because --field ${field} would replace ${format === 'XML' ? 'an' : 'a'} ${format} ${value.kind} with a JSON ${replacement!.value.kind}, which applications may be unable to load`
+        `Nothing was changed, because --field ${field.text} would replace ${format === 'XML' ? 'an' : 'a'} ${format} ${value.kind} with a JSON ${replacement!.value.kind}, which applications may be unable to load`
       )
     if (this.#visited.has(value)) return
     this.#visited.add(value)
+    this.#replaced.add(value)
     if (edits.every(edit => edit.text === text.slice(edit.start, edit.end))) return
-    this.#erase([value], edits)
+    if (holdsAny(value, this.#subjects)) this.subjectFields.add(field)
+    else this.#erase([value], edits)
   }
 
   /** References can make a value arbitrarily deep, so this does not recurse. */
-  #mask(root: Value, rootPath: string): void {
-    const pending = [{ value: root, path: rootPath }]
+  #mask(root: Value, field: Field): void {
+    const isNamed = field.steps.at(-1)?.name !== undefined
+    const pending = [{ value: root, path: field.path }]
     for (const { value, path } of pending) {
+      if (this.#identifiers.has(value) && !this.#replaced.has(value)) {
+        if (value === root && isNamed) this.identifierFields.add(field)
+        else this.keptIdentifiers.add(path)
+        continue
+      }
       if (this.#visited.has(value)) continue
       this.#visited.add(value)
       if (value.members.length === 0) this.#maskScalar(value, path)
       for (const member of value.kind === 'array' ? this.#maskArray(value) : this.#maskObject(value)) {
         const isKey = member.key !== undefined && isMapEntry(value, member)
-        const next = path + (isKey || value.isCollection ? '[*]' : formatStep(member.name))
+        const mayBeKey = !isKey && this.#mayBeKey(member)
+        const next = path + (isKey || mayBeKey || value.isCollection ? '[*]' : formatStep(member.name))
         if (isKey) pending.push({ value: member.key!, path: next })
+        if (mayBeKey) this.keptKeys.add(path)
         if (mayBeTypeMarker(value, member) && !this.#named.has(member.value)) this.keptPaths.add(next)
         else pending.push({ value: member.value, path: next })
       }
     }
+  }
+
+  #mayBeKey({ name }: Member): boolean {
+    return /\P{ASCII}/u.test(`${name}`) || (this.#hasSmallNames && /^[A-Z]/.test(`${name}`))
   }
 
   #maskScalar(value: Value, path: string): void {
@@ -119,7 +163,9 @@ export class PayloadMask {
     if (!isCollection && kinds.size > 1) return members
     const isNumeric = !isCollection && members.every(({ value }) => value.kind === 'number')
     const masks = isNumeric ? maskNumbers(members.map(({ value }) => value.text)) : undefined
-    if (masks === undefined) return this.#remove(array, members) ? [] : members
+    // The day of a date may equal an identifier by chance.
+    if (masks === undefined || (masks[0] === '0' && holdsAny(array, this.#identifiers)))
+      return this.#remove(array, members, () => true)
     for (const [i, { value }] of members.entries())
       if (!this.#visited.has(value)) this.#write(value, masks[i]!)
     return []
@@ -133,20 +179,23 @@ export class PayloadMask {
       hasOnlyCapitals(members) &&
       (members.length > 1 || members[0]?.value.kind !== 'object') &&
       this.#hasSmallNames
-    const isEntry = (member: Member) => isMap || isMapEntry(object, member)
-    return this.#remove(object, members.filter(isEntry))
-      ? members.filter(member => !isEntry(member))
-      : members
+    return this.#remove(object, members, member => isMap || isMapEntry(object, member))
   }
 
-  #remove(parent: Value, members: readonly Member[]): boolean {
-    const edits = members.length === 0 ? [] : parent.remove(new Set(members))
-    if (edits !== undefined)
-      this.#erase(
-        members.flatMap(({ key, value }) => (key === undefined ? [value] : [key, value])),
-        edits
-      )
-    return edits !== undefined
+  /** Removes the members that match and hold no identifier, if the payload allows it. Returns those that stay. */
+  #remove(
+    parent: Value,
+    members: readonly Member[],
+    matches: (member: Member) => boolean
+  ): readonly Member[] {
+    const removed = new Set(members.filter(each => matches(each) && !holdsAny(each.value, this.#identifiers)))
+    const edits = removed.size === 0 ? undefined : parent.remove(removed)
+    if (edits === undefined) return members
+    this.#erase(
+      [...removed].flatMap(({ key, value }) => (key === undefined ? [value] : [key, value])),
+      edits
+    )
+    return members.filter(member => !removed.has(member))
   }
 
   #write(value: Value, text: string): void {
@@ -157,6 +206,10 @@ export class PayloadMask {
     for (const value of values) this.erased.add(value)
     for (const edit of edits) this.#edits.push(edit)
   }
+}
+
+function holdsAny(value: Value, values: ReadonlySet<Value>): boolean {
+  return values.size > 0 && [...withDescendants([value])].some(each => values.has(each))
 }
 
 function hasOnlyCapitals(members: readonly Member[]): boolean {

@@ -7,13 +7,14 @@ import type { Copies, CopySearch } from './copies.js'
 import type { Field } from './fields.js'
 import type { Selection } from './selection.js'
 import type { Masking } from './stored-events.js'
-import type { Version } from './versions.js'
 
 const ROWS_MAX = 10
 const VERSION_ROWS_MAX = 30
 const EXAMPLE_LENGTH_MAX = 40
 /** A shorter word in capitals is more often an initial, or the code of a country, than the constant of an enum. */
 const CONSTANT_LENGTH_MIN = 3
+
+const IDENTIFIER = 'an identifier (of the aggregate, a tag, an object or a subject of encryption)'
 
 export interface Findings {
   readonly selection: Selection
@@ -54,11 +55,6 @@ export function formatPreview(where: string, findings: Findings, showsValues: bo
   if (short.length > 0)
     lines.push(
       `These fields become empty. If one is an enum, the application cannot load it without a replacement:${list(short.map(([field]) => field))}`
-    )
-  const { lookalikes = [] } = masking?.versions ?? {}
-  if (lookalikes.length > 0)
-    lines.push(
-      `These look like the addresses that are masked, and stay unless you add them with --field:${list(lookalikes)}`
     )
   if (masking?.sharedCount)
     lines.push(
@@ -136,16 +132,15 @@ function formatRows(headings: readonly string[], rows: readonly (readonly string
  * Returns the reasons why masking could miss data or break an application, each with its remedy. `allowed` has the values of
  * `--allow-missing`.
  */
-export function objectionsTo({ versions, constants }: Masking, allowed: readonly string[]): string[] {
-  const describe = ({ revision }: Version) =>
-    revision === '' ? 'the events without a version' : `version ${revision}`
+export function objectionsTo(masking: Masking, allowed: readonly string[]): string[] {
+  const { versions, constants, identifierFields, subjectFields } = masking
   const gaps = versions.gaps
     .filter(({ version }) => !allowed.includes(version.name))
-    .map(({ version, other, fields, suspects }) => {
-      const missing = formatList(fields.map(({ path }) => path))
-      const hint =
-        suspects.length > 0 ? ` These would stay in it: ${formatList(suspects.slice(0, ROWS_MAX))}.` : ''
-      return `${version.type}: ${missing} not found in ${describe(version)}, unlike in ${describe(other)}.${hint} If the data has another name there, add a --field for it. If not, add --allow-missing '${version.name}'.`
+    .map(({ version, missing, suspects, isPartial }) => {
+      const name = version.revision === '' ? 'the unnumbered version' : `version ${version.revision}`
+      const listed = (paths: readonly string[]) => formatList(paths.slice(0, ROWS_MAX))
+      const hint = suspects.length > 0 ? `, and has these unmasked fields: ${listed(suspects)}` : ''
+      return `${version.type}: ${isPartial ? 'an event of ' : ''}${name} lacks ${listed(missing)}${hint}. If the data has another name there, add a --field for it. If not, add --allow-missing '${version.name}'.`
     })
   const unknown = versions.unknownFields
     .map(({ type, path }) => (type === undefined ? path : `${type}:${path}`))
@@ -160,14 +155,29 @@ export function objectionsTo({ versions, constants }: Masking, allowed: readonly
       ([field]) =>
         `${field} may be an enum, which the application cannot load if it is empty. Give it a replacement, as in --field '${field}="UNKNOWN"'. That can be null, or "" if it is text.`
     )
-  return [...gaps, ...unknown, ...enums]
+  const identifiers = [...identifierFields].map(
+    field =>
+      `${field} holds ${IDENTIFIER}, which the application or a later shred may depend on. Leave the field out. If nothing depends on it, give it a replacement, as in --field '${field}=null'.`
+  )
+  const subjects = [...subjectFields].map(
+    field =>
+      `${field} holds the subject of encrypted fields that stay, so shredding the subject would no longer reach them. Leave the field out, or mask those fields too.`
+  )
+  return [...gaps, ...unknown, ...enums, ...identifiers, ...subjects]
 }
 
 /** Returns a warning for each kind of place in which the data may remain. */
 export function remainderWarnings({ search: { masking, remaining } }: Findings): string[] {
   const { remainingTags = [], remainingFields = [], keptFields = [], values } = masking ?? {}
   const [tags, fields, kept] = [[...remainingTags], [...remainingFields], [...keptFields]]
+  const [identifiers, keys] = [[...(masking?.keptIdentifiers ?? [])], [...(masking?.keptKeys ?? [])]]
+  const lookalikes = masking?.versions.lookalikes ?? []
   return [
+    identifiers.length > 0 && `Each of these holds ${IDENTIFIER}, which stays:${list(identifiers)}`,
+    keys.length > 0 &&
+      `The names of the members of these objects stay. If one is a map with personal keys, replace it, as in --field '${keys[0]}={}':${list(keys)}`,
+    lookalikes.length > 0 &&
+      `These look like the addresses that are masked, and stay unless you add them with --field:${list(lookalikes)}`,
     kept.length > 0 &&
       `These may say which class an object has, so they stay unless you add them with --field:${list(kept)}`,
     masking?.isSampleIncomplete === true &&

@@ -9,10 +9,10 @@ const TELEPHONE = '+10000000000'
 /** No value with a shape is longer, except for a URI. It bounds the cost of the patterns. */
 const SHAPE_LENGTH_MAX = 400
 
-const ZONE_ID =
-  '(?:(?:Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Europe|Indian|Pacific|Etc|US)/[\\w/+-]+|(?:UTC|GMT)(?:[+-][\\d:]+)?)'
 const OFFSET = '[+-]\\d\\d(?::?\\d\\d){0,2}'
-const TIME = `\\d\\d?:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?(?:Z| ?${OFFSET}| [A-Z]{3,5})?(?:\\[${ZONE_ID}\\])?`
+const TIME = `\\d\\d?:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?(?:Z| ?${OFFSET}| [A-Z]{3,5})?(?:\\[[\\w/+:-]+\\])?`
+const MONTH =
+  '(?:Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|Apr(?:il)?|May|June?|July?|Aug(?:ust)?|Sep(?:t|tember)?|Oct(?:ober)?|Nov(?:ember)?|Dec(?:ember)?)'
 const ISO_DATE = '(?:\\d{4}|[+-]\\d{4,9})([-/])\\d\\d\\1\\d\\d'
 
 /** The first pattern that matches decides. */
@@ -39,12 +39,18 @@ const SHAPES: readonly (readonly [pattern: string, mask: string | ((match: RegEx
     `\\d\\d?([-/.])\\d\\d?\\1\\d{4}(?:( )(${TIME}))?`,
     ([, dot, space = '', time = '']) => `01${dot}01${dot}1970${space}${midnight(time)}`
   ],
+  // May is the only month whose name fits both the short and the long format.
+  [
+    `((?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)(\\w*day)?, )?(\\d\\d?[ -]${MONTH}[ -]|${MONTH} \\d\\d?,? )\\d{4}(?:(,? )(${TIME}))?`,
+    ([, weekday, long, date, space = '', time = '']) =>
+      `${weekday ? (long ? 'Friday, ' : 'Fri, ') : ''}${date!.replace(/\d+/, '01').replace(/[a-z]+/i, 'May')}1970${space}${midnight(time)}`
+  ],
   ['(19|20)\\d\\d(0[1-9]|1[0-2])(0[1-9]|[12]\\d|3[01])', '19700101'],
   ['\\d{4}-(0[1-9]|1[0-2])', '1970-01'],
   ['--\\d\\d-\\d\\d', '--01-01'],
   [TIME, ([time]) => midnight(time)],
   ['[+-]\\d\\d:\\d\\d', '+00:00'],
-  [ZONE_ID, 'UTC'],
+  ['(UTC|GMT)([+-][\\d:]+)?|[CE]ET', 'UTC'],
   ['-?P(-?\\d+[YMWD])*T(-?[\\d.]+[HMS])+', 'PT0S'],
   ['-?P(-?\\d+[YMWD])+', 'P0D'],
   // A telephone number (E.164).
@@ -65,7 +71,7 @@ export function maskText(padded: string): string {
     const match = pattern.exec(text)
     if (match !== null) return typeof mask === 'string' ? mask : mask(match)
   }
-  return maskUri(text) ?? maskAddress(text) ?? ''
+  return maskUri(text) ?? maskAddress(text) ?? (isZoneId(text) ? 'UTC' : '')
 }
 
 /**
@@ -92,10 +98,20 @@ export function isConstantLike(text: string): boolean {
 function midnight(time: string): string {
   return time
     .replace(/\[.*/, '[UTC]')
-    .replace(/ [A-Z]+/, ' UTC')
+    .replace(/ (?!GMT)[A-Z]+/, ' UTC')
     .replace(/\d/g, '0')
     .replace(/^0:/, '00:')
     .replace('-', '+')
+}
+
+/** A word in capitals, such as `ART` or `WET`, is more often the constant of an enum. */
+function isZoneId(text: string): boolean {
+  if (!/^[A-Z][\w/+-]+$/.test(text) || /^[A-Z]+$/.test(text)) return false
+  try {
+    return Boolean(new Intl.DateTimeFormat('en', { timeZone: text }))
+  } catch {
+    return false
+  }
 }
 
 function maskUri(text: string): string | undefined {

@@ -6,6 +6,7 @@ import { type Client, MyelinError, rpcs } from '../../../src/client/index.js'
 import { formatList } from '../../../src/kernel/index.js'
 import { READ, readEventContent } from '../../../src/wire/index.js'
 import { type Field, fieldOf } from './fields.js'
+import type { EncryptionRule } from './identifiers.js'
 import { BLANK_TYPE, ErasedValues, literalsOf, type Masked, maskEvent } from './masking.js'
 import type { Example } from './payload-mask.js'
 import { type Match, Selection, type Subject } from './selection.js'
@@ -34,6 +35,11 @@ export class Masking {
   readonly constants = new Map<string, number>()
   /** The `TYPE:PATH` of each string that stays, because it may be a type marker. */
   readonly keptFields = new Set<string>()
+  /** Likewise for the paths and fields of the same names in `PayloadMask`. */
+  readonly keptKeys = new Set<string>()
+  readonly keptIdentifiers = new Set<string>()
+  readonly identifierFields = new Set<string>()
+  readonly subjectFields = new Set<string>()
   /** The tag values of the events that have a field. The snapshots of those entities may hold its value. */
   readonly tagValues = new Set<string>()
   /** Where an erased value would remain in the selected events: the keys of tags, and other fields. */
@@ -44,7 +50,8 @@ export class Masking {
 
   constructor(
     readonly fields: readonly Field[],
-    readonly subject: Subject | undefined
+    readonly subject: Subject | undefined,
+    readonly rules: readonly EncryptionRule[]
   ) {
     this.counts = new Map(fields.map(field => [field, 0]))
     this.versions = new Versions(fields)
@@ -52,7 +59,7 @@ export class Masking {
 
   /** Records what masking does to an event of this type, whether it is stored or scheduled. */
   add(type: string, { found, payload, exampleOf }: Masked): void {
-    const { fields, examples, constants, keptFields } = this
+    const { fields, examples, constants } = this
     this.versions.addKnown(found)
     for (const field of fields) {
       const example = examples.has(field) ? undefined : exampleOf(field)
@@ -63,8 +70,16 @@ export class Masking {
       if (constants.has(field) || constants.size < REMAINDERS_MAX)
         constants.set(field, Math.max(length, constants.get(field) ?? 0))
     }
-    for (const path of payload?.keptPaths ?? [])
-      if (keptFields.size < REMAINDERS_MAX) keptFields.add(`${type}:${path}`)
+    if (payload === undefined) return
+    const record = (to: Set<string>, paths: Iterable<string | Field>) => {
+      for (const each of paths)
+        if (to.size < REMAINDERS_MAX) to.add(`${type}:${typeof each === 'string' ? each : each.path}`)
+    }
+    record(this.keptFields, payload.keptPaths)
+    record(this.keptKeys, payload.keptKeys)
+    record(this.keptIdentifiers, payload.keptIdentifiers)
+    record(this.identifierFields, payload.identifierFields)
+    record(this.subjectFields, payload.subjectFields)
   }
 }
 
@@ -82,6 +97,22 @@ export async function* readEvents(
       signal
     }))
       yield { token, event: content!.value, isTagged }
+  }
+}
+
+/** Like `readEvents`, and adds what masking must keep. `tags` is undefined in a classic context. */
+export async function* readForMasking(
+  client: Client,
+  tokens: readonly number[],
+  rules: readonly EncryptionRule[],
+  progress?: Progress,
+  signal?: AbortSignal
+) {
+  let hasTags = true
+  for await (const { token, event } of readEvents(client, tokens, progress, signal)) {
+    const tags: Tags | undefined = hasTags ? await tagsOf(client, token) : undefined
+    hasTags = tags !== undefined
+    yield { token, event, tags, identity: { identifiers: tags?.map(({ value }) => value) ?? [], rules } }
   }
 }
 
@@ -109,8 +140,8 @@ export async function selectMasked(
   const { fields, values, counts } = masking
   masking.selectedCount = tokens.length
   const selection = new Selection()
-  for await (const { token, event } of readEvents(client, tokens, progress)) {
-    const masked = maskEvent(event, fields, values)
+  for await (const { token, event, identity } of readForMasking(client, tokens, masking.rules, progress)) {
+    const masked = maskEvent(event, fields, identity, values)
     const { payload } = READ.event(event).message!
     if (masked !== undefined && payload.type !== BLANK_TYPE) {
       masking.add(payload.type, masked)
@@ -130,7 +161,7 @@ export async function selectMasked(
 /** Shows `masking` a sample of the context's events, because the selected ones may all be of versions that lack a field. */
 export async function sampleVersions(client: Client, firstToken: number, masking: Masking): Promise<void> {
   const { newestEvents, windows, windowEvents, bytesMax } = SAMPLE
-  if (masking.selectedCount === 0 || masking.versions.isConclusive) return
+  if (masking.selectedCount === 0) return
   const head = await client.events.head()
   const newestFrom = Math.max(firstToken, head - newestEvents)
   const stride = Math.max(windowEvents, Math.floor((newestFrom - firstToken) / windows))
@@ -164,9 +195,13 @@ async function inspectChanges(
 ): Promise<void> {
   const { fields, subject, values, tagValues, remainingTags, remainingFields } = masking
   const subjectKeys = new Set<string>()
-  let hasTags = true
-  for await (const { token, event } of readEvents(client, tokens, progress)) {
-    const masked = maskEvent(event, fields)?.event ?? event
+  for await (const { token, event, tags, identity } of readForMasking(
+    client,
+    tokens,
+    masking.rules,
+    progress
+  )) {
+    const masked = maskEvent(event, fields, identity)?.event ?? event
     const message = READ.event(masked).message!
     for (const { path, ...literal } of literalsOf(message, masked)) {
       if (!values.areInLiteral(literal) || remainingFields.size >= REMAINDERS_MAX) continue
@@ -176,12 +211,10 @@ async function inspectChanges(
     }
 
     const { aggregateType, aggregateIdentifier } = readEventContent(event).event
-    const tags: Tags | undefined = hasTags ? await tagsOf(client, token) : undefined
-    hasTags = tags !== undefined
     for (const { key, value } of tags ?? [{ key: aggregateType, value: aggregateIdentifier }]) {
       if (changed.has(token)) tagValues.add(value)
       if (values.areInIdentifier(value)) remainingTags.add(key)
-      if (hasTags && value === subject?.id) subjectKeys.add(key)
+      if (tags !== undefined && value === subject?.id) subjectKeys.add(key)
     }
     if (changed.has(token) && tags?.some(({ key, value }) => key === subject?.key && value !== subject.id))
       masking.sharedCount++

@@ -2,14 +2,27 @@
  * Finds the versions of events in which a field may have been missed. Applications read old versions through upcasters, so an operator knows
  * a field by its newest name, whereas the stored event may have another.
  */
-import { type Field, fieldsFor, formatStep, parsePayload, select } from './fields.js'
-import { type Value, withDescendants } from './payload.js'
+import { type Field, fieldsFor, formatStep, isTypeMarker, parsePayload, select } from './fields.js'
+import { JAVA_CLASS, type Value } from './payload.js'
 import { isContactMask, maskText } from './shapes.js'
 
 /** Bound the memory and the time for learning what the versions look like. */
 const OTHER_VERSIONS_MAX = 1000
-const OTHER_EVENTS_PER_VERSION = 20
-const PATHS_PER_VERSION = 200
+const OTHER_EVENTS_PER_VERSION = 100
+const SHAPES_PER_VERSION = 100
+const PATHS_PER_SHAPE = 200
+
+/** What the events of a version look like that have values at the same selected paths. Each map has the mask of a value, by path. */
+class Shape {
+  /** Whether one of the events is to be erased. */
+  isSelected = false
+  /** The values that the fields select. */
+  readonly masked = new Map<string, string>()
+  /** The strings outside the fields. */
+  readonly unmasked = new Map<string, string>()
+  /** The paths at which there is a null, or an empty string or collection. */
+  readonly empty = new Set<string>()
+}
 
 /** The events that have one type and revision. */
 export class Version {
@@ -17,12 +30,8 @@ export class Version {
   /** How many of the selected events have a value in each field. */
   readonly counts = new Map<Field, number>()
   otherCount = 0
-  /** The fields that occur in a payload, with the mask of one of their values. */
-  readonly fields = new Map<Field, string>()
-  /** The fields whose path has ended at a null or an empty collection. */
-  readonly possibleFields = new Set<Field>()
-  /** The masks that the strings outside the fields would have, by path. */
-  readonly otherPaths = new Map<string, string>()
+  /** By their masked paths. */
+  readonly shapes = new Map<string, Shape>()
 
   constructor(
     readonly type: string,
@@ -35,13 +44,14 @@ export class Version {
   }
 }
 
-/** A version that lacks fields which another version of its type has. */
+/** A version that lacks values which other events of its type have. */
 export interface VersionGap {
   readonly version: Version
-  readonly other: Version
-  readonly fields: readonly Field[]
-  /** The strings that only `version` has, and that no field selects. The data may be there. */
+  readonly missing: readonly string[]
+  /** The strings that those events do not have, and that no field selects. The data may be there. */
   readonly suspects: readonly string[]
+  /** Whether other events of the same version have the missing values. */
+  readonly isPartial: boolean
 }
 
 interface StoredPayload {
@@ -58,10 +68,13 @@ export class Versions {
 
   constructor(private readonly fields: readonly Field[]) {}
 
+  get #all(): Version[] {
+    return [...this.#byType.values()].flatMap(versions => [...versions.values()])
+  }
+
   /** The versions of the selected events. */
   get selected(): Version[] {
-    const all = [...this.#byType.values()].flatMap(versions => [...versions.values()])
-    return all.filter(({ selectedCount }) => selectedCount > 0)
+    return this.#all.filter(({ selectedCount }) => selectedCount > 0)
   }
 
   /** The fields that no event is known to have. They are misspelled, or all of their events use another name. */
@@ -69,30 +82,24 @@ export class Versions {
     return this.fields.filter(field => !this.#known.has(field))
   }
 
-  /** Whether the selected events have all fields, so that no other event could reveal a gap. */
-  get isConclusive(): boolean {
-    const hasAll = ({ type, fields }: Version) =>
-      fieldsFor(type, this.fields).every(field => fields.has(field))
-    return this.unknownFields.length === 0 && this.selected.every(hasAll)
-  }
-
+  /** An upcaster can move a class to another package, so types are compared by their simple names. */
   get gaps(): VersionGap[] {
-    return this.selected.flatMap(version =>
-      [...this.#byType.get(version.type)!.values()]
-        .flatMap(other => gapBetween(version, other) ?? [])
-        .slice(0, 1)
-    )
+    const relatedTo = ({ type }: Version) =>
+      this.#all.filter(each => simpleName(each.type) === simpleName(type))
+    return this.selected.flatMap(version => gapOf(version, relatedTo(version)) ?? [])
   }
 
-  /** The `TYPE:PATH` of the addresses like those being erased, in versions without any field. An upcaster can rename a type too. */
+  /** The `TYPE:PATH` of the addresses like those in the fields, in events that have none there. An upcaster can rename a type altogether. */
   get lookalikes(): string[] {
-    const { selected } = this
-    const masks = new Set(selected.flatMap(({ fields }) => [...fields.values()]).filter(isContactMask))
-    const paths = selected
-      .filter(({ fields }) => fields.size === 0)
-      .flatMap(({ type, otherPaths }) =>
-        [...otherPaths].flatMap(([path, mask]) => (masks.has(mask) ? `${type}:${path}` : []))
+    const masksOf = ({ masked }: Shape) => [...masked.values()].filter(isContactMask)
+    const masks = new Set(shapesOf(this.#all).flatMap(masksOf))
+    const paths = this.selected.flatMap(version =>
+      shapesOf([version]).flatMap(shape =>
+        [...(shape.isSelected ? shape.unmasked : [])]
+          .filter(([, mask]) => masks.has(mask) && !masksOf(shape).includes(mask))
+          .map(([path]) => `${version.type}:${path}`)
       )
+    )
     return [...new Set(paths)]
   }
 
@@ -102,7 +109,7 @@ export class Versions {
     version.selectedCount++
     for (const field of found) version.counts.set(field, (version.counts.get(field) ?? 0) + 1)
     this.addKnown(found)
-    this.#learn(version, payload)
+    this.#learn(version, payload, true)
   }
 
   /** Records an event that is not erased, but shows where its version has the fields. */
@@ -110,7 +117,7 @@ export class Versions {
     const isNew = !this.#byType.get(payload.type)?.has(payload.revision)
     if (isNew && this.#otherVersions++ >= OTHER_VERSIONS_MAX) return
     const version = this.#versionOf(payload)
-    if (version.otherCount++ < OTHER_EVENTS_PER_VERSION) this.#learn(version, payload)
+    if (version.otherCount++ < OTHER_EVENTS_PER_VERSION) this.#learn(version, payload, false)
   }
 
   addKnown(fields: Iterable<Field>): void {
@@ -124,50 +131,95 @@ export class Versions {
     return version
   }
 
-  #learn(version: Version, { type, data }: StoredPayload): void {
-    const own = fieldsFor(type, this.fields)
-    const root = own.length === 0 ? undefined : parsePayload(data)?.root
+  #learn({ shapes }: Version, { type, data }: StoredPayload, isSelected: boolean): void {
+    const root = parsePayload(data)?.root
     if (root === undefined) return
-    const selected = own.flatMap(field => {
+    const selected = fieldsFor(type, this.fields).flatMap(field => {
       const values = select(root, field.steps)
-      if (values.length > 0) version.fields.set(field, version.fields.get(field) || maskText(values[0]!.text))
-      else if (endsEarly(root, field)) version.possibleFields.add(field)
+      if (values.length > 0) this.#known.add(field)
       return values
     })
-    this.addKnown(version.fields.keys())
-    const seen = withDescendants(selected)
-    const pending = [{ value: root, path: '$' }]
-    for (const { value, path } of pending) {
-      if (seen.has(value) || version.otherPaths.size >= PATHS_PER_VERSION) continue
-      seen.add(value)
-      if (value.kind === 'string') version.otherPaths.set(path, maskText(value.text))
-      // The path is printed, so it leaves out a name that may be data.
-      for (const { name, value: child } of value.members) {
-        const isName = !value.isCollection && /^[a-z_]\w*$/i.test(`${name}`)
-        pending.push({ value: child, path: path + (isName ? formatStep(name) : '[*]') })
-      }
-    }
+    const shape = shapeOf(root, new Set(selected))
+    // The strings of other people's events must not become suspects, so they have shapes of their own.
+    const keyOf = () => [isSelected, ...[...shape.masked.keys()].sort()].join()
+    // Further shapes count as having no field, which errs on the side of an objection.
+    if (!shapes.has(keyOf()) && shapes.size >= SHAPES_PER_VERSION) shape.masked.clear()
+    const key = keyOf()
+    const known = shapes.get(key) ?? new Shape()
+    shapes.set(key, known)
+    known.isSelected = isSelected
+    for (const part of ['masked', 'unmasked'] as const)
+      for (const [path, mask] of shape[part])
+        if (known[part].size < PATHS_PER_SHAPE && !known[part].get(path)) known[part].set(path, mask)
+    for (const path of shape.empty) if (known.empty.size < PATHS_PER_SHAPE) known.empty.add(path)
   }
 }
 
-/** Fields that only `version` has are taken for the former or later names of those that it lacks, unless its other strings suggest more. */
-function gapBetween(version: Version, other: Version): VersionGap | undefined {
-  const fields = [...other.fields.keys()].filter(
-    field => !version.fields.has(field) && !version.possibleFields.has(field)
-  )
-  if (fields.length === 0) return undefined
-  const renamed = [...version.fields.keys()].filter(field => !other.fields.has(field))
-  const suspects = [...version.otherPaths.keys()].filter(path => !other.otherPaths.has(path))
-  const masks = fields.flatMap(field => other.fields.get(field) || [])
-  const isExplained =
-    renamed.length >= fields.length
-      ? !suspects.some(path => masks.includes(version.otherPaths.get(path)!))
-      : renamed.length > 0 && suspects.length === 0
-  return isExplained ? undefined : { version, other, fields, suspects }
+function shapeOf(root: Value, selected: ReadonlySet<Value>): Shape {
+  const shape = new Shape()
+  const seen = new Set<Value>()
+  const pending = [{ value: root, path: '$' }]
+  for (const { value, path } of pending) {
+    const { kind, text, members, isCollection } = value
+    if (kind !== 'null' && selected.has(value)) shape.masked.set(path, maskText(text))
+    else if (members.length === 0 && text.trim() === '') shape.empty.add(path)
+    else if (kind === 'string') shape.unmasked.set(path, shape.unmasked.get(path) || maskText(text))
+    else if (!seen.has(value)) {
+      seen.add(value)
+      // The path is printed, so it leaves out a name that may be data.
+      for (const member of members.filter(each => !isTypeMarker(each) || selected.has(each.value))) {
+        const isName = !isCollection && /^[a-z_]\w*$/i.test(`${member.name}`)
+        pending.push({ value: member.value, path: path + (isName ? formatStep(member.name) : '[*]') })
+      }
+    }
+  }
+  return shape
 }
 
-function endsEarly(root: Value, { steps }: Field): boolean {
-  const isEmpty = ({ kind, members, text }: Value) =>
-    kind !== 'object' && members.length === 0 && text.trim() === ''
-  return steps.some((_, length) => length > 0 && select(root, steps.slice(0, length)).some(isEmpty))
+/** Compares each selected shape of a version with the `related` versions' shapes that have a value which it lacks. */
+function gapOf(version: Version, related: readonly Version[]): VersionGap | undefined {
+  const own = shapesOf([version])
+  const sameType = shapesOf(related.filter(({ type }) => type === version.type))
+  const all = shapesOf(related)
+  const gap = { missing: new Set<string>(), suspects: new Set<string>(), isPartial: true }
+  for (const path of new Set(all.flatMap(({ masked }) => [...masked.keys()]))) {
+    const has = ({ masked }: Shape) => masked.has(path)
+    const isOptional = own.some(has)
+    const holders = (isOptional ? own : all).filter(has)
+    const masks = new Set(holders.map(({ masked }) => masked.get(path)))
+    const isUnique = (other: string) =>
+      !holders.some(
+        ({ masked, unmasked, empty }) =>
+          masked.has(other) || unmasked.has(other) || (isOptional && empty.has(other))
+      )
+    // A selected value that only this version has may be the same one under another name.
+    const standIns = own.flatMap(({ masked }) => [...masked]).filter(([other]) => isUnique(other))
+    // If the absence has an explanation, only a string of the same shape casts doubt on it.
+    const isExplained = isOptional || standIns.some(([, mask]) => masks.has(mask))
+    const isDeclared = own.some(({ empty }) => [...empty].some(other => isWithin(path, other)))
+    const isUnknown = !isOptional && !isDeclared && standIns.length === 0 && sameType.some(has)
+    for (const shape of own.filter(each => each.isSelected && !has(each))) {
+      const suspects = [...shape.unmasked].filter(
+        ([other, mask]) => isUnique(other) && (!isExplained || masks.has(mask))
+      )
+      if (suspects.length === 0 && !isUnknown) continue
+      gap.missing.add(path)
+      gap.isPartial &&= isOptional
+      for (const [other] of suspects) gap.suspects.add(other)
+    }
+  }
+  const { missing, suspects, isPartial } = gap
+  return missing.size > 0 ? { version, missing: [...missing], suspects: [...suspects], isPartial } : undefined
+}
+
+function shapesOf(versions: readonly Version[]): Shape[] {
+  return versions.flatMap(({ shapes }) => [...shapes.values()])
+}
+
+function isWithin(path: string, parent: string): boolean {
+  return path === parent || path.startsWith(`${parent}.`) || path.startsWith(`${parent}[`)
+}
+
+function simpleName(type: string): string {
+  return JAVA_CLASS.test(type) ? type.slice(type.lastIndexOf('.') + 1) : type
 }

@@ -146,10 +146,7 @@ t.test('a version that lacks a field, or an enum, stops the erasure until the op
   ])
   const refused = await erase(...MASK, '--field', '$.diet', '--field', '$.country')
   t.equal(refused.exitCode, 5)
-  t.match(
-    refused.errors,
-    /\$\.email not found in version 1, unlike in version 2\. These would stay in it: \$\.mail\..*'Changed@1'/
-  )
+  t.match(refused.errors, /version 1 lacks \$\.email, and has these unmasked fields: \$\.mail\..*'Changed@1'/)
   t.match(refused.errors, /Joined:\$\.diet may be an enum/)
   t.match(refused.output, /If one is an enum.*\n {2}Joined:\$\.country\n/)
   t.notMatch(refused.output + refused.errors, /masked\.example|VEGAN/, 'a script is shown no value')
@@ -178,6 +175,52 @@ t.test('an address in a type that has none of the fields is pointed out', async 
     exitCode: 0,
     output: /look like.*\n {2}Mailed:\$\.to\nNothing/
   })
+})
+
+t.test("an address is also compared with those in other people's events", async t => {
+  const { append, erase } = await start(t)
+  await append([
+    joined({ email: BOB }, { customer: '8' }),
+    { ...joined({ name: 'Ann', mail: ANN }), type: 'Old' }
+  ])
+  t.match(
+    (await erase(...MASK, '--field', '$.name', '--dry-run')).output,
+    /Warning: These look like.*\n {2}Old:\$\.mail/
+  )
+})
+
+for (const isDcb of [true, false])
+  t.test(`the copy of ${isDcb ? 'a tag value' : 'the aggregate identifier'} in a payload stays`, async t => {
+    const { append, client, erase } = await start(t, isDcb)
+    const data = { id: 'c7', shop: 's1', email: ANN }
+    const aggregate = { type: 'Customer', id: 'c7', sequence: 0 }
+    await append([isDcb ? joined(data, { customer: 'c7', shop: 's1' }) : { type: 'Joined', data, aggregate }])
+    const read = async () => (await collect(client.events.aggregate('c7')))[0]!.data
+    t.match(await erase('-a', 'c7', '--field', '$.id'), {
+      exitCode: 5,
+      errors: /Joined:\$\.id holds an identifier.*replacement/
+    })
+    t.match(await erase('-a', 'c7', '--field', '$'), {
+      exitCode: 0,
+      errors: /which stays:\n {2}Joined:\$\.id/
+    })
+    t.same(await read(), { id: 'c7', shop: isDcb ? 's1' : '', email: ERASED })
+    await erase('-a', 'c7', '--field', '$.id="x"')
+    t.match(await read(), { id: 'x' })
+  })
+
+t.test("an encrypted field is never moved to another subject's key", async t => {
+  const { append, encrypt, read, erase, run } = await start(t)
+  const id = '3f2b8c1e-1111-4222-8333-444455556666'
+  await encrypt('Joined:$.id:$.email')
+  await append([joined({ id, email: ANN, name: 'Ann' })])
+  for (const field of ['$.id', '$.id="other"'])
+    t.match(await erase('--tag', 'customer=7', '--field', '$.name', '--field', field), {
+      exitCode: 5,
+      errors: 'Joined:$.id holds'
+    })
+  await run('shred', '--yes', id)
+  t.same(await read('Joined'), [{ id, email: null, name: 'Ann' }])
 })
 
 t.test('the versions are also learned from the old events of a large context', async t => {
@@ -283,7 +326,7 @@ t.test('what the plugin refuses is named or cancelled, and blocks no other erasu
   const token = await schedule({ customerId: 7, email: ANN, name: 'Ann' })
   await encrypt('Joined:$.id:$.name', 'Due:$.absent:$.name')
   await append([joined({ id: 'ann', email: ANN, name: 'Ann' })])
-  t.match(await erase('--tag', 'customer=7', '--field', '$.id'), {
+  t.match(await erase('--tag', 'customer=7', '--field', '$.id=""', '--field', '$.name'), {
     exitCode: 1,
     errors: /its subject \$\.id is missing.*has been cancelled/s
   })

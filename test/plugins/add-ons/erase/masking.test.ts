@@ -1,5 +1,6 @@
 import t from 'tap'
 import { parseField } from '../../../../plugins/add-ons/erase/fields.js'
+import { parseEncryptionRules } from '../../../../plugins/add-ons/erase/identifiers.js'
 import { ErasedValues, maskEvent } from '../../../../plugins/add-ons/erase/masking.js'
 import type { Event } from '../../../../src/wire/generated/event.js'
 import { readEventContent, wrapMessage } from '../../../../src/wire/index.js'
@@ -39,6 +40,13 @@ t.test('a string keeps its shape, and nothing else', async t => {
     '1990-05-17 10:30:15.5 CEST': '1970-01-01 00:00:00.0 UTC',
     '9:30': '00:00',
     'Europe/Amsterdam': 'UTC',
+    'Canada/Eastern': 'UTC',
+    CET: 'UTC',
+    'Canada/Ada': '',
+    '1990-05-17T01:02:03+02:00[CET]': '1970-01-01T00:00:00+00:00[UTC]',
+    '17 May 1990': '01 May 1970',
+    'March 7, 1990': 'May 01, 1970',
+    'Wed, 7 Mar 1990 10:30:15 GMT': 'Fri, 01 May 1970 00:00:00 GMT',
     PT1H30M: 'PT0S',
     P36Y2M: 'P0D',
     '-5200.50': '0.00',
@@ -88,6 +96,9 @@ t.test("Jackson's dates and type markers stay loadable, and the keys of a map go
       '{"m":{},"p":{"Card":{"n":0}},"c":{".Card":{"n":0}}}'
     ],
     ['{"Home":{"City":"Delft"}}', '{"Home":{"City":""}}'],
+    ['{"paymentType":"card","holder":"Ada"}', '{"paymentType":"card","holder":""}'],
+    ['{"l":[{"@id":1,"n":"x"},{"n":"y"}],"bill":1,"n":5}', '{"l":[{"@id":1,"n":""}],"bill":1,"n":0}'],
+    ['{"@id":"https://example.com/ada"}', '{"@id":"https://example.invalid/"}'],
     ['["ada.Lovelace","x"]', '[]'],
     ['[".NET","Java"]', '[]']
   ] as [string, string, string?][])
@@ -108,6 +119,29 @@ t.test('what may be an enum or a type marker is reported', async t => {
     'unless the operator names it'
   )
   t.match(named.payload!.result(), '{"type":"","diet":"NONE"')
+})
+
+t.test('names that may be the keys of a map are reported, without printing them', async t => {
+  const event = eventOf('{"a":{"Lovelace":{"diet":"VEGAN"}},"b":{"山田太郎":"x","n":1},"c":{"n":1}}')
+  const { keptKeys, constants } = maskEvent(event, [parseField('$')])!.payload!
+  t.same([...keptKeys, ...constants.keys()], ['$.a', '$.b', '$.a[*].diet'])
+})
+
+t.test('a subject is replaced only together with what its key encrypts', async t => {
+  const event = eventOf('{"l":[{"id":"a","n":"x"},{"id":"b","n":"y"}]}')
+  const identity = { identifiers: [], rules: parseEncryptionRules(['a.Api$Joined:$.l[*].id:$.l[*].n']) }
+  const masked = (...texts: string[]) => maskEvent(event, texts.map(parseField), identity)!.payload!
+  t.equal(masked('$.l[0].id="c"', '$.l[0].n').result(), '{"l":[{"id":"c","n":""},{"id":"b","n":"y"}]}')
+  const moved = masked('$.l[1].id="c"', '$.l[0].n')
+  t.same([moved.subjectFields.size, moved.result()], [1, '{"l":[{"id":"a","n":""},{"id":"b","n":"y"}]}'])
+})
+
+t.test('a short value is found as a word', async t => {
+  const values = new ErasedValues()
+  for (const value of ['Ada', '山田', 'a.b', '7']) values.add({ value, isString: true })
+  const isFound = (value: string) => values.areInLiteral({ value, isString: true })
+  const texts = ['Dear Ada Byron', 'Hi,\nADA', '山田様', '7']
+  t.same([...texts, 'Canada', 'Adam', 'a-b', 'room 7'].filter(isFound), texts)
 })
 
 t.test('what cannot be masked safely is refused', async t => {
@@ -131,7 +165,7 @@ t.test('a metadata entry is masked by its name, and the others keep their exact 
   }
   const fields = ['$.email', '$.age', '$.user'].map(parseField)
   const values = new ErasedValues()
-  const { event } = maskEvent(Buffer.concat([eventOf('{}', metaData), big]), fields, values)!
+  const { event } = maskEvent(Buffer.concat([eventOf('{}', metaData), big]), fields, undefined, values)!
   t.strictSame(Object.fromEntries(readEventContent(event!).metaData()), {
     big: 2n ** 62n + 1n,
     email: 'erased@example.invalid',

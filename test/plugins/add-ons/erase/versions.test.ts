@@ -4,12 +4,12 @@ import { Versions } from '../../../../plugins/add-ons/erase/versions.js'
 
 type Events = Record<string, object>
 
-/** Returns the versions with a gap, and the unknown fields. The events are given by `TYPE@VERSION`. */
+/** Returns the versions with a gap, and the unknown fields. The events are given by `TYPE@VERSION`, which `#` and a number may follow. */
 function missing(paths: string, selected: Events, others: Events = {}): string[] {
   const versions = new Versions(paths.split(' ').map(parseField))
   const payloadsOf = (events: Events) =>
     Object.entries(events).map(([name, data]) => {
-      const [type = '', revision = ''] = name.split('@')
+      const [type = '', revision = ''] = name.split(/[@#]/)
       return { type, revision, data: Buffer.from(JSON.stringify(data)) }
     })
   for (const payload of payloadsOf(selected)) versions.addSelected(payload, [])
@@ -39,12 +39,28 @@ t.test('a version that lacks a field is reported, with the place where the data 
   )
 })
 
+t.test('nothing else passes for the field', async t => {
+  const [gap, current] = [['A@1 $.fullName'], { 'A@2': { name: 'Bob', shop: { name: 'x' } } }]
+  const old = (data: object) => ({ 'A@1': { fullName: 'Ada', ...data } })
+  t.same(missing('$.name $.phone', old({ phone: '555-0100' }), current), gap, 'a dropped field')
+  t.same(missing('$..name', old({ shop: { name: 'x' } }), current), gap, 'another match of the path')
+  t.same(missing('$.name', old({ name: null }), current), gap, 'a null')
+  t.same(missing('$.shop.name', old({ shop: '' }), current), gap, 'an empty parent')
+  t.same(missing('$.email', { 'A@#1': { mail: MAIL }, 'A@#2': { email: MAIL } }), ['A@ $.mail'], 'an alias')
+  t.same(
+    missing('$.name', { 'old.A@': { fullName: 'Ada' } }, { 'acme.A@': { name: 'Bob' } }),
+    ['old.A@ $.fullName'],
+    'a class that has moved'
+  )
+})
+
 t.test('an erasure that names the fields of all versions has no gap', async t => {
   t.same(missing('$.mail $.email', { ...OLD, ...NEW }), [])
   t.same(missing('$.mail $.email', NEW, OLD), [], 'even if the person has only one of them')
   const split = { 'A@1': { name: 'Ada L' }, 'A@2': { given: 'Ada', family: 'L' } }
   t.same(missing('$.name $.given $.family', split), [])
-  t.same(missing('$.name $.given', split), [], 'a field that nobody names cannot be missed')
+  t.same(missing('$.name $.given', split), ['A@2 $.family'])
+  t.same(missing('$.mail $.email', { 'A@1': { mail: MAIL, fax: 'x' }, 'A@2': { email: MAIL } }), [])
 })
 
 t.test('types without the field, and optional values, are no gap', async t => {
@@ -52,6 +68,8 @@ t.test('types without the field, and optional values, are no gap', async t => {
   t.same(missing('$.email $.phone', NEW, { 'Called@1': { phone: 'x' } }), [])
   t.same(missing('$.email', { ...NEW, 'Changed@1': { email: null } }), [])
   t.same(missing('$.email', { ...NEW, 'Changed@1': {} }, { 'Changed@1': { email: MAIL } }), [])
+  t.same(missing('$.email', { 'A@1#1': { note: 'x' }, 'A@1#2': { email: MAIL } }), [])
+  t.same(missing('$.name', { 'A@1#1': { name: null, note: 'x' }, 'A@1#2': { name: 'x', note: null } }), [])
   t.same(missing('$.l[*].name', { 'A@1': { l: [] }, 'A@2': { l: [{ name: 'x' }] } }), [])
 })
 

@@ -82,7 +82,7 @@ t.test('hostile XML is not read, or costs no more than its size', async t => {
 
 t.test('an erased value is recognized in other XML, however it is escaped', async t => {
   const values = new ErasedValues()
-  maskEvent(eventOf("<E><n>O'Hara &amp; Co</n></E>"), [parseField('$.n')], values)
+  maskEvent(eventOf("<E><n>O'Hara &amp; Co</n></E>"), [parseField('$.n')], undefined, values)
   const { message } = READ.event(eventOf('<State><owner name="O&apos;Hara &#38; Co"/></State>'))
   const found = literalsOf(message!).filter(each => values.areInLiteral(each))
   t.match(found, [{ path: ['owner', 'name'] }])
