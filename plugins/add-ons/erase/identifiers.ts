@@ -52,7 +52,7 @@ export function subjectsIn(root: Value, rules: readonly EncryptionRule[]) {
   )
 }
 
-/** Returns the strings and numbers that equal an identifier, a subject or an object id. A reference to an object is just its id. */
+/** Returns the values and keys that equal an identifier, a subject or an object id. A reference to an object is just its id. */
 export function identifiersIn(root: Value, { identifiers, rules }: Identity): Set<Value> {
   const values = [...withDescendants([root])]
   const objectIds = values.flatMap(({ members }) =>
@@ -65,5 +65,8 @@ export function identifiersIn(root: Value, { identifiers, rules }: Identity): Se
     ),
     ...objectIds.map(({ value }) => value.text)
   ])
-  return new Set(values.filter(({ kind, text }) => kind !== 'boolean' && text !== '' && texts.has(text)))
+  const keys = values.flatMap(({ members }) => members.flatMap(({ key }) => key ?? []))
+  return new Set(
+    [...values, ...keys].filter(({ kind, text }) => kind !== 'boolean' && text !== '' && texts.has(text))
+  )
 }

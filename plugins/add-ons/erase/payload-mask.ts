@@ -188,7 +188,9 @@ export class PayloadMask {
     members: readonly Member[],
     matches: (member: Member) => boolean
   ): readonly Member[] {
-    const removed = new Set(members.filter(each => matches(each) && !holdsAny(each.value, this.#identifiers)))
+    const stays = ({ key, value }: Member) =>
+      [key, value].some(each => each && holdsAny(each, this.#identifiers))
+    const removed = new Set(members.filter(each => matches(each) && !stays(each)))
     const edits = removed.size === 0 ? undefined : parent.remove(removed)
     if (edits === undefined) return members
     this.#erase(

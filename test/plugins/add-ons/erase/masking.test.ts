@@ -127,6 +127,15 @@ t.test('names that may be the keys of a map are reported, without printing them'
   t.same([...keptKeys, ...constants.keys()], ['$.a', '$.b', '$.a[*].diet'])
 })
 
+t.test('a list or a map keeps the entries that hold an identifier', async t => {
+  const event = eventOf('{"l":["c-7","x"],"m":{"c-7":"x","A L":"y"},"n":[7,8],"born":[1990,5,7]}')
+  const typed = eventOf('["java.util.HashMap",{"c-7":"x","c-8":"y"}]')
+  const masked = (event: Buffer) =>
+    maskEvent(event, [parseField('$')], { identifiers: ['c-7', '7'], rules: [] })!.payload!.result()
+  t.equal(masked(event), '{"l":["c-7"],"m":{"c-7":""},"n":[7],"born":[1970,1,1]}')
+  t.equal(masked(typed), '["java.util.HashMap",{"c-7":""}]')
+})
+
 t.test('a subject is replaced only together with what its key encrypts', async t => {
   const event = eventOf('{"l":[{"id":"a","n":"x"},{"id":"b","n":"y"}]}')
   const identity = { identifiers: [], rules: parseEncryptionRules(['a.Api$Joined:$.l[*].id:$.l[*].n']) }
