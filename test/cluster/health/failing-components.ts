@@ -83,7 +83,9 @@ export async function failingComponents(
     tlsHealth({ ports: [{ config, material, reloadError: 'The key does not match' } as never] }, inDays(101)),
     processorHealth({
       progress: {
-        stalled: () => [{ context: 'x', name: 'invoices', progress: { lag: 1, nextToken: 0 } }]
+        stalled: () => [{ context: 'x', name: 'invoices', progress: { lag: 1, nextToken: 0 } }],
+        abandoned: () => [],
+        localReports: () => []
       },
       processors: { failing: () => [{ context: 'x', name: 'orders', clientId: '1@shop' }] }
     } as never),

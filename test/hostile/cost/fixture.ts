@@ -263,6 +263,7 @@ export class Fixture {
     for (const streamId of ['s', 'orders'])
       await call('streams.PersistentStreamService/CreateStream', {
         streamId,
+        owner: 'application/READ_EVENTS',
         initializationProperties: { segments: 16 }
       })
     classic.close()
