@@ -57,7 +57,8 @@ PUBLISH_EVENTS|WRITE event.dcb.DcbSnapshotStore/Delete {"key":"YQ==","toSequence
 PUBLISH_EVENTS|WRITE event.dcb.DcbEventScheduler/ScheduleEvent {"instant":9e12,"event":{"identifier":"2","name":"T"}}
 PUBLISH_EVENTS event.dcb.DcbEventScheduler/RescheduleEvent {"token":"$token","instant":9e12,"event":{"identifier":"2","name":"T"}}
 PUBLISH_EVENTS event.dcb.DcbEventScheduler/CancelScheduledEvent {"token":"$token"}
-CONTEXT_ADMIN|USE_CONTEXT streams.PersistentStreamService/CreateStream {"streamId":"s","owner":"application/READ_EVENTS","initializationProperties":{"segments":1}}
+CONTEXT_ADMIN streams.PersistentStreamService/CreateStream {"streamId":"s","owner":"application/READ_EVENTS","initializationProperties":{"segments":1}}
+USE_CONTEXT streams.PersistentStreamService/CreateStream {"streamId":"own","initializationProperties":{"segments":1}}
 READ_EVENTS streams.PersistentStreamService/OpenStream {"open":{"streamId":"s","clientId":"c"}} ...
 READ_EVENTS|CONTEXT_ADMIN streams.PersistentStreamService/ListStreams {}
 CONTEXT_ADMIN streams.PersistentStreamService/UpdateStream {"streamId":"s","streamName":"n"}
