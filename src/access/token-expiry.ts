@@ -34,7 +34,7 @@ export function expiringTokens({ applications }: AccessState, nowMs: number): Pr
       meaning: `${when}. An application with an expired token cannot call the cluster`,
       remedy:
         'Delete an application that is no longer used. Otherwise renew its token, and deploy the new one while the old one still works',
-      command: ['renew-token', '-a', tokens[0]!.name, '--overlap', '1d'],
+      command: ['renew-token', '--application', tokens[0]!.name, '--overlap', '1d'],
       isCommandOptional: true
     }
   })

@@ -83,7 +83,7 @@ await t.test(
     const isReported = async () =>
       /The token of brief has expired/.test((await run('admin', 'status')).output)
     await until('the status reports the token', isReported)
-    t.match(await run('admin', 'renew-token', '-a', 'brief', '--expires', '90d'), {
+    t.match(await run('admin', 'renew-token', '--application', 'brief', '--expires', '90d'), {
       output: /AccessToken is/
     })
     await until('the finding has ended', async () => !(await isReported()))

@@ -98,11 +98,11 @@ export const renewToken: AdminCommand = {
   description:
     'The old token stops working, immediately or after --overlap, and the streams that were opened with it are closed.',
   options: [
-    { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
+    { flags: '--application <name>', description: 'name of the application', isRequired: true },
     EXPIRES,
     { flags: '--overlap <duration>', description: 'how long the old token remains valid, at most 30d' }
   ],
-  example: 'renew-token -a shop --overlap 1h',
+  example: 'renew-token --application shop --overlap 1h',
   run: async (args, client) => {
     const [expires, overlap] = [args.text('expires'), args.text('overlap')]
     if ((expires ?? 'never') !== 'never' || overlap !== undefined) await requireExpiringTokens(client)
