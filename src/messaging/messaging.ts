@@ -152,7 +152,12 @@ export class Messaging {
     this.topology.addDirectory(this.queries)
     this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
     this.instructions = new InstructionTracker(options.instructions, clock, randomId)
-    const processors = new ProcessorReports(clock, options.processorInfoTimeoutMs, clients.quota)
+    const processors = new ProcessorReports(
+      clock,
+      options.processorInfoTimeoutMs,
+      clients.quota,
+      async processor => (await this.progressSources.history(processor)).nodes
+    )
     this.platform = new Platform(options.heartbeat, {
       clock,
       clients,

@@ -4,14 +4,16 @@ import { overloadError, ServerError } from '../../wire/index.js'
 import { checkName, truncate } from '../client-text.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import { type EntryQuota, entriesOf } from '../clients/entry-quota.js'
-import { processorKey } from './processor-identity.js'
-import { isSteady, SegmentHistory } from './segment-history.js'
+import { isSharedStore, type ProcessorIdentity, processorKey } from './processor-identity.js'
+import { RevivedSegments } from './revived-segments.js'
+import { isSteady, type PastReports, SegmentHistory } from './segment-history.js'
 
 interface StoredReport {
   readonly isRestricted: boolean
   readonly info: EventProcessorInfo
   readonly receivedAtMs: number
   readonly steadySinceMs: number
+  readonly revived: RevivedSegments
   /** What the report counts as in the `EntryQuota`. */
   readonly entries: number
   readonly bytes: number
@@ -47,7 +49,9 @@ export class ProcessorReports {
   constructor(
     private readonly clock: Clock,
     private readonly timeoutMs: number,
-    private readonly quota: EntryQuota
+    private readonly quota: EntryQuota,
+    /** Asks all nodes for their `history` of a processor. Leaves out those that do not respond. */
+    private readonly fetchHistory: (processor: ProcessorIdentity) => Promise<readonly PastReports[]>
   ) {
     this.history = new SegmentHistory(clock)
   }
@@ -78,15 +82,20 @@ export class ProcessorReports {
     if (moreBytes > 0 && !memory.fits(moreBytes)) throw overloadError(memory, moreBytes)
     this.quota.change(client, 'event processors and segments', report.entries - (previous?.entries ?? 0))
     memory.charge(moreBytes)
-    const { info, receivedAtMs } = report
+    const { receivedAtMs } = report
+    const processor = { context: client.context, name, tokenStoreIdentifier: received.tokenStoreIdentifier }
+    const revived =
+      previous?.info.tokenStoreIdentifier === processor.tokenStoreIdentifier
+        ? previous.revived
+        : new RevivedSegments(() => this.fetchHistory(processor))
+    const mayRevive = !isRestricted && isSharedStore(received) && received.mode !== 'Tracking'
+    const info = mayRevive
+      ? { ...report.info, segmentStatus: revived.correct(report.info.segmentStatus, receivedAtMs) }
+      : report.info
     const steadySinceMs = isSteady(previous?.info, info) ? previous!.steadySinceMs : undefined
-    reports.set(name, { ...report, steadySinceMs: steadySinceMs ?? receivedAtMs })
-    const key = processorKey({
-      context: client.context,
-      name,
-      tokenStoreIdentifier: info.tokenStoreIdentifier
-    })
-    if (!isRestricted) this.history.record(key, info.segmentStatus, steadySinceMs !== undefined)
+    reports.set(name, { ...report, info, revived, steadySinceMs: steadySinceMs ?? receivedAtMs })
+    if (!isRestricted)
+      this.history.record(processorKey(processor), info.segmentStatus, steadySinceMs !== undefined)
   }
 
   drop(client: ConnectedClient): void {

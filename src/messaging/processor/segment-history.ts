@@ -56,6 +56,12 @@ export class SegmentHistory {
   }
 }
 
+/** Returns the newest report of each segment id. */
+export function newestReports(nodes: readonly PastReports[]): Map<number, PastReports['segments'][number]> {
+  const newestLast = nodes.flatMap(({ segments }) => segments).sort((one, other) => other.ageMs - one.ageMs)
+  return new Map(newestLast.map(past => [past.report.segmentId, past]))
+}
+
 /**
  * Returns whether two consecutive reports of an instance show no sign of a reset. To reset a processor, an instance stops it, which
  * releases its segments, and then starts it and replays. Any of these steps may fall between two reports.

@@ -49,6 +49,14 @@ export function leftoversAmong(reports: readonly SegmentStatus[]): ReadonlySet<S
   return new Set(reports.filter(report => !isHealthy(report) && isTakenOver(report)))
 }
 
+/** Returns the reports whose events a larger segment with another id claims too. One of the two is outdated, and nothing shows which. */
+export function nestedAmong(reports: readonly SegmentStatus[]): SegmentStatus[] {
+  const keys = new Set(reports.map(segmentKey))
+  return reports.filter(report =>
+    ancestorsOf(report).some(one => one.segmentId !== report.segmentId && keys.has(segmentKey(one)))
+  )
+}
+
 function highestPositions(
   reports: readonly SegmentStatus[],
   segmentsOf: (report: SegmentStatus) => readonly Segment[]

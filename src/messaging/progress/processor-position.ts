@@ -2,7 +2,7 @@
 
 import { isSharedStore } from '../processor/processor-identity.js'
 import type { ProcessorStatus } from '../processor/processor-status.js'
-import { isHealthy, provenTokenPosition, type SegmentStatus } from '../processor/segments.js'
+import { isHealthy, nestedAmong, provenTokenPosition, type SegmentStatus } from '../processor/segments.js'
 import type { OpenStreams } from './open-streams.js'
 
 export interface ProcessorPosition {
@@ -35,11 +35,13 @@ export function processorPosition(
   const isFiltered =
     isDcb && mode !== 'Tracking' && readers.some(({ client }) => !streams.isClassicReader(client))
   const segments = active.flatMap(instance => instance.segments)
+  const healthy = segments.filter(isHealthy)
   // Of two claims in one token store, the one that is behind has expired, unless it replays after a reset.
-  const proven = isSharedStore(status)
-    ? provenTokenPosition([...segments.filter(isHealthy), ...earlier])
-    : undefined
-  const binding = proven === undefined ? segments : segments.filter(one => one.replaying && isHealthy(one))
+  const proven = isSharedStore(status) ? provenTokenPosition([...healthy, ...earlier]) : undefined
+  const binding =
+    proven === undefined
+      ? segments
+      : [...healthy.filter(({ replaying }) => replaying), ...nestedAmong(healthy)]
   const slowest = binding.reduce(
     (min, one) => Math.min(min, one.tokenPosition),
     proven ?? Number.POSITIVE_INFINITY

@@ -1,5 +1,5 @@
 import type { ProcessorStatus } from '../processor/processor-status.js'
-import type { PastReports } from '../processor/segment-history.js'
+import { newestReports, type PastReports } from '../processor/segment-history.js'
 import { isHealthy, type SegmentStatus, segmentKey } from '../processor/segments.js'
 
 /** What all nodes remember of a processor. `isComplete` means that each connected node has responded. */
@@ -40,6 +40,5 @@ export function standingReports({ instances }: ProcessorStatus, history: Process
 
 /** Returns the last report of each segment, even if a reset may have followed. That is good enough to tell an operator where to look. */
 export function lastReports({ nodes }: ProcessorHistory): SegmentStatus[] {
-  const newestLast = nodes.flatMap(({ segments }) => segments).sort((one, other) => other.ageMs - one.ageMs)
-  return [...new Map(newestLast.map(({ report }) => [report.segmentId, report])).values()]
+  return Array.from(newestReports(nodes).values(), ({ report }) => report)
 }

@@ -69,6 +69,46 @@ t.test("a leftover report hides neither the owner's error, nor its replay, nor a
   t.has(await processorHealth(cluster.get('b')).check(), { status: 'WARN' })
 })
 
+t.test('a segment that is claimed again has its present size, whatever its leftover had', async t => {
+  const [low, high] = [at(9, undefined), at(undefined, undefined, undefined, 9)]
+  /** The first instance claims segment 1 again after the second has split it. */
+  const afterSplit = async () => {
+    const halves = at(undefined, 9, undefined, 9)
+    const { cluster, one, two, ask } = await setUp(failed(at(undefined, 0)), both(low, halves))
+    two.info = both(low, high)
+    one.info = at(undefined, 9)
+    t.equal(await ask(), 'answered')
+    cluster.events.push('Wanted')
+    one.info = at(undefined, 10)
+    return { two, ask }
+  }
+  for (const [state, otherHalf] of Object.entries({ behind: high, failing: failed(high), unclaimed: at() })) {
+    const { two, ask } = await afterSplit()
+    two.info = both(at(10, undefined), otherHalf)
+    t.match(await ask(), /not passed event 10/, `its other half is ${state}`)
+  }
+
+  const { cluster, one, two, ask } = await setUp(failed(at(0, 0)), at(9))
+  cluster.events.push('Wanted')
+  two.info = at()
+  one.info = both(at(10, undefined), failed(at(undefined, 0)))
+  t.equal(await ask(), 'answered', 'after a merge')
+})
+
+t.test('a segment that fails right after a split does not get its former size', async t => {
+  const { cluster, one, ask } = await setUp(at(9), at())
+  one.info = failed(at(9, undefined))
+  await cluster.pass(6000)
+  cluster.events.push('Wanted')
+  one.info = at(10, undefined)
+  t.match(await ask(), /unclaimed/)
+})
+
+t.test('a segment does not speak for a part of it that another instance has claimed', async t => {
+  const { ask } = await setUp(at(9), at(undefined, 4))
+  t.match(await ask(), /not passed event 5/)
+})
+
 t.test('an instance that hangs in a segment which it has lost holds up only its own answers', async t => {
   const { cluster, ask } = await setUp(at(3), at(9))
   t.match(await ask(), /one is behind in a segment/)
