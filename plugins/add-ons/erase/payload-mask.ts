@@ -88,7 +88,7 @@ export class PayloadMask {
     if (masked === text) return undefined
     if (format === 'XML' && hasDuplicates(masked))
       throw new Error(
-        'Nothing was changed, because the masks would make two elements of a Set.of or a Map.of equal, which Java cannot load. Mask the whole collection instead'
+        'Nothing was changed, because the masks would make two elements of a Set.of or a Map.of equal, which Java cannot load. Mask the whole collection instead. If it holds an identifier, name only its personal values'
       )
     return masked
   }
@@ -163,9 +163,9 @@ export class PayloadMask {
     if (!isCollection && kinds.size > 1) return members
     const isNumeric = !isCollection && members.every(({ value }) => value.kind === 'number')
     const masks = isNumeric ? maskNumbers(members.map(({ value }) => value.text)) : undefined
-    // The day of a date may equal an identifier by chance.
-    if (masks === undefined || (masks[0] === '0' && holdsAny(array, this.#identifiers)))
-      return this.#remove(array, members, () => true)
+    if (masks === undefined) return this.#remove(array, members, () => true)
+    // The day of a date equals an identifier only by chance. Other numbers may be a time or a list of ids, so both their count and the id stay.
+    if (masks[0] === '0' && holdsAny(array, this.#identifiers)) return members
     for (const [i, { value }] of members.entries())
       if (!this.#visited.has(value)) this.#write(value, masks[i]!)
     return []

@@ -13,6 +13,8 @@ const OFFSET = '[+-]\\d\\d(?::?\\d\\d){0,2}'
 const TIME = `\\d\\d?:\\d\\d(?::\\d\\d(?:[.,]\\d+)?)?(?:Z| ?${OFFSET}| [A-Z]{3,5})?(?:\\[[\\w/+:-]+\\])?`
 const MONTH =
   '(?:Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|Apr(?:il)?|May|June?|July?|Aug(?:ust)?|Sep(?:t|tember)?|Oct(?:ober)?|Nov(?:ember)?|Dec(?:ember)?)'
+const YEAR = '(?:19|20)\\d\\d'
+const DAY = '(?:0[1-9]|[12]\\d|3[01])'
 const ISO_DATE = '(?:\\d{4}|[+-]\\d{4,9})([-/])\\d\\d\\1\\d\\d'
 
 /** The first pattern that matches decides. */
@@ -31,6 +33,8 @@ const SHAPES: readonly (readonly [pattern: string, mask: string | ((match: RegEx
     '[\\da-fA-F]{24}|[\\da-fA-F]{32}|[\\da-fA-F]{40}|[\\da-fA-F]{64}|[0-7][\\dA-HJKMNP-TV-Z]{25}',
     ([text]) => '0'.repeat(text.length)
   ],
+  // Sixteen bytes in Base64, such as XStream's IPv6 address.
+  ['[A-Za-z\\d+/]{21}[AQgw]==', `${'A'.repeat(22)}==`],
   [
     `${ISO_DATE}(?:([T ])(${TIME}))?`,
     ([, dash, t = '', time = '']) => `1970${dash}01${dash}01${t}${midnight(time)}`
@@ -45,7 +49,9 @@ const SHAPES: readonly (readonly [pattern: string, mask: string | ((match: RegEx
     ([, weekday, long, date, space = '', time = '']) =>
       `${weekday ? (long ? 'Friday, ' : 'Fri, ') : ''}${date!.replace(/\d+/, '01').replace(/[a-z]+/i, 'May')}1970${space}${midnight(time)}`
   ],
-  ['(19|20)\\d\\d(0[1-9]|1[0-2])(0[1-9]|[12]\\d|3[01])', '19700101'],
+  [`${YEAR}(0[1-9]|1[0-2])${DAY}(\\d{6})?`, ([text]) => '19700101'.padEnd(text.length, '0')],
+  // Either the day or the month comes first. The mask has no leading zero, because XStream would read a number with one as octal.
+  [`${DAY}${DAY}${YEAR}`, '10101970'],
   ['\\d{4}-(0[1-9]|1[0-2])', '1970-01'],
   ['--\\d\\d-\\d\\d', '--01-01'],
   [TIME, ([time]) => midnight(time)],
@@ -91,7 +97,11 @@ export function isContactMask(mask: string): boolean {
 
 /** Returns whether a string may be the constant of an enum, for which only the application knows a valid mask. */
 export function isConstantLike(text: string): boolean {
-  return text.length <= SHAPE_LENGTH_MAX && /^[A-Z]+\d?(_[A-Z\d]+)*$/.test(text) && maskText(text) === ''
+  return (
+    text.length <= SHAPE_LENGTH_MAX &&
+    /^[A-Z]+(\d\d?[A-Z]*)?(_[A-Z\d]+)*$/.test(text) &&
+    maskText(text) === ''
+  )
 }
 
 /** The precision stays, because a parser may expect it. The zone does not, because it tells where the person was. */

@@ -4,13 +4,15 @@
  */
 import { type Field, fieldsFor, formatStep, isTypeMarker, parsePayload, select } from './fields.js'
 import { JAVA_CLASS, type Value } from './payload.js'
-import { isContactMask, maskText } from './shapes.js'
+import { isContactMask, maskNumbers, maskText } from './shapes.js'
 
 /** Bound the memory and the time for learning what the versions look like. */
 const OTHER_VERSIONS_MAX = 1000
 const OTHER_EVENTS_PER_VERSION = 100
 const SHAPES_PER_VERSION = 100
 const PATHS_PER_SHAPE = 200
+/** Stands for the mask of an object or a list. */
+const COMPOUND = '{}'
 
 /** What the events of a version look like that have values at the same selected paths. Each map has the mask of a value, by path. */
 class Shape {
@@ -18,7 +20,7 @@ class Shape {
   isSelected = false
   /** The values that the fields select. */
   readonly masked = new Map<string, string>()
-  /** The strings outside the fields. */
+  /** The strings, numbers and dates outside the fields. */
   readonly unmasked = new Map<string, string>()
   /** The paths at which there is a null, or an empty string or collection. */
   readonly empty = new Set<string>()
@@ -48,7 +50,7 @@ export class Version {
 export interface VersionGap {
   readonly version: Version
   readonly missing: readonly string[]
-  /** The strings that those events do not have, and that no field selects. The data may be there. */
+  /** The values that those events do not have, and that no field selects. The data may be there. */
   readonly suspects: readonly string[]
   /** Whether other events of the same version have the missing values. */
   readonly isPartial: boolean
@@ -140,7 +142,7 @@ export class Versions {
       return values
     })
     const shape = shapeOf(root, new Set(selected))
-    // The strings of other people's events must not become suspects, so they have shapes of their own.
+    // The values of other people's events must not become suspects, so they have shapes of their own.
     const keyOf = () => [isSelected, ...[...shape.masked.keys()].sort()].join()
     // Further shapes count as having no field, which errs on the side of an objection.
     if (!shapes.has(keyOf()) && shapes.size >= SHAPES_PER_VERSION) shape.masked.clear()
@@ -161,9 +163,16 @@ function shapeOf(root: Value, selected: ReadonlySet<Value>): Shape {
   const pending = [{ value: root, path: '$' }]
   for (const { value, path } of pending) {
     const { kind, text, members, isCollection } = value
-    if (kind !== 'null' && selected.has(value)) shape.masked.set(path, maskText(text))
+    const mask = maskOf(value)
+    if (kind !== 'null' && selected.has(value)) shape.masked.set(path, mask)
     else if (members.length === 0 && text.trim() === '') shape.empty.add(path)
-    else if (kind === 'string') shape.unmasked.set(path, shape.unmasked.get(path) || maskText(text))
+    else if (
+      mask !== COMPOUND &&
+      kind !== 'boolean' &&
+      kind !== 'null' &&
+      !members.some(each => selected.has(each.value))
+    )
+      shape.unmasked.set(path, shape.unmasked.get(path) || mask)
     else if (!seen.has(value)) {
       seen.add(value)
       // The path is printed, so it leaves out a name that may be data.
@@ -174,6 +183,13 @@ function shapeOf(root: Value, selected: ReadonlySet<Value>): Shape {
     }
   }
   return shape
+}
+
+/** Values with the same mask may be the same datum under two names. */
+function maskOf({ kind, text, members }: Value): string {
+  if (kind !== 'array' && kind !== 'object') return kind === 'number' ? '0' : maskText(text)
+  const isNumeric = kind === 'array' && members.every(({ value }) => value.kind === 'number')
+  return (isNumeric ? maskNumbers(members.map(({ value }) => value.text))?.join() : undefined) ?? COMPOUND
 }
 
 /** Compares each selected shape of a version with the `related` versions' shapes that have a value which it lacks. */
@@ -194,13 +210,20 @@ function gapOf(version: Version, related: readonly Version[]): VersionGap | unde
       )
     // A selected value that only this version has may be the same one under another name.
     const standIns = own.flatMap(({ masked }) => [...masked]).filter(([other]) => isUnique(other))
-    // If the absence has an explanation, only a string of the same shape casts doubt on it.
-    const isExplained = isOptional || standIns.some(([, mask]) => masks.has(mask))
+    // Each of them explains the absence of only one value.
+    const absent = holders
+      .flatMap(({ masked }) => [...masked])
+      .filter(([other]) => !own.some(({ masked }) => masked.has(other)))
+    const countAlike = (values: readonly [string, string][]) =>
+      new Map(values.filter(([, mask]) => masks.has(mask))).size
+    // If the absence has an explanation, only a value of the same shape casts doubt on it. For an object, that is any text.
+    const isExplained = isOptional || countAlike(standIns) >= countAlike(absent)
+    const isAlike = (mask: string) => masks.has(mask) || (masks.has(COMPOUND) && mask === '')
     const isDeclared = own.some(({ empty }) => [...empty].some(other => isWithin(path, other)))
     const isUnknown = !isOptional && !isDeclared && standIns.length === 0 && sameType.some(has)
     for (const shape of own.filter(each => each.isSelected && !has(each))) {
       const suspects = [...shape.unmasked].filter(
-        ([other, mask]) => isUnique(other) && (!isExplained || masks.has(mask))
+        ([other, mask]) => isUnique(other) && (!isExplained || isAlike(mask))
       )
       if (suspects.length === 0 && !isUnknown) continue
       gap.missing.add(path)

@@ -2,6 +2,7 @@ import t from 'tap'
 import { parseField } from '../../../../plugins/add-ons/erase/fields.js'
 import { parseEncryptionRules } from '../../../../plugins/add-ons/erase/identifiers.js'
 import { ErasedValues, maskEvent } from '../../../../plugins/add-ons/erase/masking.js'
+import { isConstantLike } from '../../../../plugins/add-ons/erase/shapes.js'
 import type { Event } from '../../../../src/wire/generated/event.js'
 import { readEventContent, wrapMessage } from '../../../../src/wire/index.js'
 import { eventOf, mask } from './mask.js'
@@ -33,6 +34,9 @@ t.test('a string keeps its shape, and nothing else', async t => {
     '1990-05-17': '1970-01-01',
     '17.05.1990': '01.01.1970',
     '19900517': '19700101',
+    '19900517103000': '19700101000000',
+    '17051990': '10101970',
+    'IAENuAAAAAAAAAAAAAAAAQ==': 'AAAAAAAAAAAAAAAAAAAAAA==',
     '1990-05': '1970-01',
     '--05-17': '--01-01',
     '1990-05-17T10:30:15.123Z': '1970-01-01T00:00:00.000Z',
@@ -127,12 +131,19 @@ t.test('names that may be the keys of a map are reported, without printing them'
   t.same([...keptKeys, ...constants.keys()], ['$.a', '$.b', '$.a[*].diet'])
 })
 
+t.test('the constant of an enum may have a number in it', async t => {
+  const constants = ['B2C', 'OVER65', 'U18', 'TIER_1']
+  t.same([...constants, 'AB123CD', 'DE89370400440532013000'].filter(isConstantLike), constants)
+})
+
 t.test('a list or a map keeps the entries that hold an identifier', async t => {
-  const event = eventOf('{"l":["c-7","x"],"m":{"c-7":"x","A L":"y"},"n":[7,8],"born":[1990,5,7]}')
+  const event = eventOf(
+    '{"l":["c-7","x"],"m":{"c-7":"x","A L":"y"},"n":[7,8,1,2,3,4,5,6],"time":[7,30],"born":[1990,5,7]}'
+  )
   const typed = eventOf('["java.util.HashMap",{"c-7":"x","c-8":"y"}]')
   const masked = (event: Buffer) =>
     maskEvent(event, [parseField('$')], { identifiers: ['c-7', '7'], rules: [] })!.payload!.result()
-  t.equal(masked(event), '{"l":["c-7"],"m":{"c-7":""},"n":[7],"born":[1970,1,1]}')
+  t.equal(masked(event), '{"l":["c-7"],"m":{"c-7":""},"n":[7],"time":[7,0],"born":[1970,1,1]}')
   t.equal(masked(typed), '["java.util.HashMap",{"c-7":""}]')
 })
 

@@ -54,6 +54,21 @@ t.test('nothing else passes for the field', async t => {
   )
 })
 
+t.test('the former name of one field does not pass for that of another', async t => {
+  const gapsOf = (paths: string, old: object, current: object) =>
+    missing(paths, { 'A@1': old }, { 'A@2': current })
+  const [dob, contact] = [[1991, 5, 17], { email: MAIL }]
+  t.same(gapsOf('$.mail $.email $.born', { mail: MAIL, dob }, { email: MAIL, born: dob }), ['A@1 $.dob'])
+  t.same(gapsOf('$.mail $.email $.phone', { mail: MAIL, tel: 5 }, { email: MAIL, phone: 5 }), ['A@1 $.tel'])
+  for (const current of [contact, 'by mail'])
+    t.same(
+      gapsOf('$.full $.name $.contact', { full: 'Ada', mail: MAIL }, { name: 'Bob', contact: current }),
+      ['A@1 $.mail']
+    )
+  t.same(gapsOf('$.mail $.email $.dob $.born', { mail: MAIL, dob, n: 1 }, { email: MAIL, born: dob }), [])
+  t.same(missing('$.to', { 'A@#1': { at: { city: 'x' } }, 'A@#2': { to: { city: 'x' } } }), ['A@ $.at.city'])
+})
+
 t.test('an erasure that names the fields of all versions has no gap', async t => {
   t.same(missing('$.mail $.email', { ...OLD, ...NEW }), [])
   t.same(missing('$.mail $.email', NEW, OLD), [], 'even if the person has only one of them')
