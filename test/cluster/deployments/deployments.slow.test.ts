@@ -116,8 +116,14 @@ else {
         'the events of node-4 are deleted',
         () => !existsSync(join(nodes.directory('node-4'), 'data/default'))
       )
+      const directTagged = (...servers: string[]) => nodes.quicktest(machine!, '--tag=place=far', ...servers)
+      // A node that has just begun to serve clients gets none from the others until they have polled its load.
+      await until(
+        'node-1 offers node-4',
+        async () => (await directTagged('localhost'))[0] === 'localhost:8127'
+      )
       t.same(
-        await nodes.quicktest(machine!, '--tag=place=far', 'localhost', 'localhost:8127'),
+        await directTagged('localhost', 'localhost:8127'),
         ['localhost:8127', 'localhost:8127'],
         'the application is directed to the node with a matching tag'
       )
