@@ -164,7 +164,8 @@ export class PayloadMask {
     const isNumeric = !isCollection && members.every(({ value }) => value.kind === 'number')
     const masks = isNumeric ? maskNumbers(members.map(({ value }) => value.text)) : undefined
     if (masks === undefined) return this.#remove(array, members, () => true)
-    // The day of a date equals an identifier only by chance. Other numbers may be a time or a list of ids, so both their count and the id stay.
+    // A date is masked whole, even if its day equals an identifier. Other numbers are masked one by one: a time such as [7, 30] must
+    // keep its length, and a list of ids must keep the identifier.
     if (masks[0] === '0' && holdsAny(array, this.#identifiers)) return members
     for (const [i, { value }] of members.entries())
       if (!this.#visited.has(value)) this.#write(value, masks[i]!)

@@ -11,7 +11,7 @@ const OTHER_VERSIONS_MAX = 1000
 const OTHER_EVENTS_PER_VERSION = 100
 const SHAPES_PER_VERSION = 100
 const PATHS_PER_SHAPE = 200
-/** Stands for the mask of an object or a list. */
+/** What `maskOf` returns for an object or a list, which has no mask of its own. */
 const COMPOUND = '{}'
 
 /** What the events of a version look like that have values at the same selected paths. Each map has the mask of a value, by path. */
@@ -185,7 +185,7 @@ function shapeOf(root: Value, selected: ReadonlySet<Value>): Shape {
   return shape
 }
 
-/** Values with the same mask may be the same datum under two names. */
+/** Returns a value's mask, which serves as its type: a renamed field has the same mask under both names. */
 function maskOf({ kind, text, members }: Value): string {
   if (kind !== 'array' && kind !== 'object') return kind === 'number' ? '0' : maskText(text)
   const isNumeric = kind === 'array' && members.every(({ value }) => value.kind === 'number')
@@ -210,7 +210,7 @@ function gapOf(version: Version, related: readonly Version[]): VersionGap | unde
       )
     // A selected value that only this version has may be the same one under another name.
     const standIns = own.flatMap(({ masked }) => [...masked]).filter(([other]) => isUnique(other))
-    // Each of them explains the absence of only one value.
+    // A stand-in replaces only one field, so there must be as many stand-ins as absent fields with that mask.
     const absent = holders
       .flatMap(({ masked }) => [...masked])
       .filter(([other]) => !own.some(({ masked }) => masked.has(other)))

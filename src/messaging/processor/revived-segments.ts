@@ -3,7 +3,7 @@ import { isHealthy, type SegmentStatus, segmentKey } from './segments.js'
 
 interface Failure {
   readonly sinceMs: number
-  /** The true size, once the segment is healthy again and the nodes have responded. */
+  /** The size to report instead of the instance's. It is looked up when the segment recovers. */
   onePartOf?: number
 }
 
@@ -12,7 +12,7 @@ interface Failure {
  * leftover, it reports the size of the leftover, although another instance may have split or merged the segment since.
  */
 export class RevivedSegments {
-  /** The segments that have been in error since the instance began to report them, by `segmentKey`. */
+  /** The segments of the last report that are in error or have recovered from one, by `segmentKey`. */
   #failures = new Map<string, Failure>()
   #isLookingUp = false
 

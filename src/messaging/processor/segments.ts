@@ -49,7 +49,10 @@ export function leftoversAmong(reports: readonly SegmentStatus[]): ReadonlySet<S
   return new Set(reports.filter(report => !isHealthy(report) && isTakenOver(report)))
 }
 
-/** Returns the reports whose events a larger segment with another id claims too. One of the two is outdated, and nothing shows which. */
+/**
+ * Returns the reports of segments that lie inside another reported segment, such as 3/4 inside 1/2. After a split or a merge, either
+ * report may be the outdated one. Two sizes of the same id do not count, because only one instance can hold that id's claim.
+ */
 export function nestedAmong(reports: readonly SegmentStatus[]): SegmentStatus[] {
   const keys = new Set(reports.map(segmentKey))
   return reports.filter(report =>
