@@ -20,7 +20,7 @@ import {
   shallowSchema,
   validateMessage
 } from '../../src/wire/index.js'
-import { checkMessageLimits, TaggedTransaction } from './dcb/dcb-event-service.js'
+import { checkMessageLimits, TaggedTransaction, withGeneration } from './dcb/dcb-event-service.js'
 import { AggregateTransaction } from './event-service.js'
 import { type EventServiceOptions, replicaMethod } from './methods.js'
 import { type IncomingTransaction, TransactionCall } from './transaction-call.js'
@@ -36,6 +36,8 @@ const Tag = {
   eventsMayDiffer: 48,
   commandId: 58
 } as const
+/** The number of the field `Receipt.generation`. */
+const RECEIPT_GENERATION_FIELD = 4
 /** Estimated memory of a message's buffer object, which is retained for a retry on a new leader. */
 const MESSAGE_OBJECT_BYTES = 128
 const decodeFindRequest = requestDecoder('myelin.FindReceiptRequest', FindReceiptRequest)
@@ -122,7 +124,10 @@ class KeyedTransaction implements IncomingTransaction<KeyedAppendResult> {
   }
 
   encodeResponse({ firstToken, count, isRepeat }: KeyedAppendResult): Buffer {
-    return encodeInt64Fields([firstToken, count, Number(isRepeat)])
+    const receipt = encodeInt64Fields([firstToken, count, Number(isRepeat)])
+    const inner = this.#inner
+    if (isRepeat || count === 0 || !(inner instanceof TaggedTransaction)) return receipt
+    return withGeneration(receipt, RECEIPT_GENERATION_FIELD, inner.extendedGeneration())
   }
 
   #addContent(message: Buffer, fields: LastFields): ServerError | undefined {

@@ -53,6 +53,7 @@ export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-req
 export { isConflict } from './features/dcb/conditional-appends.js'
 export { dcbFeature } from './features/dcb/dcb-feature.js'
 export { namesDigest } from './features/dcb/dcb-reads.js'
+export { GENERATION_FIELD, readGeneration } from './features/dcb/generations.js'
 export type { DcbOptions } from './features/dcb/tag-limits.js'
 export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'

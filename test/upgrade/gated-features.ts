@@ -310,6 +310,20 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /^keyed: AXONIQ-(1002|2311)$/
   },
   {
+    name: 'issuing a generation',
+    since: '1.0.0',
+    async attempt(server, round) {
+      const context = `cached-${round}`
+      await createContext(server, context, { dcbContext: true })
+      return withClient(server, context, async client => {
+        const [marker] = await collect(client.call(rpcs.DcbEventStore.Source, [{ generation: '' }]))
+        return marker!.generation === undefined ? 'none' : 'issued'
+      }).catch(String)
+    },
+    accepted: /^issued$/,
+    refused: /^none$/
+  },
+  {
     // It is never refused, because the client falls back to plain reads.
     name: 'loading several states, also from a replica on the last node to be upgraded',
     since: '0.3.0',

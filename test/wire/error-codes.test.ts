@@ -10,7 +10,7 @@ import {
 
 t.test('every error code says what happened and what to do', async t => {
   const entries = Object.entries(ERROR_CODES)
-  t.equal(entries.length, 88)
+  t.equal(entries.length, 89)
   for (const [code, { name, httpStatus, summary, remedy }] of entries) {
     t.match(code, /^AXONIQ-\d{4,5}$/)
     t.match(name, /^[A-Z_]+$/)

@@ -11,11 +11,13 @@ import {
   type EventStore,
   encodeRetryMarker,
   estimateQueryMemoryBytes,
+  GENERATION_FIELD,
   inStoredEvent,
   isConflict,
   keyedSnapshotFeature,
   mayHaveMark,
   type Propose,
+  readGeneration,
   receiptFeature
 } from '../../../src/eventstore/index.js'
 import type { Reservation } from '../../../src/kernel/index.js'
@@ -151,11 +153,13 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
 }
 
 async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Messages> {
-  const { reads } = store.feature(dcbFeature)
+  const { reads, generations } = store.feature(dcbFeature)
   const selection = reads.decodeSelection(request)
+  const known = readGeneration(request)
   const head = await reads.head()
+  const generation = known === undefined ? '' : await generations.issue(known)
   yield* reads.source(selection, sequencedIn(SourceField.event), head, call)
-  yield [encodeInt64Fields([head], SourceField.marker)]
+  yield [withGeneration(encodeInt64Fields([head], SourceField.marker), GENERATION_FIELD, generation)]
 }
 
 async function* sourceFromSnapshot(
@@ -228,6 +232,11 @@ function positionReports(request: Buffer): ((position: number) => Messages) | un
   const reader = new FieldReader(request)
   if (!reader.find(POSITION_FIELD << 3) || reader.int64() === 0) return undefined
   return position => [encodeInt64Fields([position], POSITION_FIELD)]
+}
+
+/** Adds a generation to a response, unless it is empty. */
+export function withGeneration(response: Buffer, field: number, generation: string): Buffer {
+  return generation === '' ? response : Buffer.concat([response, wrapMessage(field, Buffer.from(generation))])
 }
 
 /** Returns the format of a response that has a `SequencedEvent` in this field. */
@@ -328,6 +337,12 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
         ({ count }) => count
       )
     })
+  }
+
+  /** Returns the condition's generation, extended to the events that `write` has stored. It is empty if the condition has none. */
+  extendedGeneration(): string {
+    const generation = this.#request.condition?.generation
+    return generation === undefined ? '' : this.store.feature(dcbFeature).generations.extend(generation)
   }
 
   encodeResponse({ firstToken, count }: AppendResult): Buffer {

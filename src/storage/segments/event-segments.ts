@@ -286,6 +286,7 @@ export class EventSegments {
   async storedAt(token: number): Promise<number | undefined> {
     if (token < this.firstToken) return undefined
     if (token >= this.#tail.firstToken) return this.#tail.storedAt(token)
+    if (token === this.nextToken - 1 && this.lastStoredAtMs !== undefined) return this.lastStoredAtMs
     const segment = this.#list.segmentForToken(token)
     if (segment.isOffloaded || segment.corruption !== undefined) return undefined
     try {

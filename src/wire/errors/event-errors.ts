@@ -46,6 +46,13 @@ export const EVENT_ERRORS = {
     summary: 'The context was purged, recreated or restored, so the position of a reader is no longer valid.',
     remedy: 'Back up what was built from the earlier events, and rebuild it from the start.'
   },
+  'AXONIQ-2021': {
+    name: 'GENERATION_ENDED',
+    grpcStatus: GrpcStatus.FAILED_PRECONDITION,
+    httpStatus: 409,
+    summary: 'Events that the client has cached may have been erased, transformed, retagged or replaced.',
+    remedy: 'Nothing was stored. Drop the cached events of the context, read them again, and decide again.'
+  },
   'AXONIQ-2511': {
     name: 'INVALID_QUERY',
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,

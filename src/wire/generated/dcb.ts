@@ -50,6 +50,8 @@ export interface CancelScheduledEventRequest {
 export interface ConsistencyCondition {
   consistencyMarker: number;
   criterion: Criterion[];
+  /** Unless it is empty, the append fails with AXONIQ-2021 if this generation has ended. See SourceEventsResponse. */
+  generation?: string | undefined;
 }
 
 /** Events that satisfy any criterion of a list match. */
@@ -189,12 +191,24 @@ export interface SourceEventsRequest {
   fromSequence: number;
   criterion: Criterion[];
   /** See myelin.HistoryReport. */
-  history?: string | undefined;
+  history?:
+    | string
+    | undefined;
+  /** Asks for a generation with the marker. Unless it is empty, the call fails with AXONIQ-2021 if this generation has ended. */
+  generation?: string | undefined;
 }
 
 /** One event, or the marker that ends the answer. */
 export interface SourceEventsResponse {
-  result: { $case: "event"; value: SequencedEvent } | { $case: "consistencyMarker"; value: number } | undefined;
+  result:
+    | { $case: "event"; value: SequencedEvent }
+    | { $case: "consistencyMarker"; value: number }
+    | undefined;
+  /**
+   * Sent with the marker, on request. Until this generation ends, a read below the marker returns the same events on every node, so they
+   * may be cached. It is opaque, and has at most 256 ASCII characters. If it is empty, the events must not be cached.
+   */
+  generation?: string | undefined;
 }
 
 export interface StreamEventsRequest {
@@ -632,7 +646,7 @@ export const CancelScheduledEventRequest: MessageFns<CancelScheduledEventRequest
 };
 
 function createBaseConsistencyCondition(): ConsistencyCondition {
-  return { consistencyMarker: 0, criterion: [] };
+  return { consistencyMarker: 0, criterion: [], generation: undefined };
 }
 
 export const ConsistencyCondition: MessageFns<ConsistencyCondition> = {
@@ -642,6 +656,9 @@ export const ConsistencyCondition: MessageFns<ConsistencyCondition> = {
     }
     for (const v of message.criterion) {
       Criterion.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -673,6 +690,14 @@ export const ConsistencyCondition: MessageFns<ConsistencyCondition> = {
             }
 
             message.criterion.push(Criterion.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
             continue;
           }
         }
@@ -2265,7 +2290,7 @@ export const SnapshottedSourceRequest: MessageFns<SnapshottedSourceRequest> = {
 };
 
 function createBaseSourceEventsRequest(): SourceEventsRequest {
-  return { fromSequence: 0, criterion: [], history: undefined };
+  return { fromSequence: 0, criterion: [], history: undefined, generation: undefined };
 }
 
 export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
@@ -2278,6 +2303,9 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
     }
     if (message.history !== undefined) {
       writer.uint32(8010).string(message.history);
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -2319,6 +2347,14 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
             message.history = reader.string();
             continue;
           }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
           throw new globalThis.Error("unexpected tag");
@@ -2336,7 +2372,7 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
 };
 
 function createBaseSourceEventsResponse(): SourceEventsResponse {
-  return { result: undefined };
+  return { result: undefined, generation: undefined };
 }
 
 export const SourceEventsResponse: MessageFns<SourceEventsResponse> = {
@@ -2348,6 +2384,9 @@ export const SourceEventsResponse: MessageFns<SourceEventsResponse> = {
       case "consistencyMarker":
         writer.uint32(16).int64(message.result.value);
         break;
+    }
+    if (message.generation !== undefined) {
+      writer.uint32(8026).string(message.generation);
     }
     return writer;
   },
@@ -2379,6 +2418,14 @@ export const SourceEventsResponse: MessageFns<SourceEventsResponse> = {
             }
 
             message.result = { $case: "consistencyMarker", value: longToNumber(reader.int64()) };
+            continue;
+          }
+          case 1003: {
+            if (tag !== 8026) {
+              break;
+            }
+
+            message.generation = reader.string();
             continue;
           }
         }

@@ -42,6 +42,8 @@ export interface Receipt {
   count: number;
   /** Whether an earlier attempt has stored it. */
   isRepeat: boolean;
+  /** The generation of the condition, extended to the new events. Empty if the condition had none, and in a repeat. */
+  generation: string;
 }
 
 function createBaseKeyedAppendRequest(): KeyedAppendRequest {
@@ -217,7 +219,7 @@ export const FindReceiptRequest: MessageFns<FindReceiptRequest> = {
 };
 
 function createBaseReceipt(): Receipt {
-  return { firstToken: 0, count: 0, isRepeat: false };
+  return { firstToken: 0, count: 0, isRepeat: false, generation: "" };
 }
 
 export const Receipt: MessageFns<Receipt> = {
@@ -230,6 +232,9 @@ export const Receipt: MessageFns<Receipt> = {
     }
     if (message.isRepeat !== false) {
       writer.uint32(24).bool(message.isRepeat);
+    }
+    if (message.generation !== "") {
+      writer.uint32(34).string(message.generation);
     }
     return writer;
   },
@@ -269,6 +274,14 @@ export const Receipt: MessageFns<Receipt> = {
             }
 
             message.isRepeat = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.generation = reader.string();
             continue;
           }
         }

@@ -37,7 +37,10 @@ export interface LoadStatesResponse {
 export interface StateSnapshots {
   /** One for each state. It is empty if the state has no snapshot. */
   data: Buffer[];
-  /** Changes whenever the same read could return something else, as after an erasure. */
+  /**
+   * The node's local generation. It changes whenever the same read could return something else on this node, as after an erasure. Only
+   * SaveSnapshot accepts it.
+   */
   generation: string;
   /** The size of the largest snapshot that the node keeps. 0 if its cache is disabled. */
   bytesMax: number;

@@ -8,7 +8,7 @@ import type { EventSegments } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 
 /** The part of `ContextStore` that histories need. */
-interface Store {
+export interface HistoryStore {
   readonly name: string
   readonly options: {
     readonly cluster?: string | undefined
@@ -19,25 +19,37 @@ interface Store {
   }
   readonly state: { readonly segments: EventSegments }
   caughtUp(): Promise<void> | undefined
-  read<T>(read: (state: Store['state']) => Promise<T>): Promise<T>
+  read<T>(read: (state: HistoryStore['state']) => Promise<T>): Promise<T>
 }
 
 /** The feature version from which every member reports and checks histories. */
 export const HISTORY_FEATURE_VERSION = 7
 const HISTORY = /^(\d{1,15})\.(\d{1,15})\.(.{1,100})$/
 
-/** Returns the history of all events that this replica has. Await `checkHistory` first. */
-export function currentHistory(store: Store): string {
+/** Returns the history of all events that this replica has. Await `loadHistory` or `checkHistory` first. */
+export function currentHistory(store: HistoryStore): string {
   const { nextToken, lastStoredAtMs = 0 } = store.state.segments
   return `${nextToken}.${lastStoredAtMs}.${identityOf(store)}`
 }
 
-/** Rejects with AXONIQ-2020 unless the context continues `history`, and with AXONIQ-2311 if that is malformed. An empty one passes. */
-export async function checkHistory(store: Store, history: string): Promise<void> {
+export async function loadHistory(store: HistoryStore): Promise<void> {
   if (store.state.segments.lastStoredAtMs === undefined)
     await store.read(({ segments }) => segments.loadLastStoredAt())
-  if (history === '' || (await continues(store, history))) return
-  // This replica may merely lag.
+}
+
+/** Rejects with AXONIQ-2020 unless the context continues `history`, and with AXONIQ-2311 if that is malformed. An empty one passes. */
+export async function checkHistory(store: HistoryStore, history: string): Promise<void> {
+  await loadHistory(store)
+  if (history === '' || (await holdsOnceCaughtUp(store, () => continuesHistory(store, history)))) return
+  throw new ServerError(
+    'AXONIQ-2020',
+    `Context ${store.name} was purged, recreated or restored after this reader had started, so its position is no longer valid. Back up what you have built from the earlier events, and rebuild it from the start`
+  )
+}
+
+/** Runs a test, and repeats it after a read barrier if it fails, because this replica may merely lag. */
+export async function holdsOnceCaughtUp(store: HistoryStore, test: () => Promise<boolean>): Promise<boolean> {
+  if (await test()) return true
   await store.caughtUp()
   // A backup without a leader has skipped the read barrier.
   if (store.options.sequencer.isLeaderlessBackup?.(store.options.group))
@@ -45,14 +57,11 @@ export async function checkHistory(store: Store, history: string): Promise<void>
       'AXONIQ-2100',
       `Context ${store.name} needs a leader to resume this read. Try again`
     )
-  if (await continues(store, history)) return
-  throw new ServerError(
-    'AXONIQ-2020',
-    `Context ${store.name} was purged, recreated or restored after this reader had started, so its position is no longer valid. Back up what you have built from the earlier events, and rebuild it from the start`
-  )
+  return test()
 }
 
-async function continues(store: Store, history: string): Promise<boolean> {
+/** Returns whether this replica has the events of a history. Rejects with AXONIQ-2311 if that is malformed. */
+export async function continuesHistory(store: HistoryStore, history: string): Promise<boolean> {
   const match = HISTORY.exec(history)
   if (match === null)
     throw new ServerError('AXONIQ-2311', 'The history is malformed. Pass it exactly as you have received it')
@@ -65,6 +74,6 @@ async function continues(store: Store, history: string): Promise<boolean> {
 }
 
 /** A restore changes the cluster id, and a purge or a recreation the other two. */
-function identityOf({ options: { cluster = '', contextId, uid = '' } }: Store): string {
+export function identityOf({ options: { cluster = '', contextId, uid = '' } }: HistoryStore): string {
   return `${cluster.slice(-8)}-${contextId}-${uid.slice(-8)}`
 }

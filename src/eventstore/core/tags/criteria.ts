@@ -31,6 +31,8 @@ export interface EventQuery {
 export interface AppendCondition extends EventQuery {
   /** The encoded `ConsistencyCondition`, as the client sent it. */
   readonly bytes: Buffer
+  /** The generation in `bytes`, unless it is empty. */
+  readonly generation?: string | undefined
 }
 
 /** Records how far a condition has been checked. The values depend only on applied entries, so they are valid on every member. */

@@ -17,6 +17,7 @@ import { encodeTaggedEvent, withoutFormatByte } from '../../core/append/stored-e
 import { type Propose, throwIfServerError } from '../../core/feature.js'
 import { APPEND_SLICE_COST, passCost } from '../../core/pacing/time-slicer.js'
 import { type AppendCondition, readClientQuery } from '../../core/tags/criteria.js'
+import { readGeneration } from './generations.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
@@ -121,7 +122,7 @@ export class AppendRequest {
     this.#bytes += bytes.length
     throwIfServerError(checkTransactionSize(this.events.length, this.#bytes, this.limits))
     const { from, criteria } = readClientQuery(bytes, CONDITION, this.options.criteriaTermsMax)
-    this.condition = { from, criteria, bytes }
+    this.condition = { from, criteria, bytes, generation: readGeneration(bytes) || undefined }
   }
 }
 

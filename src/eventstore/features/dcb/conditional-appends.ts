@@ -3,7 +3,7 @@ import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader, ServerError } from '../../../wire/index.js'
 import { isTagged, scanStoredEvent, withoutTags } from '../../core/append/stored-event.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
-import type { ApiServices, AppendResult } from '../../core/feature.js'
+import { type ApiServices, type AppendResult, throwIfServerError } from '../../core/feature.js'
 import { appendSlicer, type Cancellable, passCost, type TimeSlicer } from '../../core/pacing/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import {
@@ -17,6 +17,7 @@ import { eventTerms } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
 import { DcbEntry, encodeConditionalAppend } from './dcb-entries.js'
 import type { AppendConflict, DcbState } from './dcb-state.js'
+import type { Generations } from './generations.js'
 import { BYTES_PER_READ } from './index/match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
 import { type SearchScope, TagSearch } from './tag-search.js'
@@ -39,7 +40,8 @@ export class ConditionalAppends {
   constructor(
     private readonly store: ApiServices,
     private readonly state: LiveState<DcbState>,
-    private readonly options: DcbOptions
+    private readonly options: DcbOptions,
+    private readonly generations: Generations
   ) {
     this.conflicts = new ConflictMonitor(store.options)
     this.slowChecks = new SlowCheckMonitor(store.options)
@@ -59,11 +61,17 @@ export class ConditionalAppends {
     }
   }
 
-  /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
+  /**
+   * Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. Rejects
+   * with AXONIQ-2021 if the condition's generation has ended.
+   */
   async commit(request: AppendRequest, caller: Cancellable): Promise<AppendResult> {
     if (request.unreadBytes > 0) await this.readAll(request)
-    if (request.events.length === 0)
-      return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
+    if (request.events.length === 0) {
+      const head = (await this.store.currentLastToken()) + 1
+      await this.#checkGeneration(request)
+      return { firstToken: head, count: 0 }
+    }
     const outcome = await (request.retriedFrom === undefined
       ? this.append(request, this.store.createWriteSlicer(caller))
       : this.#retry(request, caller))
@@ -77,10 +85,16 @@ export class ConditionalAppends {
     slicer: TimeSlicer,
     since?: ConditionCheckProgress
   ): Promise<AppendResult | AppendConflict> {
+    const checking = this.#checkGeneration(request)
+    if (checking !== undefined) await checking
     for (let round = 1; ; round++) {
       const outcome = await this.#checkAndPropose(request, slicer, since)
       if (!('isUnchecked' in outcome) || round === CHECK_ROUNDS_MAX) return outcome
     }
+  }
+
+  #checkGeneration({ condition }: Transaction): Promise<void> | undefined {
+    return condition?.generation === undefined ? undefined : this.generations.check(condition.generation)
   }
 
   async #checkAndPropose(
@@ -102,12 +116,19 @@ export class ConditionalAppends {
     const isLarge = work.spend(passCost(events.length, bytes))
     if (isLarge) await work.yield()
     const header = this.store.header(DcbEntry.appendIf, interceptedBy)
-    const entry = encodeConditionalAppend(header, { checked, condition: condition?.bytes }, events)
+    const hasGeneration = condition?.generation !== undefined
+    const entry = encodeConditionalAppend(
+      header,
+      { checked, condition: condition?.bytes, hasGeneration },
+      events
+    )
     if (isLarge) await work.yield()
     const { proposed } = this.#state
     if (condition !== undefined) proposed.set(entry, condition)
     try {
-      return (await (propose?.(entry) ?? this.store.propose(entry))) as AppendResult | AppendConflict
+      const result = await (propose?.(entry) ?? this.store.propose(entry))
+      throwIfServerError(result)
+      return result as AppendResult | AppendConflict
     } finally {
       proposed.delete(entry)
     }

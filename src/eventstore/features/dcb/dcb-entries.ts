@@ -16,6 +16,8 @@ export interface CheckedCondition {
   readonly checked: ConditionCheckProgress
   /** An encoded `ConsistencyCondition`, or undefined for an unconditional append. */
   readonly condition: Buffer | undefined
+  /** Whether `apply` must check the condition's generation. An older leader passes that field on unchecked, and never sets this. */
+  readonly hasGeneration?: boolean
 }
 
 /** Offsets in an `appendIf` entry: `u32 count, u48 head, u48 tagChanges, i32 length` (−1 without a condition), condition, event frames. */
@@ -24,15 +26,19 @@ const HEAD_OFFSET = COUNT_OFFSET + 4
 const CHANGES_OFFSET = HEAD_OFFSET + 6
 const LENGTH_OFFSET = CHANGES_OFFSET + 6
 const CONDITION_OFFSET = LENGTH_OFFSET + 4
+/** The bit for `hasGeneration`, in the first byte of the count. */
+const HAS_GENERATION = 0x80
+const COUNT_MASK = 0x7fff_ffff
 
 export function encodeConditionalAppend(
   header: EntryHeader,
-  { checked, condition }: CheckedCondition,
+  { checked, condition, hasGeneration }: CheckedCondition,
   events: readonly Buffer[]
 ): Buffer {
   const entry = encodeEventFrames(events, CONDITION_OFFSET + (condition?.length ?? 0))
   writeEntryHeader(header, entry)
   entry.writeUInt32BE(events.length, COUNT_OFFSET)
+  if (hasGeneration) entry[COUNT_OFFSET]! |= HAS_GENERATION
   entry.writeUIntBE(checked.head, HEAD_OFFSET, 6)
   entry.writeUIntBE(checked.tagChanges, CHANGES_OFFSET, 6)
   entry.writeInt32BE(condition?.length ?? -1, LENGTH_OFFSET)
@@ -44,14 +50,15 @@ export function decodeCheckedCondition(entry: Buffer): CheckedCondition {
   const length = entry.readInt32BE(LENGTH_OFFSET)
   return {
     checked: { head: entry.readUIntBE(HEAD_OFFSET, 6), tagChanges: entry.readUIntBE(CHANGES_OFFSET, 6) },
-    condition: length < 0 ? undefined : entry.subarray(CONDITION_OFFSET, CONDITION_OFFSET + length)
+    condition: length < 0 ? undefined : entry.subarray(CONDITION_OFFSET, CONDITION_OFFSET + length),
+    hasGeneration: (entry[COUNT_OFFSET]! & HAS_GENERATION) !== 0
   }
 }
 
 export function decodeConditionalAppendEvents(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_OFFSET))
   return {
-    count: entry.readUInt32BE(COUNT_OFFSET),
+    count: entry.readUInt32BE(COUNT_OFFSET) & COUNT_MASK,
     frames: entry.subarray(CONDITION_OFFSET + conditionBytes)
   }
 }

@@ -4,20 +4,17 @@ import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
 import { DcbReads } from './dcb-reads.js'
 import { DcbState, type DcbStateDeps } from './dcb-state.js'
+import { GENERATION_FEATURE_VERSION, Generations } from './generations.js'
 import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagApi } from './tag-api.js'
-import {
-  cutTagChanges,
-  type SavedTagChanges,
-  TAG_HISTORY_FEATURE_VERSION,
-  TagKeyKind
-} from './tag-changes.js'
+import { cutTagChanges, type SavedTagChanges, TagKeyKind } from './tag-changes.js'
 import { type DcbOptions, validateTaggedEvent } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
 export class DcbApi {
   readonly appends: ConditionalAppends
+  readonly generations: Generations
   readonly reads: DcbReads
   readonly tags: TagApi
 
@@ -26,7 +23,8 @@ export class DcbApi {
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {
-    this.appends = new ConditionalAppends(store, state, options)
+    this.generations = new Generations(store, state)
+    this.appends = new ConditionalAppends(store, state, options, this.generations)
     this.reads = new DcbReads(store, state, options)
     this.tags = new TagApi(store, state, options)
   }
@@ -62,15 +60,15 @@ export class DcbApi {
 }
 
 /**
- * Tagged events and conditional appends (Dynamic Consistency Boundary). Its entries need no feature version, because `_admin` creates a
- * DCB context only when all nodes support it.
+ * Tagged events and conditional appends (Dynamic Consistency Boundary). Its kinds of entries need no feature version, because `_admin`
+ * creates a DCB context only when all nodes support it.
  */
 export const dcbFeature = defineFeature({
   name: 'dcb',
   entryKinds: DcbEntry,
   interceptedKinds: [DcbEntry.appendIf],
   keyKinds: TagKeyKind,
-  featureVersion: TAG_HISTORY_FEATURE_VERSION,
+  featureVersion: GENERATION_FEATURE_VERSION,
   async open(context, saved: SavedTagChanges | undefined, deps: DcbStateDeps) {
     const state = new DcbState(context, saved, deps)
     if (context.options.dcb === true) await state.indexes.open()

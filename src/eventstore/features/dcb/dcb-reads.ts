@@ -59,7 +59,10 @@ export class DcbReads {
     return this.#streams.values()
   }
 
-  /** Everything that can change the result of `source` below a given head. Compare the values by identity. */
+  /**
+   * Everything that can change the result of `source` below a given head, on this replica. Compare the values by identity.
+   * `DcbState.counters` is the replicated counterpart.
+   */
   get inputs(): unknown[] {
     const { contentGeneration, fence } = this.store
     const state = this.state.current

@@ -29,6 +29,12 @@ import {
   decodeTagChange
 } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
+import {
+  countersOf,
+  GENERATION_FEATURE_VERSION,
+  generationEndedError,
+  readGeneration
+} from './generations.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type AppliedTransformations, VersionedTagIndex } from './index/versioned-tag-index.js'
 import { type SavedTagChanges, TAG_HISTORY_FEATURE_VERSION, TagChanges } from './tag-changes.js'
@@ -44,12 +50,14 @@ export interface AppendConflict {
   readonly isUnchecked?: true
 }
 
-/** The conflict that violates a condition, or undefined if the condition holds. */
-type ConditionResult = AppendConflict | undefined | Promise<AppendConflict | undefined>
+/** The conflict that violates a condition, or the error for a generation that has ended. */
+type Refusal = AppendConflict | ServerError
+/** Undefined if the condition holds. */
+type ConditionResult = Refusal | undefined | Promise<Refusal | undefined>
 
 /** What `apply` needs for an append, or for a tag change. */
 interface Prepared {
-  readonly refusal?: AppendConflict
+  readonly refusal?: Refusal
   readonly events?: Omit<Transaction, 'storedAtMs'>
   readonly tags?: EventTags | undefined
 }
@@ -57,12 +65,21 @@ interface Prepared {
 /** What the DCB state uses from earlier features. */
 export interface DcbStateDeps {
   readonly conversion: { readonly classicEnd: number | undefined }
-  readonly transformations: AppliedTransformations
-  readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEventMatcher }
+  readonly transformations: AppliedTransformations & {
+    readonly newestErasureId: string | undefined
+    readonly newest: { readonly state: string } | undefined
+  }
+  readonly retention: {
+    readonly expiredBefore: number
+    readonly deletedBefore: number
+    readonly tombstones: DeletedEventMatcher
+  }
 }
 
 /** A conversion does not take effect while more events than this are unindexed, because every DCB call would have to scan them. */
 const UNINDEXED_EVENTS_MAX = 10_000
+/** The end of a UUID has 48 random bits. */
+const ERASURE_ID_LENGTH = 12
 
 /** Applies conditional appends and tag changes. Results depend only on the events and their tags, never on the state of the index. */
 export class DcbState implements FeatureState<SavedTagChanges | undefined>, SearchScope {
@@ -155,6 +172,26 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
+  /**
+   * The part of a generation that changes with the result of a read below the head. `apply` compares it, so it consists only of replicated
+   * state, and a change of its form needs a feature version. Every shred and every transformation records an erasure.
+   */
+  get counters(): string {
+    const { transformations, retention } = this.deps
+    const erasure = transformations.newestErasureId?.slice(-ERASURE_ID_LENGTH) ?? ''
+    const { count, changedAtMs = 0 } = this.changes
+    const deleted = `${retention.deletedBefore}.${Number(retention.tombstones.areRelevant)}`
+    return `${erasure}.${count}.${changedAtMs}.${deleted}.${this.context.fence.epoch}`
+  }
+
+  /**
+   * Whether reads may return content that `counters` already counts as changed. A transformation records its erasure when it becomes
+   * APPLYING, but only from APPLIED on does every replica serve the new content, however far it is with its files.
+   */
+  get isTransforming(): boolean {
+    return this.deps.transformations.newest?.state === 'APPLYING'
+  }
+
   /** Fast path: returns true if memory alone proves that nothing after `checked` violates the condition. If not, use `findConflict`. */
   isDefinitelyMet(condition: EventQuery, checked: ConditionCheckProgress): boolean {
     const { count, unchangedFrom } = this.changes
@@ -210,9 +247,13 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     const before = tags ?? decodeEventTags(change.original)
     const hasHistory = this.context.featureVersion >= TAG_HISTORY_FEATURE_VERSION
     const time = hasHistory ? { head: this.segments.nextToken, storedAtMs } : undefined
-    return kind === DcbEntry.addTags
-      ? this.changes.add(change, before, time)
-      : this.changes.remove(change, before, time)
+    const { changes } = this
+    const { count } = changes
+    const result =
+      kind === DcbEntry.addTags ? changes.add(change, before, time) : changes.remove(change, before, time)
+    if (changes.count > count && this.context.featureVersion >= GENERATION_FEATURE_VERSION)
+      changes.changedAtMs = storedAtMs
+    return result
   }
 
   eventsStored(record: TransactionRecord, at: RecordLocation): void {
@@ -277,7 +318,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       : this.#prepareEvents(entry, refusal)
   }
 
-  #prepareEvents(entry: Buffer, refusal: AppendConflict | undefined): Promise<void> | undefined {
+  #prepareEvents(entry: Buffer, refusal: Refusal | undefined): Promise<void> | undefined {
     if (refusal !== undefined) {
       this.#prepared = { refusal }
       return undefined
@@ -294,7 +335,9 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   /** Checks an entry's condition against what has happened since the leader checked it. */
   #checkCondition(entry: Buffer): ConditionResult {
-    const { checked, condition: bytes } = decodeCheckedCondition(entry)
+    const { checked, condition: bytes, hasGeneration } = decodeCheckedCondition(entry)
+    if (hasGeneration && countersOf(readGeneration(bytes!)!) !== this.counters)
+      return generationEndedError(this.context.options.name)
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     if (bytes === undefined || isUnchanged) return undefined
     const known = this.proposed.get(entry)

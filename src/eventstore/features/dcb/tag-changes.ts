@@ -26,6 +26,8 @@ export interface SavedTagChanges {
   readonly count: number
   /** No event at or after this token has ever been retagged, so searches over new events skip the state store. */
   readonly unchangedFrom: number
+  /** When the newest change was made, in milliseconds since the epoch. It tells changes apart that have the same number after a rollback. */
+  readonly changedAtMs?: number | undefined
 }
 
 /** When a change was made: the context's next token, and the leader's time in milliseconds since the epoch. */
@@ -48,6 +50,7 @@ const EMPTY = Buffer.alloc(0)
 export class TagChanges implements SavedTagChanges {
   count: number
   unchangedFrom: number
+  changedAtMs: number | undefined
 
   constructor(
     private readonly overlay: StateOverlay,
@@ -56,6 +59,7 @@ export class TagChanges implements SavedTagChanges {
   ) {
     this.count = saved?.count ?? 0
     this.unchangedFrom = saved?.unchangedFrom ?? 0
+    this.changedAtMs = saved?.changedAtMs
   }
 
   /** Returns an event's name and current tags, or undefined if its tags have never been changed. */
@@ -102,7 +106,10 @@ export class TagChanges implements SavedTagChanges {
 
   /** Returns the checkpoint value, or undefined if no tag was ever changed. The checkpoint then has no field for this feature. */
   save(): SavedTagChanges | undefined {
-    return this.count === 0 ? undefined : { count: this.count, unchangedFrom: this.unchangedFrom }
+    const { count, unchangedFrom, changedAtMs } = this
+    return count === 0
+      ? undefined
+      : { count, unchangedFrom, ...(changedAtMs !== undefined && { changedAtMs }) }
   }
 
   #store(token: number, tags: Buffer, changed: [Term, Buffer][], time: ChangeTime | undefined): void {

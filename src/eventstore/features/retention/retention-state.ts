@@ -78,6 +78,10 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved.expiredBefore
   }
 
+  get deletedBefore(): number {
+    return this.saved.deletedBefore
+  }
+
   get markedBefore(): number {
     return this.saved.markedBefore ?? 0
   }

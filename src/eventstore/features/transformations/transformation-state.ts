@@ -88,6 +88,10 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.saved.newest
   }
 
+  get newestErasureId(): string | undefined {
+    return this.saved.recentErasureIds?.[0]
+  }
+
   /** The number of applied transformations that may have renamed events. */
   get renamingCount(): number {
     return this.saved.version - (this.saved.keptNames ?? 0)
