@@ -23,14 +23,18 @@ export async function mavenProject(
 ): Promise<string> {
   const directory = join(sources, 'target', connectorVersion ?? '')
   const properties = connectorVersion === undefined ? [] : [`-Dconnector.version=${connectorVersion}`]
+  const build = () => succeed(['mvn', '-q', '-B', 'package', ...properties], mavenOptions(sources, javaHome))
+  await buildOnce({ directory, sources, build })
+  return [join(directory, 'classes'), join(directory, 'lib', '*')].join(':')
+}
+
+/** Returns the options with which `run` starts Maven in a project. */
+export function mavenOptions(cwd: string, javaHome: string | undefined) {
   const env = {
     MAVEN_OPTS: [process.env.MAVEN_OPTS ?? '', ...JAVA_OPTIONS].join(' '),
     ...(javaHome !== undefined && { JAVA_HOME: javaHome })
   }
-  const build = () =>
-    succeed(['mvn', '-q', '-B', 'package', ...properties], { cwd: sources, env, deadlineMs: 400_000 })
-  await buildOnce({ directory, sources, build })
-  return [join(directory, 'classes'), join(directory, 'lib', '*')].join(':')
+  return { cwd, env, deadlineMs: 400_000 }
 }
 
 const INSTALLED_JDKS = '/usr/lib/jvm'
