@@ -30,3 +30,6 @@ jobs:
     with:
       job: ${{ matrix.job }}
       shard: ${{ matrix.shard }}
+
+  connector:
+    uses: ./.github/workflows/connector.yml

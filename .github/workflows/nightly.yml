@@ -35,3 +35,6 @@ jobs:
       job: ${{ matrix.job }}
       shard: ${{ matrix.shard }}
       full: true
+
+  connector:
+    uses: ./.github/workflows/connector.yml

@@ -27,6 +27,11 @@ jobs:
           node-version: 24
           package-manager-cache: false
 
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 21
+
       - name: Check that the tag matches the package version
         run: |
           version=$(node --print 'require("./package.json").version')
@@ -40,6 +45,7 @@ jobs:
         run: |
           npm pack --pack-destination deploy/docker
           npm pack ./packages/client
+          mvn --batch-mode --file connectors/axon-framework package -DskipTests
 
       - name: Build the image
         run: docker build --tag "myelin:$VERSION" deploy/docker
@@ -59,6 +65,7 @@ jobs:
         run: |
           mkdir artifacts
           mv "deploy/docker/myelin-$VERSION.tgz" "myelin-client-$VERSION.tgz" artifacts
+          mv "connectors/axon-framework/target/myelin-axon-framework-$VERSION.jar" artifacts
           docker save --output "artifacts/myelin-$VERSION-image.tar" "myelin:$VERSION"
           gzip "artifacts/myelin-$VERSION-image.tar"
           (cd artifacts && sha256sum myelin-* > SHA256SUMS)

@@ -5,45 +5,11 @@
   <artifactId>axon</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <axon.version>4.13.0</axon.version>
+    <hibernate.version>7.1.17.Final</hibernate.version>
+    <spring.version>7.0.11</spring.version>
   </properties>
-  <dependencyManagement>
-    <dependencies>
-      <dependency>
-        <groupId>org.axonframework</groupId>
-        <artifactId>axon-bom</artifactId>
-        <version>${axon.version}</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-    </dependencies>
-  </dependencyManagement>
   <dependencies>
-    <dependency>
-      <groupId>org.axonframework</groupId>
-      <artifactId>axon-configuration</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.axonframework</groupId>
-      <artifactId>axon-server-connector</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>jakarta.inject</groupId>
-      <artifactId>jakarta.inject-api</artifactId>
-      <version>2.0.1</version>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>2.18.2</version>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.datatype</groupId>
-      <artifactId>jackson-datatype-jsr310</artifactId>
-      <version>2.18.2</version>
-    </dependency>
     <dependency>
       <groupId>io.projectreactor</groupId>
       <artifactId>reactor-core</artifactId>
@@ -71,12 +37,20 @@
     </dependency>
   </dependencies>
   <build>
+    <directory>target/${connector.version}</directory>
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-compiler-plugin</artifactId>
         <version>3.13.0</version>
-        <configuration><parameters>true</parameters></configuration>
+        <configuration>
+          <parameters>true</parameters>
+          <compileSourceRoots>
+            <root>src/main/java</root>
+            <root>${application.sources}</root>
+            <root>${connector.sources}</root>
+          </compileSourceRoots>
+        </configuration>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -92,4 +66,126 @@
       </plugin>
     </plugins>
   </build>
+  <profiles>
+    <!-- Axon Framework 4, with its own connector. -->
+    <profile>
+      <id>4.13</id>
+      <activation>
+        <property><name>connector.version</name><value>4.13</value></property>
+      </activation>
+      <properties>
+        <maven.compiler.release>17</maven.compiler.release>
+        <axon.version>4.13.0</axon.version>
+        <application.sources>src/4/java</application.sources>
+        <connector.sources>src/4/java</connector.sources>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.axonframework</groupId>
+          <artifactId>axon-configuration</artifactId>
+          <version>${axon.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.axonframework</groupId>
+          <artifactId>axon-server-connector</artifactId>
+          <version>${axon.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>jakarta.inject</groupId>
+          <artifactId>jakarta.inject-api</artifactId>
+          <version>2.0.1</version>
+        </dependency>
+        <dependency>
+          <groupId>com.fasterxml.jackson.core</groupId>
+          <artifactId>jackson-databind</artifactId>
+          <version>2.18.2</version>
+        </dependency>
+        <dependency>
+          <groupId>com.fasterxml.jackson.datatype</groupId>
+          <artifactId>jackson-datatype-jsr310</artifactId>
+          <version>2.18.2</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <!-- Axon Framework 5.0, with its own connector. -->
+    <profile>
+      <id>5.0</id>
+      <activation>
+        <property><name>connector.version</name><value>5.0</value></property>
+      </activation>
+      <properties>
+        <maven.compiler.release>21</maven.compiler.release>
+        <axon.version>5.0.0</axon.version>
+        <application.sources>src/5/java</application.sources>
+        <connector.sources>src/5-axoniq/java</connector.sources>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.axonframework</groupId>
+          <artifactId>axon-eventsourcing</artifactId>
+          <version>${axon.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.hibernate.orm</groupId>
+          <artifactId>hibernate-core</artifactId>
+          <version>${hibernate.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-orm</artifactId>
+          <version>${spring.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-context</artifactId>
+          <version>${spring.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.axonframework</groupId>
+          <artifactId>axon-server-connector</artifactId>
+          <version>${axon.version}</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <!-- Axon Framework 5, with Myelin's connector. -->
+    <profile>
+      <id>myelin</id>
+      <activation>
+        <property><name>connector.version</name><value>myelin</value></property>
+      </activation>
+      <properties>
+        <maven.compiler.release>21</maven.compiler.release>
+        <axon.version>5.0.1</axon.version>
+        <application.sources>src/5/java</application.sources>
+        <connector.sources>src/5-myelin/java</connector.sources>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.axonframework</groupId>
+          <artifactId>axon-eventsourcing</artifactId>
+          <version>${axon.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.hibernate.orm</groupId>
+          <artifactId>hibernate-core</artifactId>
+          <version>${hibernate.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-orm</artifactId>
+          <version>${spring.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-context</artifactId>
+          <version>${spring.version}</version>
+        </dependency>
+        <dependency>
+          <groupId>myelin</groupId>
+          <artifactId>myelin-axon-framework</artifactId>
+          <version>1.0.0-dev</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

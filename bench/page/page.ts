@@ -17,18 +17,21 @@ import {
 
 const TEMPLATE = 'bench/page/template.md'
 
+const axonTable = (rows: readonly Row[]) =>
+  seriesTable(rows, ['', 'Runs on'], {
+    perSecond: 'Per second',
+    p50Ms: 'p50 ms',
+    p99Ms: 'p99 ms',
+    elapsedMs: 'Total ms',
+    cpuMicros: 'Servers µs',
+    clientMicros: 'Application µs'
+  })
+
 const TABLES: Readonly<Record<ScenarioName, (rows: readonly Row[]) => string>> = {
   'one-node': peersTable,
   'three-nodes': peersTable,
-  axon: rows =>
-    seriesTable(rows, ['', 'Runs on'], {
-      perSecond: 'Per second',
-      p50Ms: 'p50 ms',
-      p99Ms: 'p99 ms',
-      elapsedMs: 'Total ms',
-      cpuMicros: 'Servers µs',
-      clientMicros: 'Application µs'
-    }),
+  'axon-5': axonTable,
+  axon: axonTable,
   release: rows => changeTable(rows, ['perSecond', 'cpuMicros', 'mainMicros']),
   startup: rows =>
     seriesTable(rows, ['', 'System'], { elapsedMs: 'Start ms', cpuMs: 'CPU ms', megabytes: 'Idle MB' }),
@@ -86,7 +89,8 @@ export function renderPage(results: Results): Record<string, string> {
     'one node': results['one-node']?.rows ?? [],
     'three nodes': results['three-nodes']?.rows ?? [],
     'large store': results.growth?.rows ?? [],
-    'Axon Framework': results.axon?.rows ?? []
+    'Axon Framework 5': results['axon-5']?.rows ?? [],
+    'Axon Framework 4': results.axon?.rows ?? []
   })
   const template = readFileSync(join(repository, TEMPLATE), 'utf8').replaceAll('](../../docs/', '](')
   const page = template.replace(/\{\{([\w-]+)\}\}/g, (_, name) => (name === 'losses' ? losses : render(name)))

@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { buildConnector, CONNECTOR } from '../../test/support/axon-connector.js'
 import { missingProgram } from '../../test/support/client-checks.js'
-import { mavenProject } from '../../test/support/java-project.js'
+import { JAVA_21, java21Home, mavenProject } from '../../test/support/java-project.js'
 import { repository } from '../../test/support/repository.js'
 import type { Run } from '../measuring/run.js'
 import { type AxonApplication, type Commands, startAxonApplication } from '../systems/axon-application.js'
@@ -18,64 +19,108 @@ const ROWS: Readonly<Record<string, Commands>> = {
   'from a command to its projection': { callers: 1, awaitsProjection: true }
 }
 
-/**
- * Compares an Axon Framework application on Myelin with the same one on the framework's JDBC event store and local command bus. Each first
- * handles a number of `commands`, which warm it up and leave the events for the rebuilds.
- */
-export async function axon(run: Run, commands = 60_000): Promise<void> {
-  const missing = missingProgram('java', 'mvn')
+/** One way to run the application. */
+interface Side {
+  readonly name: string
+  /** The Maven profile to build it with. */
+  readonly connector: '4.13' | '5.0' | 'myelin'
+  /** Its context in Myelin. Without one, its events are in PostgreSQL. */
+  readonly context?: string
+  readonly properties?: Readonly<Record<string, string>>
+}
+
+/** Compares an Axon Framework 4 application on Myelin with the same one on the framework's JDBC event store and local command bus. */
+export function axon4(run: Run, commands?: number): Promise<void> {
+  const sides: Side[] = [
+    { name: 'PostgreSQL', connector: '4.13' },
+    { name: 'Myelin', connector: '4.13', context: 'classic' },
+    {
+      name: 'Myelin, local bus',
+      connector: '4.13',
+      context: 'classic-local',
+      properties: { localBus: 'true' }
+    }
+  ]
+  return compareSides(run, sides, commands)
+}
+
+/** Compares an Axon Framework 5 application on Myelin, with each connector, with the same one on the framework's JPA event store. */
+export function axon5(run: Run, commands?: number): Promise<void> {
+  const options = { 'axon.myelin.local-commands': 'true', 'axon.myelin.entity-cache.size': '64MB' }
+  const sides: Side[] = [
+    { name: 'PostgreSQL', connector: 'myelin' },
+    { name: 'Myelin', connector: 'myelin', context: 'defaults' },
+    { name: 'Myelin, one round trip', connector: 'myelin', context: 'options', properties: options },
+    { name: "Myelin, 5.0's connector", connector: '5.0', context: 'former' }
+  ]
+  return compareSides(run, sides, commands)
+}
+
+/** Each side first handles a number of `commands`, which warm it up and leave the events for the rebuilds. */
+async function compareSides(run: Run, sides: readonly Side[], commands = 60_000): Promise<void> {
+  const missing = missingProgram(JAVA_21, 'mvn')
   if (missing !== undefined) return console.log(`skipped: ${missing}`)
   const [startDatabase] = installed(run, [POSTGRESQL])
   if (startDatabase === undefined) return
-  const classPath = await mavenProject(PROJECT)
-  run.products.add(describeFramework())
-  await withMyelin({ contexts: ['default'], classicContext: 'default' }, myelin =>
-    withSystems([startDatabase, startDatabase], databases => {
-      const starts = [
-        async () => startAxonApplication(classPath, databases[0]!),
-        async () => startAxonApplication(classPath, databases[1]!, myelin)
-      ]
-      return withSystems(starts, async applications => {
-        for (const application of applications) await application.measure({ callers: 32, commands })
-        for (const database of databases) await database.settle()
-        await compare(run, applications[0]!, applications[1]!, commands)
-      })
-    })
+  const classPaths: string[] = []
+  for (const side of sides) classPaths.push(await build(side))
+  run.products.add(describeFramework(sides[0]!))
+  const contexts = sides.flatMap(({ context }) => context ?? [])
+  await withMyelin({ contexts }, myelin =>
+    withSystems(
+      sides.map(() => startDatabase),
+      databases => {
+        const starts = sides.map(({ context, properties }, i) => async () => {
+          if (context === undefined) return startAxonApplication(classPaths[i]!, databases[i]!)
+          const all = { 'axon.axonserver.context': context, ...properties }
+          return startAxonApplication(classPaths[i]!, databases[i]!, myelin, all)
+        })
+        return withSystems(starts, async applications => {
+          for (const application of applications) await application.measure({ callers: 32, commands })
+          for (const database of databases) await database.settle()
+          await compareRows(run, sides, applications, commands)
+        })
+      }
+    )
   )
 }
 
-async function compare(
+async function compareRows(
   run: Run,
-  onJdbc: AxonApplication,
-  onMyelin: AxonApplication,
+  sides: readonly Side[],
+  applications: readonly AxonApplication[],
   events: number
 ): Promise<void> {
-  // This row comes first, while both stores have the same number of events.
+  const subjects = sides.map((side, i) => ({ ...side, application: applications[i]! }))
+  // This row comes first, while all stores have the same number of events. The properties concern only commands.
   await run.compare(
     `rebuild a projection of ${events.toLocaleString('en')} events`,
-    [
-      { name: 'PostgreSQL', measure: () => onJdbc.measure({ rebuild: true }) },
-      { name: 'Myelin', measure: () => onMyelin.measure({ rebuild: true }) }
-    ],
+    subjects
+      .filter(({ properties }) => properties === undefined)
+      .map(({ name, application }) => ({ name, measure: () => application.measure({ rebuild: true }) })),
     { rounds: 5 }
   )
   for (const [title, row] of Object.entries(ROWS))
     await run.compare(
       title,
-      [
-        { name: 'PostgreSQL', measure: seconds => onJdbc.measure({ ...row, seconds }) },
-        { name: 'Myelin', measure: seconds => onMyelin.measure({ ...row, seconds }) },
-        {
-          name: 'Myelin, local bus',
-          measure: seconds => onMyelin.measure({ ...row, seconds, localBus: true })
-        }
-      ],
+      subjects.map(({ name, application }) => ({
+        name,
+        measure: seconds => application.measure({ ...row, seconds })
+      })),
       { rounds: 5, seconds: 1.5, warmUpSeconds: 6 }
     )
 }
 
-function describeFramework(): string {
-  const [, framework] = /<axon.version>(.+?)</.exec(readFileSync(join(PROJECT, 'pom.xml'), 'utf8'))!
-  const [java] = /\d[\d.]*/.exec(spawnSync('java', ['--version'], { encoding: 'utf8' }).stdout)!
+async function build({ connector }: Side): Promise<string> {
+  if (connector !== 'myelin') return mavenProject(PROJECT, connector, java21Home())
+  await buildConnector()
+  // The project's copy of the connector is renewed only when the project itself changes.
+  return `${join(CONNECTOR, 'target/classes')}:${await mavenProject(PROJECT, connector, java21Home())}`
+}
+
+function describeFramework({ connector }: Side): string {
+  const libraries = readdirSync(join(PROJECT, 'target', connector, 'lib')).join(' ')
+  const [, framework] = /axon-messaging-(\S+)\.jar/.exec(libraries)!
+  const [java] = /\d[\d.]*/.exec(spawnSync(JAVA_21, ['--version'], { encoding: 'utf8' }).stdout)!
   return `Axon Framework ${framework} on Java ${java}`
 }

@@ -1,5 +1,5 @@
 import type { Benchmark } from '../measuring/run.js'
-import { axon } from './axon.js'
+import { axon4, axon5 } from './axon.js'
 import { failover } from './failover.js'
 import { growth } from './growth.js'
 import { messagingNodes } from './messaging-nodes.js'
@@ -11,7 +11,8 @@ import { lastRelease, oneNode, threeNodes } from './throughput.js'
 export const SCENARIOS = {
   'one-node': oneNode,
   'three-nodes': threeNodes,
-  axon,
+  'axon-5': axon5,
+  axon: axon4,
   release: lastRelease,
   startup,
   neighbours,

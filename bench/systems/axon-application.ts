@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { JAVA_21 } from '../../test/support/java-project.js'
 import { killOnExit } from '../../test/support/process-guard.js'
 import { quantile, type Sample } from '../measuring/rounds.js'
 import { CpuMeter } from '../measuring/usage.js'
@@ -12,6 +13,7 @@ const JAVA_OPTIONS = [
   '-Xms1g',
   '-Xmx1g',
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
+  '-Dorg.jboss.logging.provider=slf4j',
   '-Ddisable-axoniq-console-message=true',
   '-Daxoniq.update-checker.disabled=true'
 ]
@@ -21,8 +23,6 @@ export interface Commands {
   readonly callers: number
   /** Whether the only caller also waits until the projection has committed the event of each command. */
   readonly awaitsProjection?: boolean
-  /** Whether commands bypass Myelin, which then only stores the events. */
-  readonly localBus?: boolean
 }
 
 type Request = (Commands & ({ seconds: number } | { commands: number })) | { rebuild: true }
@@ -33,14 +33,20 @@ export interface AxonApplication {
   stop(): Promise<void>
 }
 
-/** Starts the application in bench/axon. Its projection and tokens are in `database`, and so are its events unless there is a `myelin`. */
+/**
+ * Starts the application in bench/axon with these system properties. Its projection and tokens are in `database`, and so are its events
+ * unless there is a `myelin`.
+ */
 export function startAxonApplication(
   classPath: string,
   database: Postgres,
-  myelin?: Myelin
+  myelin?: Myelin,
+  properties: Readonly<Record<string, string>> = {}
 ): AxonApplication {
-  const addresses = [database.jdbcUrl, ...(myelin === undefined ? [] : [myelin.server().address])]
-  const child = spawn('java', [...JAVA_OPTIONS, '-cp', classPath, 'myelin.bench.Main', ...addresses], {
+  const address = myelin && { 'axon.axonserver.servers': myelin.server().address }
+  const options = Object.entries({ ...address, ...properties }).map(([name, value]) => `-D${name}=${value}`)
+  const args = [...JAVA_OPTIONS, ...options, '-cp', classPath, 'myelin.bench.Main', database.jdbcUrl]
+  const child = spawn(JAVA_21, args, {
     detached: true,
     stdio: ['pipe', 'pipe', 'inherit']
   })

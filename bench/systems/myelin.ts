@@ -22,7 +22,7 @@ export interface MyelinOptions {
   readonly token?: string
   /** The contexts to create, by default `default` and `classic`. */
   readonly contexts?: readonly string[]
-  /** The one context that is not a DCB context, by default `classic`. */
+  /** How the names of classic contexts start, by default with `classic`. */
   readonly classicContext?: string
   readonly properties?: Readonly<Record<string, string>>
   readonly env?: Readonly<Record<string, string>>
@@ -95,7 +95,7 @@ export class Myelin implements System {
         ...(node < this.#primaries && {
           [`${PREFIX}.autocluster.contexts`]: `_admin,${this.#contexts}`,
           [`${PREFIX}.autocluster.dcb`]: this.#contexts
-            .filter(context => context !== this.#classicContext)
+            .filter(context => !context.startsWith(this.#classicContext))
             .join()
         }),
         ...(token !== undefined && {
@@ -143,7 +143,7 @@ export class Myelin implements System {
   }
 
   async waitUntilServing(node: number, context = 'default'): Promise<void> {
-    const client = await this.connect({ node, context, classic: context === this.#classicContext })
+    const client = await this.connect({ node, context, classic: context.startsWith(this.#classicContext) })
     await retry(`${this.nodes[node]} serves ${context}`, () => client.source(-1, 0)).finally(() =>
       client.close()
     )

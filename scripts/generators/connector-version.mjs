@@ -2,8 +2,14 @@
 import { readFile } from 'node:fs/promises'
 
 const read = path => readFile(new URL(`../../${path}`, import.meta.url), 'utf8')
-const FILES = ['connectors/axon-framework/pom.xml']
-const VERSION = /(?<=<artifactId>myelin-axon-framework<\/artifactId>\s*<version>)[^<]*/g
+const FILES = [
+  'connectors/axon-framework/pom.xml',
+  'examples/axon-framework/pom.xml',
+  'bench/axon/pom.xml',
+  'docs/reference/java-connector.md'
+]
+const VERSION =
+  /(?<=<artifactId>myelin-axon-framework<\/artifactId>\s*<version>)[^<]*|(?<=myelin-axon-framework-)\d\S*(?=\.jar)/g
 
 export async function outputs() {
   const { version } = JSON.parse(await read('package.json'))

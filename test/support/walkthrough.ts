@@ -16,6 +16,8 @@ export interface WalkthroughOptions {
   readonly env?: Readonly<Record<string, string>>
   /** Matches the commands to retry until they print what the page shows. They must be idempotent. */
   readonly retry?: RegExp
+  /** How long a command may run, by default a minute. A build may have to download its dependencies. */
+  readonly deadlineMs?: number
   /** Runs before a command if files have been written since the previous one. */
   readonly afterEdits?: () => Promise<void>
 }
@@ -104,12 +106,12 @@ export class Walkthrough {
   }
 
   #shell(command: string): Promise<{ isOk: boolean; stdout: string; stderr: string }> {
-    const { directory, localise, env } = this.options
+    const { directory, localise, env, deadlineMs = 60_000 } = this.options
     const script = `myelin() { "${process.execPath}" "${shippedServer()}" "$@"; }\nnpx() { "$@"; }\n${command}`
     const options = {
       cwd: directory,
       env: { ...inheritedEnvironment, MYELIN_SERVER: localise('http://localhost:8024'), ...env },
-      timeout: 60_000
+      timeout: deadlineMs
     }
     return new Promise(resolve =>
       execFile('bash', ['-ec', script], options, (error, stdout, stderr) =>

@@ -6,6 +6,7 @@ import org.axonframework.common.AxonException;
 public class MyelinException extends AxonException {
     private static final long serialVersionUID = 1;
 
+    /** The error code. */
     private final String code;
 
     /**

@@ -3,8 +3,7 @@ package myelin.bench;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import myelin.bench.Account.Deposited;
 import org.axonframework.common.jdbc.ConnectionProvider;
 import org.axonframework.common.jdbc.JdbcException;
@@ -18,11 +17,11 @@ public class Balances {
             "INSERT INTO balances VALUES (?, ?) ON CONFLICT (account) DO UPDATE SET balance = balances.balance + excluded.balance";
 
     private final ConnectionProvider database;
-    /** Has a permit for each committed event that nobody has awaited yet. */
-    private final Semaphore committed = new Semaphore(0);
+    private final IntConsumer onCommit;
 
-    Balances(ConnectionProvider database) throws SQLException {
+    Balances(ConnectionProvider database, IntConsumer onCommit) throws SQLException {
         this.database = database;
+        this.onCommit = onCommit;
         execute("CREATE TABLE balances (account text PRIMARY KEY, balance bigint NOT NULL)");
     }
 
@@ -31,7 +30,7 @@ public class Balances {
         unitOfWork.getOrComputeResource("deposits", name -> {
             List<Deposited> batch = new ArrayList<>();
             unitOfWork.onPrepareCommit(u -> write(batch));
-            unitOfWork.afterCommit(u -> committed.release(batch.size()));
+            unitOfWork.afterCommit(u -> onCommit.accept(batch.size()));
             return batch;
         }).add(event);
     }
@@ -39,12 +38,6 @@ public class Balances {
     @ResetHandler
     void reset() throws SQLException {
         execute("TRUNCATE balances");
-    }
-
-    /** Waits until this many further events have been committed. */
-    void await(int events) throws InterruptedException {
-        if (!committed.tryAcquire(events, 2, TimeUnit.MINUTES))
-            throw new IllegalStateException("only " + committed.availablePermits() + " of " + events + " events were projected");
     }
 
     long accountsWith(long balance) throws SQLException {

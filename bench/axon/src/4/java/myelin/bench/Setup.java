@@ -1,13 +1,24 @@
 package myelin.bench;
 
+import static myelin.bench.Main.CALLERS_MAX;
+import static myelin.bench.Main.FETCH_EVENTS;
+import static myelin.bench.Main.PROCESSOR_BATCH_EVENTS;
+
 import com.zaxxer.hikari.HikariDataSource;
+import java.sql.SQLException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import org.axonframework.axonserver.connector.AxonServerConfiguration;
+import org.axonframework.axonserver.connector.command.AxonServerCommandBus;
+import org.axonframework.commandhandling.gateway.CommandGateway;
+import org.axonframework.commandhandling.gateway.DefaultCommandGateway;
 import org.axonframework.common.jdbc.ConnectionProvider;
 import org.axonframework.common.jdbc.UnitOfWorkAwareConnectionProviderWrapper;
 import org.axonframework.common.transaction.NoTransactionManager;
 import org.axonframework.config.Configuration;
 import org.axonframework.config.Configurer;
 import org.axonframework.config.DefaultConfigurer;
+import org.axonframework.eventhandling.TrackingEventProcessor;
 import org.axonframework.eventhandling.TrackingEventProcessorConfiguration;
 import org.axonframework.eventhandling.tokenstore.jdbc.JdbcTokenStore;
 import org.axonframework.eventhandling.tokenstore.jdbc.PostgresTokenTableFactory;
@@ -18,15 +29,45 @@ import org.axonframework.messaging.unitofwork.CurrentUnitOfWork;
 import org.axonframework.serialization.Serializer;
 import org.axonframework.serialization.json.JacksonSerializer;
 
-/** Configures the application. The two sides of the comparison differ only in {@link #withMyelin} and {@link #withJdbc}. */
-final class Setup {
-    static final int CALLERS_MAX = 32;
-    private static final int PROCESSOR_BATCH_EVENTS = 100;
-    private static final int FETCH_EVENTS = 1000;
+/** The application on Axon Framework 4. The two sides of the comparison differ only in {@link #withMyelin} and {@link #withJdbc}. */
+record Setup(Configuration axon, CommandGateway gateway, Balances balances) implements Application {
     private static final Serializer SERIALIZER = JacksonSerializer.defaultSerializer();
 
+    /** {@code onProjected} gets the number of events in each batch that the projection has committed. */
+    static Application start(String jdbcUrl, IntConsumer onProjected) throws SQLException {
+        String servers = System.getProperty("axon.axonserver.servers");
+        var database = pool(jdbcUrl);
+        var balances = new Balances(database, onProjected);
+        var axon = start(servers == null ? withJdbc(database) : withMyelin(servers), database, balances);
+        var bus = Boolean.getBoolean("localBus") ? ((AxonServerCommandBus) axon.commandBus()).localSegment() : axon.commandBus();
+        return new Setup(axon, DefaultCommandGateway.builder().commandBus(bus).build(), balances);
+    }
+
+    @Override
+    public void open(String account, Payment payment) {
+        gateway.sendAndWait(new Account.Open(account, payment), 1, TimeUnit.MINUTES);
+    }
+
+    @Override
+    public long deposit(String account, Payment payment) {
+        return gateway.sendAndWait(new Account.Deposit(account, payment), 1, TimeUnit.MINUTES);
+    }
+
+    @Override
+    public Runnable resetProjection() {
+        var processor = (TrackingEventProcessor) axon.eventProcessingConfiguration().eventProcessors().get("myelin.bench");
+        processor.shutDown();
+        processor.resetTokens();
+        return processor::start;
+    }
+
+    @Override
+    public long accountsWith(long balance) throws SQLException {
+        return balances.accountsWith(balance);
+    }
+
     /** Returns a pool in which a unit of work is one transaction. Other statements commit on their own, which saves a round trip. */
-    static ConnectionProvider pool(String url) {
+    private static ConnectionProvider pool(String url) {
         var pool = new HikariDataSource();
         pool.setJdbcUrl(url);
         // The processor and the event store's reader need a connection each.
@@ -38,8 +79,9 @@ final class Setup {
         });
     }
 
-    static Configurer withMyelin(String address) {
-        var server = AxonServerConfiguration.builder().servers(address).componentName("bench").build();
+    private static Configurer withMyelin(String address) {
+        String context = System.getProperty("axon.axonserver.context");
+        var server = AxonServerConfiguration.builder().servers(address).context(context).componentName("bench").build();
         server.setCommandThreads(CALLERS_MAX);
         var configurer = DefaultConfigurer.defaultConfiguration().registerComponent(AxonServerConfiguration.class, c -> server);
         // The default local bus has this interceptor, so without it, only the other side's events would have metadata.
@@ -48,7 +90,7 @@ final class Setup {
         return configurer;
     }
 
-    static Configurer withJdbc(ConnectionProvider database) {
+    private static Configurer withJdbc(ConnectionProvider database) {
         var engine = JdbcEventStorageEngine.builder()
                 .connectionProvider(database)
                 .transactionManager(NoTransactionManager.INSTANCE)
@@ -62,7 +104,7 @@ final class Setup {
         return DefaultConfigurer.defaultConfiguration(false).configureEmbeddedEventStore(c -> engine);
     }
 
-    static Configuration start(Configurer configurer, ConnectionProvider database, Balances balances) {
+    private static Configuration start(Configurer configurer, ConnectionProvider database, Balances balances) {
         var tokens = JdbcTokenStore.builder().connectionProvider(database).serializer(SERIALIZER).build();
         tokens.createSchema(PostgresTokenTableFactory.INSTANCE);
         // A pooled processor would poll the JDBC store every 500 ms, whereas a commit wakes a tracking processor.

@@ -2,6 +2,7 @@ package myelin.bench;
 
 import static org.axonframework.modelling.command.AggregateLifecycle.apply;
 
+import myelin.bench.Application.Payment;
 import org.axonframework.commandhandling.CommandHandler;
 import org.axonframework.eventsourcing.EventSourcingHandler;
 import org.axonframework.modelling.command.AggregateIdentifier;
@@ -9,7 +10,6 @@ import org.axonframework.modelling.command.TargetAggregateIdentifier;
 
 /** An event-sourced aggregate. Each command appends one event. */
 public class Account {
-    public record Payment(long amount, String currency, String from, String description) {}
     public record Open(@TargetAggregateIdentifier String account, Payment payment) {}
     public record Deposit(@TargetAggregateIdentifier String account, Payment payment) {}
     public record Deposited(String account, Payment payment) {}
@@ -25,7 +25,6 @@ public class Account {
         apply(new Deposited(command.account(), command.payment()));
     }
 
-    /** Returns the new balance, which shows the caller that every earlier event was read. */
     @CommandHandler
     long handle(Deposit command) {
         apply(new Deposited(id, command.payment()));

@@ -1,0 +1,40 @@
+# Tests the connector on the later lines of Axon Framework, for the CI and Nightly workflows. .ci/run tests it on the oldest.
+name: Connector
+
+on:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        axon: [5.1.2, 5.2.3, 5.3.1]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 21
+
+      - run: npm ci && npm run build
+
+      - name: Test the class files that a release ships
+        working-directory: connectors/axon-framework
+        env:
+          AXON_VERSION: ${{ matrix.axon }}
+        run: |
+          mvn --batch-mode compile
+          mvn --batch-mode test -Psince-5.1 -Daxon.version="$AXON_VERSION" -Dmaven.main.skip
