@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -20,6 +21,7 @@ import myelin.axon.internal.wire.SerializedObject;
 import myelin.axon.internal.wire.event.Event;
 import myelin.axon.internal.wire.event.EventStoreGrpc;
 import myelin.axon.internal.wire.event.EventWithToken;
+import myelin.axon.internal.wire.event.GetAggregateEventsRequest;
 import myelin.axon.internal.wire.event.GetAggregateSnapshotsRequest;
 import myelin.axon.internal.wire.event.GetEventsRequest;
 import org.axonframework.eventsourcing.eventstore.AggregateBasedConsistencyMarker;
@@ -91,14 +93,15 @@ final class AggregateEngine extends Engine {
                 Codec.decodeMetadata(snapshot.getMetaDataMap()));
     }
 
-    /** The aggregate type is the default of version 4, whose filter then rejects the snapshot for its revision. */
+    /** Version 4 rejects the snapshot for its revision, but only if it has the aggregate type of the events. */
     @Override
     public void storeSnapshot(QualifiedName name, String id, StoredSnapshot snapshot) {
+        long sequence = AggregateSequenceNumberPosition.toSequenceNumber(snapshot.position()) - 1;
         var event = Event.newBuilder()
                 .setMessageIdentifier(UUID.randomUUID().toString())
-                .setAggregateType(name.localName().substring(name.localName().lastIndexOf('$') + 1))
+                .setAggregateType(findAggregateType(id, sequence).orElse(name.localName()))
                 .setAggregateIdentifier(id)
-                .setAggregateSequenceNumber(AggregateSequenceNumberPosition.toSequenceNumber(snapshot.position()) - 1)
+                .setAggregateSequenceNumber(sequence)
                 .setTimestamp(snapshot.timestamp().toEpochMilli())
                 .setPayload(Codec.serialized(name.name(), snapshot.version(), ByteString.copyFrom(snapshot.data())))
                 .putAllMetaData(Codec.encodeMetadata(snapshot.metadata()))
@@ -189,6 +192,17 @@ final class AggregateEngine extends Engine {
     @Override
     int tokenOffset() {
         return 0;
+    }
+
+    private Optional<String> findAggregateType(String id, long sequence) {
+        // A maximum of 0 would mean that there is none.
+        var request = GetAggregateEventsRequest.newBuilder()
+                .setAggregateId(id)
+                .setInitialSequence(sequence)
+                .setMaxSequence(sequence + 1);
+        return connection().list(EventStoreGrpc.getListAggregateEventsMethod(), request.build()).stream()
+                .map(Event::getAggregateType)
+                .findFirst();
     }
 
     private MessageStream.Entry<EventMessage> toEntry(Event event, Context context) {
