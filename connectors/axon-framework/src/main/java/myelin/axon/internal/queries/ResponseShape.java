@@ -18,10 +18,10 @@ import org.axonframework.messaging.core.MessageType;
  * What the caller of a query can read. In version 5, a result is any number of responses. Version 4 expects exactly one
  * unless it streams, and says in the response type whether that is a value or an array.
  *
- * @param elementType the class that a caller of version 4 has asked for
+ * @param arrayType the class to which a caller of version 4 deserializes an array of results
  * @param hasBareStrings see {@link Codec#encodeResult}
  */
-record ResponseShape(Kind kind, String elementType, boolean hasBareStrings) {
+record ResponseShape(Kind kind, String arrayType, boolean hasBareStrings) {
     enum Kind {
         EACH,
         FIRST,
@@ -31,6 +31,7 @@ record ResponseShape(Kind kind, String elementType, boolean hasBareStrings) {
     private static final String MULTIPLE = "org.axonframework.messaging.responsetypes.MultipleInstancesResponseType";
     private static final String EXPECTED_TYPE = "expectedResponseType";
     private static final String OBJECT = Object.class.getName();
+    private static final String LIST = ArrayList.class.getName();
     private static final Pattern LIST_TYPE = Pattern.compile("\\[[^B].*|java\\.util\\..*(List|Set)\\w*");
 
     /** A handler of version 4 answers nothing without a response type. This one suits nearly all of them. */
@@ -48,11 +49,15 @@ record ResponseShape(Kind kind, String elementType, boolean hasBareStrings) {
         boolean streams = isSet(request, ProcessingKey.CLIENT_SUPPORTS_STREAMING);
         if (!isInitialResult && (streams || !hasType)) {
             // Only the connector of 5.0 streams without a response type.
-            return new ResponseShape(Kind.EACH, OBJECT, streams && !hasType);
+            return new ResponseShape(Kind.EACH, LIST, streams && !hasType);
         }
-        return request.getResponseType().getType().equals(MULTIPLE)
-                ? new ResponseShape(Kind.ARRAY, elementTypeIn(request.getResponseType()), false)
-                : new ResponseShape(Kind.FIRST, OBJECT, false);
+        if (!request.getResponseType().getType().equals(MULTIPLE)) {
+            return new ResponseShape(Kind.FIRST, LIST, false);
+        }
+        // Jackson cannot restore the elements of a list, but version 4 turns an array into one, except in a
+        // subscription.
+        String arrayType = isInitialResult ? LIST : "[L" + elementTypeIn(request.getResponseType()) + ";";
+        return new ResponseShape(Kind.ARRAY, arrayType, false);
     }
 
     /** Completes the request of our own callers. */
@@ -86,13 +91,13 @@ record ResponseShape(Kind kind, String elementType, boolean hasBareStrings) {
         }
     }
 
-    /** Joins JSON values. The type is that of an array, because Jackson cannot restore the elements of a list. */
+    /** Joins JSON values. */
     SerializedObject toArray(List<ByteString> elements) {
         ByteString data = ByteString.copyFromUtf8("[");
         for (int i = 0; i < elements.size(); i++) {
             data = data.concat(ByteString.copyFromUtf8(i == 0 ? "" : ",")).concat(elements.get(i));
         }
-        String type = elements.isEmpty() ? ArrayList.class.getName() : "[L" + elementType + ";";
+        String type = elements.isEmpty() ? LIST : arrayType;
         return Codec.serialized(type, MessageType.DEFAULT_VERSION, data.concat(ByteString.copyFromUtf8("]")));
     }
 
