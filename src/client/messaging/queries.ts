@@ -12,7 +12,7 @@ import { encodeData, heldBytesOf, toEnvelope, toMetaData, toReply, toValue } fro
 import { sending } from '../middleware/chain.js'
 import type { Message, Metadata, Reply, Update } from '../types.js'
 import { QUERY_TIMEOUT_MS, QueryHandlers } from './query-handlers.js'
-import { errorIn } from './replies.js'
+import { DEFAULT_RESULT_TYPE, errorIn } from './replies.js'
 
 /** The server does not buffer updates: it ends a subscription query whose permits have run out. */
 const UPDATE_PERMITS = 4096
@@ -180,9 +180,11 @@ export class QueriesClient {
   /** Checks a query, and returns a function that creates the request for each attempt. */
   #prepare(
     message: Message,
-    { resultType, position }: QueryOptions,
+    options: QueryOptions,
     isStreaming: boolean
   ): (metadata?: Metadata) => QueryRequest {
+    // Our Java connector takes a query that streams without a response type for one of Axon Framework 5.0, which needs unquoted strings.
+    const { resultType = isStreaming ? DEFAULT_RESULT_TYPE : undefined, position } = options
     const { clientId, name: componentName, randomId } = this.session.options
     const instruction = (key: ProcessingKey, value: unknown) => ({ key, value: toValue('streaming', value) })
     const request: QueryRequest = {
