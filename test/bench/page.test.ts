@@ -91,7 +91,7 @@ t.test(
     })['docs/benchmarks.md']!
     t.match(
       page,
-      '--:|\n| skewed | large store | Fast | 0.50 |\n| commands | Axon Framework | Fast | 0.50 |\n\n'
+      '--:|\n| skewed | large store | Fast | 0.50 |\n| commands | Axon Framework 4 | Fast | 0.50 |\n\n'
     )
     t.match(page, '| skewed | Myelin | 10.0 |')
     t.match(page, '--:|\n| replay | 40.0 → 40.0 (1.00) |')

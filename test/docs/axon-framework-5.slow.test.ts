@@ -19,7 +19,7 @@ t.test('the code in "Run an Axon Framework 5 application" is that of the example
     .map(file => readFileSync(join(EXAMPLE, 'src', file), 'utf8'))
     .join('')
   for (const [, code] of readFileSync(join(repository, 'docs', PAGE), 'utf8').matchAll(/```java\n(.*?)```/gs))
-    t.ok(unindented(sources).includes(unindented(code!)), code!.split('\n')[0])
+    t.ok(unindented(sources).includes(unindented(code!)), code!.split('\n')[0]!)
 })
 
 t.test('its commands work as shown', options, async t => {
