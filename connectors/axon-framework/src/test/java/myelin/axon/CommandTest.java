@@ -110,6 +110,27 @@ class CommandTest extends NodeTest {
         assertThat(order).containsExactly(0, 9, 5, 1);
     }
 
+    /** Since 5.1, the framework starts each of them from the completion of the one before. */
+    @Test
+    void manyCommandsThatWaitForOneRoutingKeyAreAllHandled() {
+        var release = new CompletableFuture<CommandResultMessage>();
+        Instance handler = startCaller(myelin.settings().with("axon.axonserver.command-threads", 1));
+        handler.get(CommandBus.class)
+                .subscribe(
+                        ECHO.qualifiedName(),
+                        (command, context) -> command.routingKey().orElseThrow().equals("hot")
+                                ? MessageStream.fromFuture(release)
+                                : MessageStream.empty().cast());
+        var results = IntStream.range(0, 1000)
+                .mapToObj(i -> dispatch(handler, new GenericCommandMessage(ECHO, "x", Map.of(), "hot", 0)))
+                .toList();
+        // This one follows the others, so they are all waiting.
+        outcomeOf(dispatch(handler, new GenericCommandMessage(ECHO, "x", Map.of(), "other", 0)));
+        release.complete(new GenericCommandResultMessage(ECHO, "done"));
+        eventually().until(() -> results.stream().allMatch(CompletableFuture::isDone));
+        assertThat(results).noneMatch(CompletableFuture::isCompletedExceptionally);
+    }
+
     @ParameterizedTest(name = "local: {0}")
     @ValueSource(booleans = {false, true})
     void aCallerGetsTheSameExceptionsFromALocalAndARemoteHandler(boolean isLocal) {

@@ -1,6 +1,7 @@
 package myelin.axon.internal.commands;
 
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import myelin.axon.Idempotency;
 import myelin.axon.internal.connection.Connections;
 import myelin.axon.internal.connection.Futures;
@@ -23,8 +24,10 @@ import org.axonframework.messaging.core.unitofwork.ProcessingContext;
  * Runs a command on the local bus, again if it has decided on a stale entity, and recognizes a duplicate.
  *
  * @param cache null if it is off
+ * @param commits continues the units of work whose handlers finish asynchronously
  */
-record CommandRunner(CommandBus local, Connections connections, EntityCache cache, boolean storesEvents) {
+record CommandRunner(
+        CommandBus local, Connections connections, EntityCache cache, boolean storesEvents, Executor commits) {
     /** Takes a decision through the local bus, which creates the unit of work. */
     private static final class Carrier extends GenericCommandMessage {
         private final CommandMessage command;
@@ -37,7 +40,7 @@ record CommandRunner(CommandBus local, Connections connections, EntityCache cach
         }
     }
 
-    private record DecidingHandler(CommandHandler handler) implements CommandHandler {
+    private record DecidingHandler(CommandHandler handler, Executor commits) implements CommandHandler {
         @Override
         public MessageStream.Single<CommandResultMessage> handle(CommandMessage command, ProcessingContext context) {
             if (!(command instanceof Carrier carrier)) {
@@ -46,12 +49,25 @@ record CommandRunner(CommandBus local, Connections connections, EntityCache cach
                         + " command. Change commands in an interceptor instead");
             }
             carrier.decision.attachTo(context);
-            return handler.handle(carrier.command, context);
+            var handled = handler.handle(carrier.command, context).asCompletableFuture();
+            var result = new CompletableFuture<CommandResultMessage>();
+            // Since 5.1, a command that waits for another with its routing key runs within the completion of that one.
+            // If it also committed there, a queue of them would overflow the stack, and block the key for good.
+            handled.whenCompleteAsync(
+                    (entry, error) -> {
+                        if (error == null) {
+                            result.complete(entry == null ? null : entry.message());
+                        } else {
+                            result.completeExceptionally(error);
+                        }
+                    },
+                    handled.isDone() ? Runnable::run : commits);
+            return MessageStream.fromFuture(result);
         }
     }
 
     void subscribe(QualifiedName name, CommandHandler handler) {
-        local.subscribe(name, new DecidingHandler(handler));
+        local.subscribe(name, new DecidingHandler(handler, commits));
     }
 
     /** Runs the handler on this thread. The result is null if it returns nothing. */

@@ -50,8 +50,11 @@ public final class MyelinCommandBus implements CommandBus {
         priorities = configuration.getComponent(CommandPriorityCalculator.class);
         EntityCache cache =
                 configuration.getOptionalComponent(EntityCache.class).orElse(null);
-        runner = new CommandRunner(local, connections, cache, storesEvents);
         Settings settings = connections.settings();
+        // Not the handlers' pool, whose threads may all be waiting for their units of work.
+        var commits =
+                new HandlerPool(settings.commandThreads(), connections.threads().named("commit"));
+        runner = new CommandRunner(local, connections, cache, storesEvents, commits.continuations());
         var pool =
                 new HandlerPool(settings.commandThreads(), connections.threads().named("command"));
         handlers = new HandlerRegistry(
