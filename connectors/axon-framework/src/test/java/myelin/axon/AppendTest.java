@@ -11,6 +11,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import myelin.axon.support.Courses.Enrol;
 import myelin.axon.support.Courses.Enrolled;
+import myelin.axon.support.Courses.Renamed;
 import myelin.axon.support.Instance;
 import myelin.axon.support.NetworkProxy;
 import myelin.axon.support.NodeTest;
@@ -58,6 +59,17 @@ class AppendTest extends NodeTest {
         proxy.cut();
         outcomeOf(published);
         assertThat(storedEvents()).isEqualTo(3);
+    }
+
+    @Test
+    void anEventThatASubscriberAddsDuringTheCommitIsStoredToo() {
+        Instance instance = startHandler(myelin.settings());
+        EventStore store = instance.get(EventStore.class);
+        store.subscribe((events, context) -> store.publish(
+                context,
+                events.getFirst().payload() instanceof Enrolled ? Instance.messages(new Renamed("maths")) : List.of()));
+        instance.enrol("maths", "ada");
+        assertThat(storedEvents()).isEqualTo(2);
     }
 
     @Test

@@ -185,7 +185,11 @@ public abstract sealed class Engine permits DcbEngine, AggregateEngine {
         }
         // A command's keys and cached entities belong to its own context.
         Decision decision = connection() == connections.own() ? Decision.of(context) : null;
-        Supplier<ConsistencyMarker> store = prepare(condition, events, decision);
+        List<TaggedEventMessage<?>> known = List.copyOf(events);
+        Supplier<ConsistencyMarker> prepared = prepare(condition, known, decision);
+        // The list is the transaction's own, to which subscribing processors can still add events.
+        Supplier<ConsistencyMarker> store = () ->
+                (events.size() == known.size() ? prepared : prepare(condition, List.copyOf(events), decision)).get();
         // Not a memoizing supplier, whose monitor would pin a virtual thread for the whole append.
         var outcome = new CompletableFuture<CompletableFuture<ConsistencyMarker>>();
         var isStarted = new AtomicBoolean();
