@@ -26,21 +26,27 @@ import myelin.axon.internal.wire.event.dcb.AddTagsRequest;
 import myelin.axon.internal.wire.event.dcb.DcbEventStoreGrpc;
 import myelin.axon.internal.wire.event.dcb.SourceEventsRequest;
 import myelin.axon.internal.wire.event.dcb.Tag;
+import myelin.axon.junit.MyelinExtension;
 import myelin.axon.support.Courses.Enrol;
 import myelin.axon.support.Courses.Enrolled;
 import myelin.axon.support.Courses.Renamed;
 import myelin.axon.support.Instance;
 import myelin.axon.support.NetworkProxy;
 import myelin.axon.support.NodeTest;
+import org.axonframework.eventsourcing.eventstore.EventStore;
 import org.axonframework.messaging.commandhandling.CommandExecutionException;
 import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.modelling.ConcurrencyException;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class EntityCacheTest extends NodeTest {
+    @RegisterExtension
+    final MyelinExtension second = new MyelinExtension();
+
     private NetworkProxy proxy;
     private Instance other;
 
@@ -141,6 +147,24 @@ class EntityCacheTest extends NodeTest {
         assertThatThrownBy(() -> instance.enrol("maths", "dan")).hasMessage("The course is full");
         assertThat(list(SchedulesGrpc.getListMethod(), ListSchedulesRequest.getDefaultInstance()))
                 .isEmpty();
+    }
+
+    @Test
+    void aRunThatIsRolledBackPublishesNothingToAnotherContext() {
+        Instance instance = startCaching(proxy.settings());
+        EventStore audit = instance.get(Myelin.class)
+                .eventStore(second.settings().get("axon.axonserver.context"), EventStorage.DCB);
+        instance.enrol("maths", "ada");
+        other.publish(new Renamed("maths"));
+        instance.courses().whileDeciding = (command, context) -> audit.publish(context, Instance.messages("audited"));
+        for (String student : List.of("bob", "cat")) {
+            outcomeOf(instance.send(new Enrol("maths", student), Idempotency.key("k"))
+                    .getResultMessage());
+        }
+        assertThat(instance.courses().runs)
+                .as("one was stale, and one a duplicate")
+                .hasValue(4);
+        assertThat(outcomeOf(audit.latestToken(null)).position()).hasValue(1);
     }
 
     @Test

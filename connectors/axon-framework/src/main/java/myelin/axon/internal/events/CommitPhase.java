@@ -9,7 +9,9 @@ import org.axonframework.messaging.core.unitofwork.ProcessingLifecycle;
 enum CommitPhase implements ProcessingLifecycle.Phase {
     CONFIRM_DECISION,
     SCHEDULE_DEADLINES,
-    APPEND_EVENTS;
+    APPEND_EVENTS,
+    /** Only the append to the own context shows that a run is no conflict, not stale, and no duplicate. */
+    APPEND_TO_OTHER_CONTEXTS;
 
     @Override
     public int order() {

@@ -184,7 +184,8 @@ public abstract sealed class Engine permits DcbEngine, AggregateEngine {
             return () -> CompletableFuture.completedFuture(ConsistencyMarker.ORIGIN);
         }
         // A command's keys and cached entities belong to its own context.
-        Decision decision = connection() == connections.own() ? Decision.of(context) : null;
+        boolean isOwn = connection() == connections.own();
+        Decision decision = isOwn ? Decision.of(context) : null;
         List<TaggedEventMessage<?>> known = List.copyOf(events);
         Supplier<ConsistencyMarker> prepared = prepare(condition, known, decision);
         // The list is the transaction's own, to which subscribing processors can still add events.
@@ -200,7 +201,7 @@ public abstract sealed class Engine permits DcbEngine, AggregateEngine {
             return outcome.thenCompose(marker -> marker);
         };
         if (context != null) {
-            context.on(CommitPhase.APPEND_EVENTS, any -> commit.get());
+            context.on(isOwn ? CommitPhase.APPEND_EVENTS : CommitPhase.APPEND_TO_OTHER_CONTEXTS, any -> commit.get());
         }
         return commit;
     }
