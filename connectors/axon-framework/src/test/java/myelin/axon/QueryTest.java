@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -149,6 +151,19 @@ class QueryTest extends NodeTest {
                 .verifyErrorSatisfies(received -> assertThat(
                                 caller.detailsOf(received, Full.class).code())
                         .isEqualTo("CLOSED"));
+    }
+
+    @Test
+    void aSubscriptionThatCannotBeReadFailsAndDoesNotStopTheProjection() {
+        Instance projection = start(myelin.settings(), NodeTest::addProjection);
+        var query = new GenericQueryMessage(new MessageType(FindStudents.class), Map.of("course", List.of(1, 2)));
+        var updates = caller.get(QueryBus.class).subscribeToUpdates(query, 10);
+        // This query follows the subscription to the handler.
+        caller.students("maths");
+        caller.publish(new Enrolled("maths", "ada"), new Enrolled("maths", "bob"));
+        eventually().until(updates::isCompleted);
+        assertThat(updates.error()).containsInstanceOf(QueryExecutionException.class);
+        eventually().until(() -> caller.students("maths").equals(List.of("ada", "bob")));
     }
 
     @Test

@@ -15,6 +15,7 @@ import myelin.axon.internal.wire.ProcessingKey;
 import myelin.axon.internal.wire.query.QueryRequest;
 import org.axonframework.common.configuration.Configuration;
 import org.axonframework.common.infra.ComponentDescriptor;
+import org.axonframework.conversion.ConversionException;
 import org.axonframework.messaging.core.MessageStream;
 import org.axonframework.messaging.core.QualifiedName;
 import org.axonframework.messaging.core.conversion.MessageConverter;
@@ -83,24 +84,36 @@ public final class MyelinQueryBus implements QueryBus {
             Predicate<QueryMessage> filter,
             Supplier<SubscriptionQueryUpdateMessage> updateSupplier,
             ProcessingContext context) {
-        return local.emitUpdate(filter, updateSupplier, context);
+        return local.emitUpdate(guarded(filter), updateSupplier, context);
     }
 
     @Override
     public CompletableFuture<Void> completeSubscriptions(Predicate<QueryMessage> filter, ProcessingContext context) {
-        return local.completeSubscriptions(filter, context);
+        return local.completeSubscriptions(guarded(filter), context);
     }
 
     @Override
     public CompletableFuture<Void> completeSubscriptionsExceptionally(
             Predicate<QueryMessage> filter, Throwable cause, ProcessingContext context) {
-        return local.completeSubscriptionsExceptionally(filter, cause, context);
+        return local.completeSubscriptionsExceptionally(guarded(filter), cause, context);
     }
 
     @Override
     public void describeTo(ComponentDescriptor descriptor) {
         descriptor.describeWrapperOf(local);
         descriptor.describeProperty("context", connections.settings().context());
+    }
+
+    /** Any client can subscribe with a payload that we cannot read. That must end its subscription, not the emitter. */
+    private Predicate<QueryMessage> guarded(Predicate<QueryMessage> filter) {
+        return query -> {
+            try {
+                return filter.test(query);
+            } catch (ConversionException e) {
+                local.completeSubscriptionsExceptionally(other -> other == query, e, null);
+                return false;
+            }
+        };
     }
 
     private MessageStream<QueryResponseMessage> open(QueryMessage query, QueryCall.Kind kind) {
