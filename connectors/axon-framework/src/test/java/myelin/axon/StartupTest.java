@@ -35,6 +35,22 @@ class StartupTest extends NodeTest {
     }
 
     @Test
+    void tlsToAPlainPortNamesItsPropertyEvenIfAnotherNodeIsDown() {
+        NetworkProxy down = startProxy();
+        down.close();
+        String servers = down.settings().get("axon.axonserver.servers") + ","
+                + myelin.settings().get("axon.axonserver.servers");
+        MyelinSettings settings = myelin.settings()
+                .withServers(servers)
+                .with("axon.axonserver.ssl-enabled", true)
+                .with("axon.myelin.retry-timeout", "5s");
+        assertThatThrownBy(() -> startCaller(settings)).hasStackTraceContaining("axon.axonserver.ssl-enabled=false");
+        assertThat(Thread.getAllStackTraces().keySet())
+                .as("a failed start lets the process exit")
+                .noneMatch(thread -> thread.getName().contains(contextName()));
+    }
+
+    @Test
     void anUnknownContextFailsAtOnce() {
         assertThatThrownBy(() ->
                         startCaller(myelin.settings().withContext("unknown").with("axon.myelin.retry-timeout", "1h")))

@@ -1,12 +1,40 @@
 package myelin.axon.internal.connection;
 
 import java.util.List;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import myelin.axon.MyelinException;
 import myelin.axon.internal.Settings;
 
 /** Turns the failures of connecting into an error that names the property to correct. */
 final class ConnectionAdvice {
+    private static final String CHECK_PORT = "Check that axon.axonserver.servers names the gRPC port, 8124 by default";
+
+    /** A failure that has only one cause. {@code pattern} finds it in the messages of Netty and of the TLS libraries. */
+    private record Symptom(String pattern, String advice) {}
+
+    /** The first match counts. Netty shows unexpected bytes in hexadecimal, in which 485454502f is "HTTP/". */
+    private static final List<Symptom> SYMPTOMS = List.of(
+            new Symptom(
+                    ": 485454502f|NO_APPLICATION_PROTOCOL|no_application_protocol|Failed ALPN",
+                    "That is not the port for clients. " + CHECK_PORT),
+            new Symptom(
+                    "not an SSL/TLS record",
+                    "That port does not use TLS. Enable TLS on the node, or set axon.axonserver.ssl-enabled=false"),
+            new Symptom(
+                    "valid certification path|trust anchors|Signature does not match",
+                    "The node's certificate is not trusted. Set axon.axonserver.cert-file to the certificate of its CA"),
+            new Symptom(
+                    "No subject alternative|No name matching",
+                    "The node's certificate is for another host. Use a name from the certificate in"
+                            + " axon.axonserver.servers"),
+            new Symptom(
+                    "KEY_VALUES_MISMATCH",
+                    "axon.myelin.client-key-file must be the key of axon.myelin.client-cert-file"),
+            new Symptom(
+                    "CERTIFICATE_REQUIRED|certificate_required",
+                    "The node requires mutual TLS. Set axon.myelin.client-cert-file and axon.myelin.client-key-file"));
+
     private ConnectionAdvice() {}
 
     /** Combines the failures of all servers. A refusal, such as a wrong token, says more than a node that is down. */
@@ -21,7 +49,7 @@ final class ConnectionAdvice {
                 .distinct()
                 .collect(Collectors.joining("; "));
         String message = "Cannot connect to Myelin at %s (%s). %s"
-                .formatted(settings.servers(), reasons, adviceFor(reasons, settings.tls()));
+                .formatted(settings.servers(), withoutNoise(reasons), adviceFor(reasons, settings.tls()));
         return new MyelinException(Errors.CONNECTION_FAILED, message, failures.getLast());
     }
 
@@ -30,7 +58,7 @@ final class ConnectionAdvice {
                 ? "The certificates must be in PEM format, and the key unencrypted in PKCS #8 format, as"
                         + " \"openssl pkcs8 -topk8 -nocrypt\" writes it"
                 : "Check axon.axonserver.servers";
-        String message = "Cannot connect to %s: %s. %s".formatted(address, cause.getMessage(), advice);
+        String message = "Cannot connect to %s (%s). %s".formatted(address, cause.getMessage(), advice);
         return new MyelinException(Errors.INVALID_VALUE, message, cause);
     }
 
@@ -50,15 +78,29 @@ final class ConnectionAdvice {
                         failure.code(), failure.getMessage().replaceFirst("\\.?$", ". ") + advice, failure);
     }
 
+    /** Removes the names of exception classes, and Netty's dumps. The cause still has them. */
+    private static String withoutNoise(String reasons) {
+        return reasons.replaceAll("(\\w+\\.)+[\\w$]*Exception: |: \\p{XDigit}{32,}|\\s*Channel Pipeline: \\[.*?]", "");
+    }
+
+    /** A node that responds in the wrong way says more than one that is down. */
     private static String adviceFor(String reasons, Settings.Tls tls) {
+        for (Symptom symptom : SYMPTOMS) {
+            if (Pattern.compile(symptom.pattern()).matcher(reasons).find()) {
+                return symptom.advice();
+            }
+        }
         if (reasons.matches("(?s).*(Connection refused|unknown host|did not respond|AXONIQ-).*")) {
             return "Check that a node is running, and that axon.axonserver.servers names its gRPC port, 8124 by default";
         }
-        return tls.isEnabled()
-                ? "Check that the node uses TLS on that port, that axon.axonserver.cert-file has its CA, and that its"
-                        + " certificate names that host. If it requires mutual TLS, set axon.myelin.client-cert-file"
-                        + " and axon.myelin.client-key-file"
-                : "Check that axon.axonserver.servers names the gRPC port, 8124 by default. If the node uses TLS, set"
-                        + " axon.axonserver.ssl-enabled=true";
+        // The node has closed the connection without saying why.
+        if (!tls.isEnabled()) {
+            return CHECK_PORT + ". If the node uses TLS, set axon.axonserver.ssl-enabled=true";
+        }
+        return tls.clientKey() == null
+                ? CHECK_PORT + ". If the node requires mutual TLS, set axon.myelin.client-cert-file and"
+                        + " axon.myelin.client-key-file"
+                : CHECK_PORT + ", that the node trusts the CA of axon.myelin.client-cert-file, and that no"
+                        + " certificate has expired";
     }
 }
