@@ -143,7 +143,7 @@ function pair(context: FaultContext): [RaftProcess, RaftProcess] {
   return [one, rest[context.random.below(rest.length)]!]
 }
 
-export function both({ processes }: FaultContext, one: RaftProcess, other: RaftProcess) {
+export function both({ processes }: Pick<FaultContext, 'processes'>, one: RaftProcess, other: RaftProcess) {
   return [processes.link(one, other), processes.link(other, one)]
 }
 

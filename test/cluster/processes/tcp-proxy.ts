@@ -26,9 +26,9 @@ export class TcpProxy {
     this.#server = createServer({ allowHalfOpen: true }, dialler => this.#accept(dialler))
   }
 
-  static async listen(): Promise<TcpProxy> {
+  static async listen(port = 0, host = '127.0.0.1'): Promise<TcpProxy> {
     const proxy = new TcpProxy()
-    proxy.#server.listen(0, '127.0.0.1')
+    proxy.#server.listen(port, host)
     await once(proxy.#server, 'listening')
     return proxy
   }
