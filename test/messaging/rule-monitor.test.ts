@@ -16,6 +16,7 @@ t.test('a rule without its processor, or without exactly its events, is a findin
   t.same(await findingsAfter(cluster, 50), [])
   t.match(await findingsAfter(cluster, 20), [/consistency\.r.*no application reports/])
   cluster.processor('one', at(10))
+  t.same(await findingsAfter(cluster, 5), [], 'a processor that has yet to open its stream is not judged')
   cluster.streams = [{ ...dcbStream('one', 10), namesDigest: undefined }]
   t.same(await findingsAfter(cluster, 5), [], 'a reader of all events needs no list')
   cluster.streams = [dcbStream('one', 10)]

@@ -53,10 +53,13 @@ export async function readProcessors(
     }
   for (const node of silentNodes)
     copies.push({ ...unknown(`${node}, whose clients may run ${subject}, does not respond`), clientIds: [] })
-  // A processor that streams all events needs no list.
-  const needsNames = (i: number) =>
-    events.length > 0 ||
-    !statuses[i]!.instances.some(({ client }) => streams.dcbOf(client)?.namesDigests.has(undefined))
+  // A processor that streams all events needs no list, and one that has yet to open its stream cannot be judged.
+  const needsNames = (i: number) => {
+    const digests = statuses[i]!.instances.flatMap(({ client }) => [
+      ...(streams.dcbOf(client)?.namesDigests ?? [])
+    ])
+    return digests.length > 0 && (events.length > 0 || !digests.includes(undefined))
+  }
   const lacksNames = readings.map((one, i) => one.isFiltered && !one.readsExpectedEvents && needsNames(i))
   let mismatch: string | undefined
   if (copies.length === 0)
