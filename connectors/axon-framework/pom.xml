@@ -109,6 +109,18 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.axonframework</groupId>
+      <artifactId>axon-test</artifactId>
+      <version>${axon.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-test</artifactId>
+      <version>${spring-boot.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>org.assertj</groupId>
       <artifactId>assertj-core</artifactId>
       <version>3.27.3</version>
@@ -263,7 +275,7 @@
           </classpathDependencyExcludes>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <environmentVariables>
-            <AXONIQ_UPDATE_CHECK_DISABLED>true</AXONIQ_UPDATE_CHECK_DISABLED>
+            <AXONIQ_UPDATE_CHECKER_DISABLED>true</AXONIQ_UPDATE_CHECKER_DISABLED>
           </environmentVariables>
           <systemPropertyVariables>
             <axon.myelin.test.executable>${project.basedir}/../../bin/myelin.cjs</axon.myelin.test.executable>
@@ -304,12 +316,6 @@
               <artifactId>spring-boot-starter-logging</artifactId>
             </exclusion>
           </exclusions>
-        </dependency>
-        <dependency>
-          <groupId>org.springframework.boot</groupId>
-          <artifactId>spring-boot-test</artifactId>
-          <version>${spring-boot.version}</version>
-          <scope>test</scope>
         </dependency>
         <!-- The framework's suite for snapshots reads the log. -->
         <dependency>

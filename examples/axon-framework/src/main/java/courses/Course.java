@@ -10,6 +10,7 @@ import org.axonframework.messaging.commandhandling.CommandExecutionException;
 import org.axonframework.messaging.commandhandling.annotation.Command;
 import org.axonframework.messaging.commandhandling.annotation.CommandHandler;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
+import org.axonframework.messaging.eventhandling.annotation.Event;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.modelling.annotation.TargetEntityId;
 
@@ -22,10 +23,13 @@ public class Course {
     @Command(routingKey = "course")
     public record Enrol(@TargetEntityId String course, String student) {}
 
+    @Event
     public record Opened(@EventTag String course, int seats) {}
 
+    @Event
     public record Enrolled(@EventTag String course, @EventTag String student) {}
 
+    @Event
     public record Closed(@EventTag String course) {}
 
     private int freeSeats;

@@ -13,7 +13,7 @@ import org.axonframework.messaging.core.Metadata;
  * receipts.window}, 24 hours by default, its handler runs again, but its unit of work is rolled back. The caller then
  * gets a result without a payload, and with the metadata {@link #DUPLICATE_OF}.
  *
- * <p>The application that handles the command must use this connector.
+ * <p>The application that handles the command must use this connector. A command that stores no events is not protected.
  */
 public final class Idempotency {
     /** The name of the metadata entry that carries the key. */

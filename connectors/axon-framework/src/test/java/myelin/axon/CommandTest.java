@@ -327,6 +327,56 @@ class CommandTest extends NodeTest {
         assertThat(storedEvents()).isEqualTo(1);
     }
 
+    @Test
+    void handlersThatWaitForFurtherCommandsDoNotStarveThem() {
+        Instance instance = startHandler(myelin.settings().with("axon.axonserver.command-threads", 2));
+        subscribe(
+                instance,
+                command -> new GenericCommandResultMessage(ECHO, instance.enrol(command.identifier(), "ada")));
+        var results = IntStream.range(0, 50)
+                .mapToObj(i -> dispatch(instance, new GenericCommandMessage(ECHO, "")))
+                .toList();
+        eventually().until(() -> results.stream().allMatch(CompletableFuture::isDone));
+        assertThat(storedEvents()).isEqualTo(50);
+    }
+
+    @Test
+    void aHandlerCanSendItsOwnInstanceACommandDuringTheShutdown() {
+        Instance instance = startHandler(myelin.settings());
+        Instance caller = startCaller(myelin.settings());
+        var started = new CompletableFuture<Void>();
+        var unsubscribed = new CompletableFuture<Void>();
+        subscribe(instance, command -> {
+            started.complete(null);
+            unsubscribed.join();
+            return new GenericCommandResultMessage(ECHO, instance.enrol("maths", "ada"));
+        });
+        var result = dispatch(caller, new GenericCommandMessage(ECHO, ""));
+        started.join();
+        var stopped = inBackground(() -> {
+            instance.configuration().shutdown();
+            return null;
+        });
+        eventually()
+                .until(() -> catchThrowable(() -> caller.enrol("art", "bob")) instanceof NoHandlerForCommandException);
+        unsubscribed.complete(null);
+        assertThat(outcomeOf(result)).isNotNull();
+        outcomeOf(stopped);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aFailureAfterTheAppendIsNeitherARejectionNorAConflict(boolean isLocal) {
+        Instance instance = startHandler(myelin.settings().with("axon.myelin.local-commands", isLocal));
+        instance.courses().whileDeciding = (command, context) -> context.runOnCommit(any -> {
+            throw new ConcurrencyException("The database has a newer row");
+        });
+        assertThatThrownBy(() -> instance.enrol("maths", "ada"))
+                .isInstanceOf(CommandDispatchException.class)
+                .hasMessageContainingAll("AXONIQ-6101", "were stored", "newer row");
+        assertThat(storedEvents()).isEqualTo(1);
+    }
+
     private static void subscribe(Instance instance, Function<CommandMessage, CommandResultMessage> handler) {
         instance.get(CommandBus.class)
                 .subscribe(ECHO.qualifiedName(), (command, context) -> MessageStream.just(handler.apply(command)));

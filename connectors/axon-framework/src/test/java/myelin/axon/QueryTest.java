@@ -10,7 +10,9 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import myelin.axon.internal.connection.Connection;
 import myelin.axon.internal.connection.Connections;
 import myelin.axon.internal.connection.Link;
@@ -23,9 +25,11 @@ import myelin.axon.support.Courses.Full;
 import myelin.axon.support.Instance;
 import myelin.axon.support.NetworkProxy;
 import myelin.axon.support.NodeTest;
+import org.axonframework.messaging.core.MessageStream;
 import org.axonframework.messaging.core.MessageType;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
 import org.axonframework.messaging.queryhandling.GenericQueryMessage;
+import org.axonframework.messaging.queryhandling.GenericQueryResponseMessage;
 import org.axonframework.messaging.queryhandling.GenericSubscriptionQueryUpdateMessage;
 import org.axonframework.messaging.queryhandling.NoHandlerForQueryException;
 import org.axonframework.messaging.queryhandling.QueryBus;
@@ -74,6 +78,26 @@ class QueryTest extends NodeTest {
         start(myelin.settings(), (configurer, courses) -> Configurers.withQueryHandlers(configurer, handlers));
         caller = startCaller(myelin.settings());
         queries = caller.get(QueryGateway.class);
+    }
+
+    @Test
+    void handlersThatWaitForFurtherQueriesDoNotStarveThem() {
+        Instance instance = startCaller(myelin.settings().with("axon.axonserver.query-threads", 2));
+        QueryBus bus = instance.get(QueryBus.class);
+        var outer = new MessageType("Outer");
+        var inner = new MessageType("Inner");
+        Function<MessageType, CompletableFuture<?>> ask = type ->
+                bus.query(new GenericQueryMessage(type, ""), null).first().asCompletableFuture();
+        bus.subscribe(
+                inner.qualifiedName(),
+                (query, context) -> MessageStream.just(new GenericQueryResponseMessage(inner, 1)));
+        bus.subscribe(outer.qualifiedName(), (query, context) -> {
+            ask.apply(inner).join();
+            return MessageStream.just(new GenericQueryResponseMessage(outer, 1));
+        });
+        var results = Stream.generate(() -> ask.apply(outer)).limit(50).toList();
+        eventually().until(() -> results.stream().allMatch(CompletableFuture::isDone));
+        results.forEach(CompletableFuture::join);
     }
 
     @Test

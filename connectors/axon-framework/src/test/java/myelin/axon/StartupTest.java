@@ -11,11 +11,14 @@ import java.util.regex.Pattern;
 import myelin.axon.internal.Settings;
 import myelin.axon.junit.MyelinExtension;
 import myelin.axon.support.Configurers;
+import myelin.axon.support.Courses;
 import myelin.axon.support.Courses.Enrolled;
 import myelin.axon.support.Instance;
 import myelin.axon.support.NetworkProxy;
 import myelin.axon.support.NodeTest;
+import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
 import org.axonframework.messaging.commandhandling.CommandMessage;
+import org.axonframework.test.fixture.AxonTestFixture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -75,6 +78,7 @@ class StartupTest extends NodeTest {
         "axon.axonserver.command-threads, 0",
         "axon.myelin.retry-timeout, 5 years",
         "axon.myelin.entity-cache.size, 9999999999GB",
+        "axon.myelin.entity-cache.size, 64",
         "axon.myelin.event-storage, tables",
         "axon.myelin.no-such-property, 1"
     })
@@ -89,6 +93,23 @@ class StartupTest extends NodeTest {
         Instance instance = startHandler(MyelinSettings.from(any -> null).with("axon.axonserver.enabled", false));
         assertThat(instance.enrol("maths", "ada")).isEqualTo(1);
         assertThat(instance.configuration().getOptionalComponent(Myelin.class)).isEmpty();
+    }
+
+    @Test
+    void theFrameworksTestFixtureConnectsOnlyWithAnExplicitEnhancer() {
+        for (boolean isExplicit : List.of(false, true)) {
+            var configurer = isExplicit ? Configurers.connected(myelin.settings()) : EventSourcingConfigurer.create();
+            addCommandHandlers(configurer, new Courses());
+            AxonTestFixture fixture = AxonTestFixture.with(configurer);
+            closing(fixture::stop);
+            fixture.given()
+                    .event(new Enrolled("maths", "ada"))
+                    .when()
+                    .command(new Courses.Enrol("maths", "bob"))
+                    .then()
+                    .success();
+            assertThat(storedEvents()).isEqualTo(isExplicit ? 2 : 0);
+        }
     }
 
     @Test

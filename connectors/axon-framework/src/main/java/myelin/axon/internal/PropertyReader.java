@@ -66,7 +66,12 @@ record PropertyReader(String prefix, UnaryOperator<String> lookup) {
     }
 
     long bytes(String name, String fallback) {
-        return read(name, fallback, "a size such as 512KB or 64MB", value -> amount(value, BYTES_PER_UNIT));
+        return read(name, fallback, "a size such as 512KB or 64MB", value -> {
+            long bytes = amount(value, BYTES_PER_UNIT);
+            // A tiny size is one whose unit was forgotten.
+            check(bytes == 0 || bytes >= 1024);
+            return bytes;
+        });
     }
 
     /** Returns null if the property is not set. */

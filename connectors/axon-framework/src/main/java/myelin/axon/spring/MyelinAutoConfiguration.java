@@ -1,6 +1,7 @@
 package myelin.axon.spring;
 
 import com.google.common.collect.Maps;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
@@ -10,6 +11,8 @@ import myelin.axon.Myelin;
 import myelin.axon.MyelinEnhancer;
 import myelin.axon.MyelinSettings;
 import myelin.axon.internal.Settings;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.actuate.health.Health;
 import org.springframework.boot.actuate.health.HealthIndicator;
@@ -30,8 +33,8 @@ import org.springframework.core.env.Environment;
  */
 @AutoConfiguration
 public class MyelinAutoConfiguration {
+    private static final Logger logger = LoggerFactory.getLogger(MyelinAutoConfiguration.class);
     private static final String SERVERS = "axon.axonserver.servers";
-    private static final String OWN_PREFIX = "axon.myelin";
 
     MyelinAutoConfiguration() {}
 
@@ -39,7 +42,7 @@ public class MyelinAutoConfiguration {
     @ConditionalOnMissingBean
     MyelinSettings myelinSettings(Environment environment) {
         Binder binder = Binder.get(environment);
-        rejectUnknownProperties(binder);
+        checkNames(binder);
         return MyelinSettings.from(name -> switch (name) {
             // YAML can write it as a list.
             case SERVERS ->
@@ -58,18 +61,35 @@ public class MyelinAutoConfiguration {
         return new MyelinEnhancer(settings);
     }
 
+    /** Other connectors have further properties below {@code axon.axonserver}, so those are not errors. */
+    private static void checkNames(Binder binder) {
+        List<String> own = unknownBelow("axon.myelin.", binder);
+        if (!own.isEmpty()) {
+            throw new IllegalArgumentException("Unknown property %s. Use one of %s"
+                    .formatted(
+                            own.getFirst(),
+                            Settings.names().stream()
+                                    .filter(name -> name.startsWith("axon.myelin."))
+                                    .toList()));
+        }
+        List<String> shared = unknownBelow("axon.axonserver.", binder);
+        if (!shared.isEmpty()) {
+            logger.warn("The connector ignores {}. Check the spelling, or remove them", shared);
+        }
+    }
+
     /** Spring accepts several spellings of a name, which all have the same letters. */
-    private static void rejectUnknownProperties(Binder binder) {
+    private static List<String> unknownBelow(String prefix, Binder binder) {
         UnaryOperator<String> letters = name -> name.toLowerCase(Locale.ROOT).replaceAll("[^a-z]", "");
         Set<String> known = Settings.names().stream().map(letters).collect(Collectors.toSet());
-        for (String key : binder.bind(OWN_PREFIX, Bindable.mapOf(String.class, String.class))
+        return binder
+                .bind(prefix.substring(0, prefix.length() - 1), Bindable.mapOf(String.class, String.class))
                 .orElse(Map.of())
-                .keySet()) {
-            if (!key.startsWith("test.") && !known.contains(letters.apply(OWN_PREFIX + key))) {
-                throw new IllegalArgumentException(
-                        "Unknown property %s.%s. Use one of %s".formatted(OWN_PREFIX, key, Settings.names()));
-            }
-        }
+                .keySet()
+                .stream()
+                .map(key -> prefix + key)
+                .filter(name -> !name.startsWith("axon.myelin.test.") && !known.contains(letters.apply(name)))
+                .toList();
     }
 
     private static boolean isUp(Map<String, Myelin.ConnectionState> states) {

@@ -11,11 +11,14 @@ import myelin.axon.support.NodeTest;
 import org.axonframework.common.configuration.AxonConfiguration;
 import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.actuate.health.Status;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 
@@ -61,6 +64,15 @@ class AutoConfigurationTest extends NodeTest {
     void aMisspelledPropertyStopsTheStart() {
         assertThatThrownBy(() -> run("axon.myelin.local-command=true"))
                 .hasMessageContaining("Unknown property axon.myelin.local-command");
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void theLogNamesIgnoredPropertiesAndExplainsAFailedStart(CapturedOutput output) {
+        String servers = "axon.axonserver.servers=" + myelin.settings().get("axon.axonserver.servers");
+        assertThatThrownBy(() -> run(servers, "axon.axonserver.context=unknown", "axon.axonserver.tokn=secret"));
+        assertThat(output).containsSubsequence("ignores", "axon.axonserver.tokn", "FAILED TO START", "AXONIQ-1302");
+        assertThat(output).doesNotContain("secret");
     }
 
     @Test

@@ -19,6 +19,9 @@ final class CommandErrors {
 
     /** Returns the code under which a handler's error travels. */
     static String codeOf(Throwable error) {
+        if (Errors.hasCode(error, Errors.FAILED_AFTER_COMMIT)) {
+            return Errors.FAILED_AFTER_COMMIT;
+        }
         if (ExceptionUtils.findException(error, OutcomeUnknownException.class).isPresent()) {
             // As with myelin-client. To every caller, it is neither a conflict nor an error of the handler.
             return Errors.REPLICATION_TIMEOUT;
@@ -56,6 +59,12 @@ final class CommandErrors {
             case Errors.COMMAND_CONFLICT -> new ConcurrencyException(message);
             default -> new CommandDispatchException(message, error);
         };
+    }
+
+    /** Converts the failure of a later step, such as the commit of a database, which the caller must not take for a rejection. */
+    static MyelinException afterAppend(Throwable cause) {
+        String message = "The command's events were stored, but a later step has failed: " + Failure.messageOf(cause);
+        return new MyelinException(Errors.FAILED_AFTER_COMMIT, message, cause);
     }
 
     static CommandDispatchException notSent(Throwable cause) {

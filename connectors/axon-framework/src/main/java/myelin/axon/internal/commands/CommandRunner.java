@@ -4,6 +4,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import myelin.axon.Idempotency;
 import myelin.axon.internal.connection.Connections;
+import myelin.axon.internal.connection.Errors;
 import myelin.axon.internal.connection.Futures;
 import myelin.axon.internal.events.Decision;
 import myelin.axon.internal.events.EntityCache;
@@ -84,6 +85,9 @@ record CommandRunner(
         return Futures.of(() -> local.dispatch(new Carrier(command, decision), null))
                 .thenCompose(result -> result)
                 .exceptionallyCompose(error -> {
+                    if (decision.hasStored()) {
+                        return CompletableFuture.failedFuture(CommandErrors.afterAppend(Errors.unwrap(error)));
+                    }
                     decision.reviewFailure();
                     if (decision.duplicateOf().isPresent()) {
                         return CompletableFuture.completedFuture(

@@ -7,6 +7,7 @@ import myelin.axon.internal.connection.Connection;
 import myelin.axon.internal.connection.Connections;
 import myelin.axon.internal.connection.Errors;
 import myelin.axon.internal.events.EntityCache;
+import myelin.axon.internal.framework.Framework;
 import myelin.axon.internal.messages.Codec;
 import myelin.axon.internal.messages.Failure;
 import myelin.axon.internal.messages.HandlerPool;
@@ -26,6 +27,7 @@ import org.axonframework.messaging.commandhandling.CommandResultMessage;
 import org.axonframework.messaging.commandhandling.GenericCommandMessage;
 import org.axonframework.messaging.commandhandling.GenericCommandResultMessage;
 import org.axonframework.messaging.commandhandling.RoutingStrategy;
+import org.axonframework.messaging.core.GenericMessage;
 import org.axonframework.messaging.core.QualifiedName;
 import org.axonframework.messaging.core.conversion.MessageConverter;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
@@ -38,6 +40,7 @@ public final class MyelinCommandBus implements CommandBus {
     private final RoutingStrategy routing;
     private final CommandPriorityCalculator priorities;
     private final CommandRunner runner;
+    private final HandlerPool pool;
     private final HandlerRegistry handlers;
 
     /** {@code storesEvents} tells whether the application's event store is in Myelin. */
@@ -55,8 +58,7 @@ public final class MyelinCommandBus implements CommandBus {
         var commits =
                 new HandlerPool(settings.commandThreads(), connections.threads().named("commit"));
         runner = new CommandRunner(local, connections, cache, storesEvents, commits.continuations());
-        var pool =
-                new HandlerPool(settings.commandThreads(), connections.threads().named("command"));
+        pool = new HandlerPool(settings.commandThreads(), connections.threads().named("command"));
         handlers = new HandlerRegistry(
                 connections, "command", () -> new CommandHandlerStream(settings, codec, pool, runner));
     }
@@ -77,9 +79,11 @@ public final class MyelinCommandBus implements CommandBus {
         return connections.outbound().track(() -> {
             Connection connection = connections.get(contexts.resolve(command));
             CommandMessage routed = withRouting(command);
-            boolean isLocal = connections.settings().handlesCommandsLocally()
-                    && connection == connections.own()
-                    && handlers.contains(command.type().name());
+            // During a shutdown, a running handler may need another that only this instance has.
+            boolean isLocal =
+                    (connections.settings().handlesCommandsLocally() || handlers.isStopped() && pool.isOwnThread())
+                            && connection == connections.own()
+                            && handlers.contains(command.type().name());
             return isLocal ? handleLocally(routed) : send(connection, routed);
         });
     }
@@ -103,17 +107,27 @@ public final class MyelinCommandBus implements CommandBus {
 
     private CompletableFuture<CommandResultMessage> handleLocally(CommandMessage command) {
         return runner.run(command)
+                .thenApply(this::withConverter)
                 .exceptionallyCompose(error ->
                         CompletableFuture.failedFuture(CommandErrors.toLocalException(Errors.unwrap(error), codec)));
     }
 
+    /** A result that has travelled has its converter too. */
+    private CommandResultMessage withConverter(CommandResultMessage result) {
+        if (result == null || result.payload() == null) {
+            return result;
+        }
+        var message = new GenericMessage(result.identifier(), result.type(), result.payload(), result.metadata());
+        return new GenericCommandResultMessage(Framework.withConverter(message, codec.converter()));
+    }
+
     private CompletableFuture<CommandResultMessage> send(Connection connection, CommandMessage command) {
         Command request = encode(command);
-        return connection
-                .whenConnected()
-                .thenCompose(link -> link.call(CommandServiceGrpc.getDispatchMethod(), request)
-                        .exceptionallyCompose(error -> CompletableFuture.failedFuture(CommandErrors.lost(error))))
-                .handleAsync(this::decode, connection.threads().callbacks());
+        var response = connection.whenConnected().thenCompose(link -> link.call(
+                        CommandServiceGrpc.getDispatchMethod(), request)
+                .exceptionallyCompose(error -> CompletableFuture.failedFuture(CommandErrors.lost(error))));
+        pool.growDuring(response);
+        return response.handleAsync(this::decode, connection.threads().callbacks());
     }
 
     private Command encode(CommandMessage command) {

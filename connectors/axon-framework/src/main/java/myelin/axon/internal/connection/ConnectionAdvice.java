@@ -68,7 +68,9 @@ final class ConnectionAdvice {
                     case Errors.TOKEN_MISSING, Errors.TOKEN_INVALID ->
                         "Set axon.axonserver.token to the token of an application that has a role in context "
                                 + context;
-                    case Errors.CONTEXT_NOT_FOUND -> "The application's own context is axon.axonserver.context";
+                    case Errors.CONTEXT_NOT_FOUND ->
+                        "The application's own context is axon.axonserver.context. \"myelin register-context -c %s --dcb\" creates it"
+                                .formatted(context);
                     case Errors.UNSUPPORTED -> "Check that axon.axonserver.servers names the gRPC port of Myelin";
                     default -> null;
                 };

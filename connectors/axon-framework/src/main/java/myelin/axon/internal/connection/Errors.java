@@ -34,6 +34,7 @@ public final class Errors {
     public static final String NO_QUERY_HANDLER = "AXONIQ-5000";
     public static final String QUERY_FAILED = "AXONIQ-5001";
     public static final String QUERY_FAILED_FOR_GOOD = "AXONIQ-5003";
+    public static final String FAILED_AFTER_COMMIT = "AXONIQ-6101";
     public static final String INTERRUPTED = "AXONIQ-9500";
     public static final String REPLICATION_TIMEOUT = "AXONIQ-10003";
 
@@ -43,7 +44,7 @@ public final class Errors {
 
     /** The codes with which a call can end although its change is, or will be, committed. */
     private static final Set<String> INCONCLUSIVE =
-            Set.of(OTHER, "AXONIQ-1500", CONNECTION_FAILED, "AXONIQ-6101", INTERRUPTED, REPLICATION_TIMEOUT);
+            Set.of(OTHER, "AXONIQ-1500", CONNECTION_FAILED, FAILED_AFTER_COMMIT, INTERRUPTED, REPLICATION_TIMEOUT);
 
     /** The server identifies a failed DCB condition only by this text. */
     private static final String CONDITION_NOT_MET = "Consistency condition is not met.";

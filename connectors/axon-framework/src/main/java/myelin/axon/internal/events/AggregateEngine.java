@@ -145,6 +145,12 @@ final class AggregateEngine extends Engine {
     /** It belongs to no aggregate, because its sequence number cannot be known in advance. */
     @Override
     ScheduledEvent.Builder toScheduled(TaggedEventMessage<?> event) {
+        if (!event.tags().isEmpty()) {
+            throw new IllegalArgumentException(
+                    ("The deadline %s has a tag, but cannot join its aggregate with axon.myelin.event-storage=aggregates."
+                                    + " Remove its @EventTag, and let an event handler send the aggregate a command")
+                            .formatted(event.event().type().name()));
+        }
         return ScheduledEvent.newBuilder()
                 .setEvent(encode(event.event()).build().toByteString());
     }

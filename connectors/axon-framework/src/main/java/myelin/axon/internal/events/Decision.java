@@ -66,6 +66,7 @@ public final class Decision {
     private volatile boolean hasDeadlines;
     private volatile boolean isSettled;
     private volatile boolean isStale;
+    private volatile boolean hasStored;
     private volatile Receipt original;
 
     private Decision(Connections connections, EntityCache cache, Mode mode, String key, String commandId) {
@@ -117,6 +118,11 @@ public final class Decision {
     /** Returns whether the run was rolled back, and the handler must decide again. */
     public boolean isStale() {
         return isStale;
+    }
+
+    /** Returns whether the run has stored its events, which no later failure undoes. */
+    public boolean hasStored() {
+        return hasStored;
     }
 
     /** Returns the position of the first event of an earlier run with the same idempotency key, if one was found. */
@@ -177,6 +183,7 @@ public final class Decision {
             original = receipt;
             throw new Abandoned("the command has already taken effect");
         }
+        hasStored = true;
         return receipt;
     }
 

@@ -72,6 +72,12 @@ public final class Framework {
         return condition.start();
     }
 
+    /** Returns whether AxonTestFixture is starting the application. It disables only the enhancers that it knows by name. */
+    public static boolean isStartedByTestFixture() {
+        return StackWalker.getInstance().walk(frames -> frames.map(StackWalker.StackFrame::getClassName)
+                .anyMatch("org.axonframework.test.fixture.AxonTestFixture"::equals));
+    }
+
     /** Returns the converter of snapshots, which has had a type of its own since 5.1. */
     static Converter generalConverter(Configuration configuration) {
         Class<?> type =

@@ -27,6 +27,7 @@ public final class HandlerRegistry {
     /** Includes the streams that are draining. */
     private final Set<HandlerStream<?, ?>> streams = ConcurrentHashMap.newKeySet();
 
+    private volatile boolean isStopped;
     private boolean isRunning;
     private Link link;
     private HandlerStream<?, ?> current;
@@ -41,6 +42,11 @@ public final class HandlerRegistry {
 
     public boolean contains(String name) {
         return names.contains(name);
+    }
+
+    /** Returns whether the shutdown has begun, after which the server routes nothing more to this instance. */
+    public boolean isStopped() {
+        return isStopped;
     }
 
     /** After the start, it waits until the server routes the name to this instance. */
@@ -69,6 +75,7 @@ public final class HandlerRegistry {
     public void stop() {
         synchronized (this) {
             isRunning = false;
+            isStopped = true;
         }
         streams.forEach(HandlerStream::drain);
         var ended = streams.stream().map(HandlerStream::ended).toArray(CompletableFuture[]::new);

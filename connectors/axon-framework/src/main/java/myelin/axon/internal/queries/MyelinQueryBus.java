@@ -34,6 +34,7 @@ public final class MyelinQueryBus implements QueryBus {
     private final Codec codec;
     private final TargetContextResolver contexts;
     private final QueryPriorityCalculator priorities;
+    private final HandlerPool pool;
     private final HandlerRegistry handlers;
 
     public MyelinQueryBus(QueryBus local, Configuration configuration) {
@@ -44,8 +45,7 @@ public final class MyelinQueryBus implements QueryBus {
                 configuration.getOptionalComponent(TargetContextResolver.class).orElse(message -> null);
         priorities = configuration.getComponent(QueryPriorityCalculator.class);
         Settings settings = connections.settings();
-        var pool =
-                new HandlerPool(settings.queryThreads(), connections.threads().named("query"));
+        pool = new HandlerPool(settings.queryThreads(), connections.threads().named("query"));
         var subscribers = new Subscribers(local, connections, codec);
         handlers = new HandlerRegistry(
                 connections, "query", () -> new QueryHandlerStream(local, connections, codec, pool, subscribers));
@@ -120,9 +120,13 @@ public final class MyelinQueryBus implements QueryBus {
         try {
             Connection connection = connections.get(contexts.resolve(query));
             QueryRequest request = encode(query);
-            return new PolledStream<>(
-                    connection.threads().callbacks(),
-                    signal -> new QueryCall(connection, codec, request, kind, signal));
+            return new PolledStream<>(connection.threads().callbacks(), signal -> {
+                var call = new QueryCall(connection, codec, request, kind, signal);
+                if (kind == QueryCall.Kind.RESULTS) {
+                    pool.growDuring(call.closed());
+                }
+                return call;
+            });
         } catch (RuntimeException e) {
             return MessageStream.failed(e);
         }

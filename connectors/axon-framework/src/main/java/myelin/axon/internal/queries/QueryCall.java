@@ -4,6 +4,7 @@ import java.util.ArrayDeque;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import myelin.axon.internal.connection.Connection;
 import myelin.axon.internal.connection.Errors;
@@ -45,12 +46,12 @@ final class QueryCall implements PolledStream.Source<QueryResponseMessage> {
     private final QueryRequest request;
     private final Runnable signal;
     private final Queue<QueryResponseMessage> decoded = new ArrayDeque<>();
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
     /** Null if the caller wants none. */
     private final Inbox<SubscriptionQueryResponse> updates;
     /** Null if the caller wants none, and once they have ended. */
     private volatile Inbox<QueryResponse> results;
 
-    private volatile boolean isClosed;
     private boolean isRepeated;
     private boolean hasCompleted;
     private String lastResponseId;
@@ -90,8 +91,13 @@ final class QueryCall implements PolledStream.Source<QueryResponseMessage> {
 
     @Override
     public void close() {
-        isClosed = true;
+        closed.complete(null);
         Stream.of(results, updates).filter(Objects::nonNull).forEach(Inbox::close);
+    }
+
+    /** Completes once the call has ended, or the caller has lost interest. */
+    CompletableFuture<Void> closed() {
+        return closed;
     }
 
     private void subscribe(Link link) {
@@ -141,7 +147,7 @@ final class QueryCall implements PolledStream.Source<QueryResponseMessage> {
         results.close();
         var again = new Inbox<QueryResponse>(signal);
         results = again;
-        if (isClosed) {
+        if (closed.isDone()) {
             again.close();
         }
         QueryRequest plain = ResponseShape.ask(request, false).toBuilder()
