@@ -332,7 +332,8 @@ class CommandTest extends NodeTest {
         Instance instance = startHandler(myelin.settings().with("axon.axonserver.command-threads", 2));
         subscribe(
                 instance,
-                command -> new GenericCommandResultMessage(ECHO, instance.enrol(command.identifier(), "ada")));
+                command ->
+                        new GenericCommandResultMessage(ECHO, instance.enrol("course-" + command.identifier(), "ada")));
         var results = IntStream.range(0, 50)
                 .mapToObj(i -> dispatch(instance, new GenericCommandMessage(ECHO, "")))
                 .toList();
