@@ -6,9 +6,9 @@ import { alertRules, documentedMetrics, metricOf, panelQueries, readShipped, roo
 const OWN_METRICS_MAX = 100
 /** The metrics that mirror Axon Server's, including those that it has from Spring Boot. */
 const MIRRORED = /^(axon|local|disk|jvm|logback|process|system)\.|^http\.server\.requests$/
-/** Names in the manual that look like metrics, but are services, event types, metadata keys, files, hosts or tables. */
+/** Names in the manual that look like metrics, but are services, event types, metadata keys, files, hosts, tables or Java packages. */
 const OTHER_NAMES =
-  /^myelin[._]([A-Z]\w+|checkpoints|conflict|encryption|events|example|omitted-entries|plugin|rejection|shredded|tag|token|ya?ml)(\.|$)/
+  /^myelin[._]([A-Z]\w+|axon|checkpoints|conflict|encryption|events|example|omitted-entries|plugin|rejection|shredded|tag|token|ya?ml)(\.|$)/
 /** This page has to name what a release has removed. */
 const UPGRADE_GUIDE = 'how-to/upgrade.md'
 
