@@ -12,20 +12,24 @@ import { testServer } from '../support/test-server.js'
 import { until } from '../support/until.js'
 
 const read = (path: string) => readFileSync(join(repository, path), 'utf8').replace(/^ +/gm, '')
-const samples = read('docs/how-to/schedule-events.md').match(/(?<=```java\n)[^`]+/g)!
 const FRAMEWORKS = [
   { version: 4, java: 'java', project: 'framework', main: 'myelin.compat.framework.Deadlines' },
   { version: 5, java: JAVA_21, project: 'framework5', main: 'myelin.compat.dcb.Deadlines' }
 ] as const
 
-for (const [i, { version, java, project, main }] of FRAMEWORKS.entries()) {
+t.test("the guide's Java samples come from programs that tests run", async t => {
+  const samples = read('docs/how-to/schedule-events.md').match(/(?<=```java\n)[^`]+/g)!
+  const programs = [
+    'examples/axon-framework/src/main/java/courses/Course.java',
+    'test/compat/java/framework/src/main/java/myelin/compat/framework/Deadlines.java'
+  ]
+  t.equal(samples.length, programs.length)
+  for (const [i, program] of programs.entries()) t.match(read(program), samples[i]!, program)
+})
+
+for (const { version, java, project, main } of FRAMEWORKS) {
   const options = { skip: missingProgram(java, 'mvn') ?? false, timeout: 500_000 }
   t.test(`Axon Framework ${version} schedules by key, and its events are related`, options, async t => {
-    t.match(
-      read(`test/compat/java/${project}/src/main/java/${main.replaceAll('.', '/')}.java`),
-      samples[i]!,
-      'the guide shows this code'
-    )
     const classPath = await javaProject(project)
     const server = await testServer(t, { dcb: true })
     const { commands, events } = server.client
