@@ -12,8 +12,10 @@ import org.axonframework.messaging.core.unitofwork.ProcessingContext;
  *
  * <p>With a {@link ProcessingContext}, a deadline is scheduled just before the unit of work stores its events, and
  * cancelled after it has committed. So no failure loses a deadline, but one may fire needlessly, and its handler must
- * check that it still matters. With {@link EventStorage#AGGREGATES}, its event must have no tag. Without a context, a method blocks until the change is durable, and throws {@link
+ * check that it still matters. Without a context, a method blocks until the change is durable, and throws {@link
  * MyelinException} if it fails.
+ *
+ * <p>With {@link EventStorage#AGGREGATES}, a deadline's event must have no tag.
  */
 public interface Deadlines {
     /**
