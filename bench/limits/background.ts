@@ -134,7 +134,7 @@ function withAppends(
   work: (myelin: Myelin, load: Load, events: number) => Promise<void>
 ): Promise<void> {
   return withMyelin(
-    { contexts: ['default'], classicContext: 'default', env: defaults.env ?? {} },
+    { contexts: ['default'], classicPrefix: 'default', env: defaults.env ?? {} },
     async myelin => {
       const events = run.overrides.events ?? defaults.events
       await fill(myelin, events, CONTEXT)

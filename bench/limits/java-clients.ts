@@ -18,7 +18,7 @@ export async function javaClients(run: Run): Promise<void> {
   const missing = missingProgram('java', 'mvn')
   if (missing !== undefined) return console.log(`skipped: ${missing}`)
   const classPath = await javaProject('framework')
-  await withMyelin({ nodes: 3, contexts: ['default'], classicContext: 'default' }, async myelin => {
+  await withMyelin({ nodes: 3, contexts: ['default'], classicPrefix: 'default' }, async myelin => {
     const addresses = myelin.nodes.map((_, node) => myelin.server(node).address)
     const application = new ClientProgram(javaApplication(classPath, addresses))
     let round = 0

@@ -29,7 +29,7 @@ let streamCount = 0
 
 /** Compares persistent streams with ListEvents. */
 export function streams(run: Run): Promise<void> {
-  return withMyelin({ contexts: ['default'], classicContext: 'default' }, async system => {
+  return withMyelin({ contexts: ['default'], classicPrefix: 'default' }, async system => {
     await listedSegments(system.server().url)
     const replay = { ...WORKLOADS['classic-replay'], context: 'default' }
     const persistent = Object.entries(CASES).map(([name, properties]) => {

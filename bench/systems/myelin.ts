@@ -22,8 +22,8 @@ export interface MyelinOptions {
   readonly token?: string
   /** The contexts to create, by default `default` and `classic`. */
   readonly contexts?: readonly string[]
-  /** How the names of classic contexts start, by default with `classic`. */
-  readonly classicContext?: string
+  /** A context is classic if its name starts with this, by default `classic`. The others are DCB contexts. */
+  readonly classicPrefix?: string
   readonly properties?: Readonly<Record<string, string>>
   readonly env?: Readonly<Record<string, string>>
 }
@@ -36,7 +36,7 @@ export class Myelin implements System {
   readonly cluster = new ClusterProcesses()
   readonly nodes: readonly string[]
   readonly #contexts: readonly string[]
-  readonly #classicContext: string
+  readonly #classicPrefix: string
   readonly #primaries: number
   readonly #authority: TestAuthority | undefined
   readonly #tlsProperties: Record<string, string> = {}
@@ -55,7 +55,7 @@ export class Myelin implements System {
   private constructor(private readonly options: MyelinOptions) {
     this.name = options.name ?? 'Myelin'
     this.#contexts = options.contexts ?? ['default', 'classic']
-    this.#classicContext = options.classicContext ?? 'classic'
+    this.#classicPrefix = options.classicPrefix ?? 'classic'
     this.#primaries = options.nodes ?? 1
     const count = this.#primaries + (options.messagingNodes ?? 0)
     this.nodes = Array.from({ length: count }, (_, i) => `node-${i + 1}`)
@@ -95,7 +95,7 @@ export class Myelin implements System {
         ...(node < this.#primaries && {
           [`${PREFIX}.autocluster.contexts`]: `_admin,${this.#contexts}`,
           [`${PREFIX}.autocluster.dcb`]: this.#contexts
-            .filter(context => !context.startsWith(this.#classicContext))
+            .filter(context => !context.startsWith(this.#classicPrefix))
             .join()
         }),
         ...(token !== undefined && {
@@ -143,7 +143,7 @@ export class Myelin implements System {
   }
 
   async waitUntilServing(node: number, context = 'default'): Promise<void> {
-    const client = await this.connect({ node, context, classic: context.startsWith(this.#classicContext) })
+    const client = await this.connect({ node, context, classic: context.startsWith(this.#classicPrefix) })
     await retry(`${this.nodes[node]} serves ${context}`, () => client.source(-1, 0)).finally(() =>
       client.close()
     )

@@ -183,7 +183,8 @@ export class QueriesClient {
     options: QueryOptions,
     isStreaming: boolean
   ): (metadata?: Metadata) => QueryRequest {
-    // Our Java connector takes a query that streams without a response type for one of Axon Framework 5.0, which needs unquoted strings.
+    // A streaming query always names a result type. Only Axon Framework 5.0 omits it, so our Java connector would assume that caller, and
+    // answer with strings that are not JSON.
     const { resultType = isStreaming ? DEFAULT_RESULT_TYPE : undefined, position } = options
     const { clientId, name: componentName, randomId } = this.session.options
     const instruction = (key: ProcessingKey, value: unknown) => ({ key, value: toValue('streaming', value) })

@@ -53,7 +53,7 @@ export async function readProcessors(
     }
   for (const node of silentNodes)
     copies.push({ ...unknown(`${node}, whose clients may run ${subject}, does not respond`), clientIds: [] })
-  // A processor that streams all events needs no list, and one that has yet to open its stream cannot be judged.
+  // A rule must list `events` only for a processor that filters its stream by event name. Until the stream is open, we cannot tell.
   const needsNames = (i: number) => {
     const digests = statuses[i]!.instances.flatMap(({ client }) => [
       ...(streams.dcbOf(client)?.namesDigests ?? [])

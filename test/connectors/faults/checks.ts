@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import { connect } from '../../../src/client/entry.js'
+import { groupBy } from '../../../src/kernel/maps.js'
 import { DCB_CONTEXT } from '../../cluster/processes/raft-processes.js'
 import { until } from '../../support/until.js'
 import { BOOKED_TYPES } from '../box-office.js'
@@ -116,13 +117,4 @@ async function eventuallyNone(t: Test, claim: string, find: () => Promise<unknow
 
 function describe(violation: object): string {
   return JSON.stringify(violation, (key, value) => (key === 'instance' ? value.name : value))
-}
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>()
-  for (const item of items) {
-    if (!groups.has(keyOf(item))) groups.set(keyOf(item), [])
-    groups.get(keyOf(item))!.push(item)
-  }
-  return groups
 }
