@@ -1,4 +1,4 @@
-# Tests the connector on the later lines of Axon Framework, for the CI and Nightly workflows. .ci/run tests it on the oldest.
+# Tests the connector on the newest release of each line of Axon Framework, for the CI and Nightly workflows. .ci/run tests it on 5.0.1.
 name: Connector
 
 on:
@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        axon: [5.1.2, 5.2.3, 5.3.1]
+        axon: [5.0.5, 5.1.2, 5.2.3, 5.3.1]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
@@ -35,6 +35,7 @@ jobs:
         working-directory: connectors/axon-framework
         env:
           AXON_VERSION: ${{ matrix.axon }}
+          PROFILE: ${{ startsWith(matrix.axon, '5.0.') && '!since-5.1' || 'since-5.1' }}
         run: |
           mvn --batch-mode compile
-          mvn --batch-mode test -Psince-5.1 -Daxon.version="$AXON_VERSION" -Dmaven.main.skip
+          mvn --batch-mode test -P"$PROFILE" -Daxon.version="$AXON_VERSION" -Dmaven.main.skip

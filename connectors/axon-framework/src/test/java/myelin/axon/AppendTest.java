@@ -157,7 +157,12 @@ class AppendTest extends NodeTest {
         var events = IntStream.range(0, 300)
                 .mapToObj(i -> new Enrolled("maths", i + " ".repeat(50_000)))
                 .toList();
-        instance.publish(events.toArray());
+        // One transaction, but many calls, because 5.0.5 needs minutes to intercept a list of this length.
+        outcomeOf(instance.get(UnitOfWorkFactory.class)
+                .create()
+                .executeWithResult(context -> CompletableFuture.allOf(events.stream()
+                        .map(event -> instance.get(EventStore.class).publish(context, Instance.messages(event)))
+                        .toArray(CompletableFuture[]::new))));
         var read = new ArrayList<Enrolled>();
         var condition = SourcingCondition.conditionFor(EventCriteria.havingTags("course", "maths"));
         EventConverter converter = instance.get(EventConverter.class);
