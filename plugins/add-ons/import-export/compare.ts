@@ -69,7 +69,8 @@ export async function describeDivergence(source: EventLog, target: EventLog, tok
   ].join('\n')
 }
 
-async function listEvents(log: EventLog, { from, to }: TokenRange): Promise<string[]> {
+/** Returns lines that list the first events in a range which only this log has. */
+export async function listEvents(log: EventLog, { from, to }: TokenRange): Promise<string[]> {
   if (from >= to) return []
   const end = Math.min(to, from + LISTED_EVENTS_MAX)
   const lines = [`Only in ${log.name} (${counted(to - from, 'event')}):`]

@@ -30,12 +30,14 @@ export class Connections {
   readonly #clients: Client[] = []
   #unknownContextHead: Promise<number | undefined> | undefined
 
+  /** @param args Undefined if the other side is a database. */
   constructor(
-    args: ParsedArguments,
+    args: ParsedArguments | undefined,
     private readonly command: CommandContext,
     private readonly signal: AbortSignal
   ) {
     setMaxListeners(0, signal)
+    if (args === undefined) return
     const servers = args.list('from')
     const hasTls =
       TLS_FLAGS.some(name => args.has(name)) || TLS_FILES.some(name => args.text(name) !== undefined)
@@ -43,7 +45,7 @@ export class Connections {
       throw new UsageError('The options that start with --from- need --from')
     for (const address of servers)
       if (address.includes('/'))
-        throw new UsageError(`--from takes a gRPC address such as axonserver:8124, not the URL ${address}`)
+        throw new UsageError('--from takes a gRPC address such as axonserver:8124, not the URL of a server')
     if (servers.length > 0)
       this.#from = {
         servers,

@@ -13,7 +13,7 @@ import {
   type Tag,
   type TokenRange
 } from './event-log.js'
-import { ServerLog } from './server-log.js'
+import type { ServerLog } from './server-log.js'
 
 /**
  * Copies events to the same tokens of a target context, and verifies them. It keeps no state outside the target: every append is
@@ -56,8 +56,7 @@ export class EventCopier {
   async copy(end: number, progress?: Progress): Promise<void> {
     progress?.update(this.#head, end)
     const { source } = this
-    // Reading such a source again would take another call for the tags of each event.
-    const verifiesAtOnce = source instanceof ServerLog && source.isDcb && !(await source.servesExports())
+    const verifiesAtOnce = await source.isCostlyToRead?.()
     // The next batch is read while the target stores this one.
     let storing = Promise.resolve()
     try {
@@ -147,10 +146,12 @@ export class EventCopier {
     if (this.#head > firstToken) return
     // Smaller transactions either fit the target's limits, or isolate the event that it refuses.
     if (messages.length > 1) this.#eventsMax = Math.ceil(messages.length / 2)
-    else
+    else {
+      const advice = this.source.adviseOnRefusal?.(firstToken)
       throw new Error(
-        `Cannot store event ${firstToken} in ${error.message}. The events before it are stored. Remove the cause, and run the command again to resume`
+        `Cannot store event ${firstToken} in ${error.message}. The events before it are stored. Remove the cause, and run the command again to resume${advice ? `. ${advice}` : ''}`
       )
+    }
   }
 
   /** Accepts new events in the target if they are the source's, as they are after a lost response. Throws if anyone else has written. */
@@ -168,9 +169,9 @@ export class EventCopier {
   }
 
   async #divergedError(token: number, what: string): Promise<Error> {
-    return new Error(
-      `${what}. Do not switch over. ${await describeDivergence(this.source, this.target, token)}`
-    )
+    const { source, target } = this
+    const details = await (source.describeDivergence?.() ?? describeDivergence(source, target, token))
+    return new Error(`${what}. Do not switch over. ${details}`)
   }
 
   /** Tags differ if they were changed in the source after the event was copied, or after it was appended through the aggregate API. */

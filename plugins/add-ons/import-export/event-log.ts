@@ -44,6 +44,12 @@ export interface EventLog {
   skim(range: TokenRange): AsyncIterable<readonly LogEvent[]>
   /** Returns a token from which to search for the first event with a timestamp of at least `instantMs`. */
   seek(instantMs: number): Promise<number>
+  /** Returns whether a copy should verify each batch against what it has just read, instead of reading this log again. */
+  isCostlyToRead?(): Promise<boolean>
+  /** Returns what else the user can do about an event that the target has refused. */
+  adviseOnRefusal?(token: number): string
+  /** Takes the place of the list of the events that differ. */
+  describeDivergence?(): Promise<string>
 }
 
 export const BATCH_EVENTS_MAX = 2000

@@ -28,7 +28,8 @@ export function formatLine({ token, api, bytes, tags, encrypted }: LogEvent): st
   return JSON.stringify({ token, ...content, tags: tagsJson, encrypted })
 }
 
-function readAggregateEvent(reader: FieldReader): AggregateEventJson {
+/** Throws if the event has content that the result cannot express. */
+export function readAggregateEvent(reader: FieldReader): AggregateEventJson {
   let [id, timestamp] = ['', 0]
   let payload: PayloadJson | undefined
   const aggregate = { type: '', id: '', sequence: 0 }

@@ -1,7 +1,7 @@
 import { Type } from '../../../src/api/index.js'
 
-/** Text if the bytes are valid UTF-8, and otherwise base64. */
-export type BytesJson = string | { readonly base64: string }
+/** Text if the bytes are valid UTF-8, and otherwise base64. Only a source that is no file has a buffer. */
+export type BytesJson = string | { readonly base64: string } | Buffer
 
 export interface PayloadJson {
   readonly type?: string

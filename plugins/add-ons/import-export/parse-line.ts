@@ -73,7 +73,7 @@ function parseJson(text: string): AggregateEventJson | DcbEventJson | EncodedEve
 }
 
 /** Encodes an event as protobuf libraries do: in field order, and without default values. */
-function encodeAggregateEvent({
+export function encodeAggregateEvent({
   id,
   timestamp,
   aggregate,
@@ -144,7 +144,8 @@ function write(writer: FieldWriter, tag: number, value: BytesJson | number | und
 }
 
 /** Rejects what `Buffer.from` would silently alter. */
-function toBytes(json: BytesJson): Buffer {
+export function toBytes(json: BytesJson): Buffer {
+  if (Buffer.isBuffer(json)) return json
   if (typeof json === 'string') {
     if (LONE_SURROGATE.test(json))
       throw new Error('a string has an unpaired surrogate, which UTF-8 cannot encode')

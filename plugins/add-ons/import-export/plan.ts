@@ -1,4 +1,4 @@
-import type { ContextJson, NodeJson, PluginJson } from '../../../src/api/index.js'
+import type { ContextJson, NodeJson } from '../../../src/api/index.js'
 import { type ParsedArguments, UsageError } from '../../../src/cli/options.js'
 import { counted, formatCount, Progress } from '../../../src/cli/progress.js'
 import { rpcs } from '../../../src/client/index.js'
@@ -13,6 +13,7 @@ import { openInput } from './input.js'
 import { preflight } from './preflight.js'
 import { schedulerStatus } from './schedules.js'
 import { ServerLog } from './server-log.js'
+import { describePlugins } from './target-context.js'
 
 /** What an import will do for one context. */
 export interface Plan {
@@ -37,7 +38,6 @@ export interface Plan {
 /** Decides what an import will do, and checks that it can. It writes nothing. */
 export class Planner {
   #listing: Connection | undefined
-  #plugins: Promise<PluginJson[]> | undefined
 
   constructor(
     private readonly args: ParsedArguments,
@@ -185,7 +185,7 @@ export class Planner {
       `${context}: ${counted(range.to - range.from, 'event')} in ${source.name} (${source.isDcb ? 'DCB' : 'classic'}). The target ${state}.`,
       ...source.warnings,
       ...(cut === undefined ? [] : await describeCut(source, all, cut)),
-      ...(target === undefined ? [] : await this.#describePlugins(context))
+      ...(target === undefined ? [] : await describePlugins(this.command.server, context))
     ]
     if (uncheckedEvents > 0)
       lines.push(
@@ -202,17 +202,6 @@ export class Planner {
       ({ name, hostName, grpcPort }) =>
         name === primary?.nodeName && hostName === primary.hostName && grpcPort === primary.grpcPort
     )
-  }
-
-  async #describePlugins(context: string): Promise<string[]> {
-    // The token may lack the right to list plugins, which the import does not need otherwise.
-    this.#plugins ??= this.command.server.get<PluginJson[]>('/v1/plugins').catch(() => [])
-    return (await this.#plugins)
-      .filter(plugin => isActiveIn(plugin, context))
-      .map(
-        ({ name }) =>
-          `Warning: the plugin ${name} is active in context ${context}, and treats the imported events like new ones.`
-      )
   }
 }
 
@@ -233,10 +222,6 @@ function checkOptions(args: ParsedArguments): void {
   if (args.has('renumber') && (!hasFile || args.text('until') !== undefined))
     throw new UsageError('--renumber needs --file, and cannot be combined with --until')
   parseCut(args, 'until')
-}
-
-function isActiveIn({ contextInfoList }: PluginJson, context: string): boolean {
-  return contextInfoList.some(info => info.context === context && info.active)
 }
 
 /**

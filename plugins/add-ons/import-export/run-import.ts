@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { ContextJson, CreateContextBody } from '../../../src/api/index.js'
 import type { ParsedArguments } from '../../../src/cli/options.js'
 import { counted, formatCount, Progress } from '../../../src/cli/progress.js'
 import { formatList } from '../../../src/kernel/index.js'
@@ -12,9 +11,9 @@ import { canHandOver, copySchedules, handOver } from './schedules.js'
 import { ServerLog } from './server-log.js'
 import { copySnapshots } from './snapshots.js'
 import { type Copy, checkCaughtUp, findOmissions, type Outcome, switchOver } from './switch-over.js'
+import { createContext } from './target-context.js'
 
 const FOLLOW_INTERVAL_MS = 200
-const CREATION_MS_MAX = 60_000
 
 interface Job extends Plan {
   readonly target: ServerLog
@@ -235,19 +234,8 @@ class ImportRun {
       yield `${context}: Warning: some snapshots were not copied, so applications will rebuild them from the events. The first refusal came from ${reason}`
   }
 
-  async #createContext({ context, source }: Plan): Promise<ServerLog> {
-    const { server } = this.command
-    await server.change<CreateContextBody>('POST', '/v1/context', { context, dcbContext: source.isDcb })
-    const deadlineMs = performance.now() + CREATION_MS_MAX
-    const isReady = (other: ContextJson) => other.context === context && other.leader !== null
-    while (!(await server.get<ContextJson[]>('/v1/public/context')).some(isReady)) {
-      if (performance.now() > deadlineMs)
-        throw new Error(
-          `Context ${context} was created, but has no leader. See "myelin status", and run the command again`
-        )
-      await delay(50, undefined, { signal: this.#aborted.signal })
-    }
-    return new ServerLog(await this.#connections.toServer(context), source.isDcb)
+  #createContext({ context, source: { isDcb } }: Plan): Promise<ServerLog> {
+    return createContext(this.command.server, this.#connections, { context, isDcb }, this.#aborted.signal)
   }
 
   #progress(label: string, unit = 'events'): Progress {

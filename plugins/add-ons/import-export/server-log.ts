@@ -105,6 +105,11 @@ export class ServerLog implements EventLog {
     return this.#servesExports
   }
 
+  /** The public protocol takes a call for the tags of each event. */
+  async isCostlyToRead(): Promise<boolean> {
+    return this.isDcb && !(await this.servesExports())
+  }
+
   async *read(range: TokenRange): AsyncGenerator<readonly LogEvent[]> {
     if (await this.servesExports()) return yield* this.#readThrough('export', range, this.isDcb)
     if (!this.isDcb) return yield* this.#readThrough('aggregate', range)

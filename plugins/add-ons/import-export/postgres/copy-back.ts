@@ -1,0 +1,153 @@
+import type { ParsedArguments } from '../../../../src/cli/options.js'
+import { counted } from '../../../../src/cli/progress.js'
+import { formatList } from '../../../../src/kernel/index.js'
+import type { CommandContext } from '../connections.js'
+import { describeEvent, printable } from '../cut.js'
+import type { LogEvent, TokenRange } from '../event-log.js'
+import { schedulerStatus } from '../schedules.js'
+import type { ServerLog } from '../server-log.js'
+import { type EventRow, type RowFormat, toRow } from './event-row.js'
+import { Migration, type Transfer } from './migration.js'
+import { divergedError, type Sides } from './sides.js'
+
+const LISTED_FIELDS_MAX = 20
+
+/** Implements `myelin export --to postgres://…`, the way back. */
+export function copyBack(args: ParsedArguments, command: CommandContext): Promise<undefined> {
+  return Migration.run(args, command, 'postgres', async migration => {
+    const context = args.nonEmpty('context', 'default')
+    const sides = await migration.open(args.required('to'), context)
+    const { log, sorter, head, table } = sides
+    if (log === undefined) throw new Error(`Context ${context} does not exist. Choose another with -c`)
+    const shared = sorter.order.length
+    const sequences = args.isGiven('sequence') ? [args.required('sequence')] : await table.findSequences()
+    const transfer = new WayBack(migration, sides, log, sequences)
+    await transfer.checkTable(true)
+    migration.say(
+      `${context}: ${counted(head - shared, 'event')} that the table lacks, after ${counted(shared, 'event')} that it has.`
+    )
+    if (head > shared) await transfer.check({ from: shared, to: head })
+    if (args.has('dry-run')) await migration.finishDryRun(() => transfer.rehearse())
+    else {
+      await transfer.catchUp(false)
+      await migration.finish(transfer)
+    }
+    return { context, events: transfer.shared - shared }
+  })
+}
+
+/** Appends the events that only the context has to the table, with indexes above all others. */
+class WayBack implements Transfer {
+  /** The number of the context's events that the table has. */
+  shared: number
+  readonly #encryptedFields = new Set<string>()
+
+  constructor(
+    private readonly migration: Migration,
+    private readonly sides: Sides,
+    private readonly log: ServerLog,
+    private readonly sequences: readonly string[]
+  ) {
+    this.shared = sides.sorter.order.length
+  }
+
+  /** Throws if both sides have events of their own. Returns the context's next token. */
+  async checkTable(isThorough: boolean): Promise<number> {
+    const { sorter } = this.sides
+    await sorter.findNewRows({ isThorough, ignoresProblems: true })
+    const { to: head } = await this.log.range()
+    if (head < this.shared)
+      throw new Error(
+        `Events have disappeared from ${this.log.name}. Run the command again, which compares both sides`
+      )
+    if (head > this.shared && sorter.order.length > this.shared)
+      throw await divergedError(this.sides, this.shared)
+    return head
+  }
+
+  /** Throws unless all events in the range can be written, before any is. */
+  async check(range: TokenRange): Promise<void> {
+    const progress = this.migration.progress(`Checking ${this.sides.context}`)
+    for await (const events of this.log.read(range)) {
+      this.#toRows(events)
+      progress?.update(events.at(-1)!.token + 1 - range.from, range.to - range.from)
+    }
+    this.migration.say(
+      `Their indexes start at ${this.#nextIndex()}, and advance the sequence ${formatList(this.sequences)}.`
+    )
+  }
+
+  /** Gives the new events the indexes that they would get. */
+  async rehearse(): Promise<void> {
+    for (const { to } = await this.log.range(); this.shared < to; this.shared++)
+      this.sides.sorter.order.push(this.#nextIndex())
+  }
+
+  async catchUp(isThorough: boolean): Promise<number> {
+    const { table, sorter, rows, rate, format, context } = this.sides
+    const range = { from: this.shared, to: await this.checkTable(isThorough) }
+    if (range.to === range.from) return 0
+    const progress = this.migration.progress(`Copying ${context}`)
+    for await (const events of this.log.read(range)) {
+      const firstIndex = this.#nextIndex()
+      if (!(await table.append(this.#toRows(events), firstIndex, this.sequences)))
+        throw new Error(
+          `Somebody else has written to ${table.name}. Stop it, and run the command again, which compares both sides`
+        )
+      for (let i = 0; i < events.length; i++) sorter.order.push(firstIndex + i)
+      this.shared += events.length
+      progress?.update(this.shared - range.from, range.to - range.from)
+      await rate.afterRows(events.length)
+    }
+    await rows.verify(this.log, range, format, this.migration.progress(`Verifying ${context}`))
+    return range.to - range.from
+  }
+
+  async nextSteps(): Promise<string> {
+    const pending = (await schedulerStatus(this.log.connection))?.pending ?? 0
+    return `The applications can start on PostgreSQL, with their former configuration.
+
+What remains for you:
+  * The context has ${counted(pending, 'scheduled event')}, which the table has no place for. Schedule any again in the applications, and run "myelin schedules disarm -c ${this.sides.context}", so that Myelin does not publish them.
+  * Processors that read persistent streams have no tokens, and need a starting point.
+  * Rows that the table already had are unchanged. Repeat there any erasure or transformation that you have made in Myelin.`
+  }
+
+  #nextIndex(): number {
+    return Math.max(0, this.sides.sorter.order.known.max) + 1
+  }
+
+  #toRows(events: readonly LogEvent[]): EventRow[] {
+    const format = this.#checkWritable()
+    this.#warnOfEncryptedFields(events)
+    return events.map(event => {
+      try {
+        return toRow(event, format)
+      } catch (error) {
+        throw new Error(
+          `An event of ${this.log.name} cannot go back, because ${printable((error as Error).message)}:\n${describeEvent(event)}\nThe applications have to stay on Myelin`
+        )
+      }
+    })
+  }
+
+  #checkWritable(): RowFormat {
+    const { table, format } = this.sides
+    if (format === undefined)
+      throw new Error(`The rows of ${table.name} do not tell their serializer. Name it with --serializer`)
+    if (this.sequences.length === 0)
+      throw new Error(`Found no sequence that supplies the indexes of ${table.name}. Name it with --sequence`)
+    return format
+  }
+
+  #warnOfEncryptedFields(events: readonly LogEvent[]): void {
+    const known = this.#encryptedFields
+    const before = known.size
+    for (const { encrypted = [] } of events)
+      for (const path of encrypted) if (known.size < LISTED_FIELDS_MAX) known.add(path)
+    if (known.size > before)
+      this.migration.say(
+        `Warning: fields that Myelin stores encrypted are written to the table in clear, where no shredding reaches them: ${printable([...known].slice(before).join(', '))}`
+      )
+  }
+}

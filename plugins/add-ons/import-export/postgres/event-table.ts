@@ -1,0 +1,304 @@
+import { asOwner, canReadLargeObjectCatalog, ownerOf, readBytes, writeBytes } from './binary-column.js'
+import { type Catalog, EVENT_COLUMNS, isNamed, normalize, type Table } from './catalog.js'
+import { type Database, DatabaseError, quote } from './database.js'
+import type { EventRow } from './event-row.js'
+import type { IndexRange } from './index-set.js'
+
+type Role = keyof typeof EVENT_COLUMNS
+
+const INSUFFICIENT_PRIVILEGE = '42501'
+const UNDEFINED_OBJECT = '42704'
+
+/** What the order of a row depends on. */
+export interface RowKey {
+  readonly index: number
+  /** The index of the aggregate's previous event. Undefined for its first one, and for an event without an aggregate. */
+  readonly predecessor: number | undefined
+  /** Whether the previous event is missing, or another row has the same sequence number. */
+  readonly fault: 'hole' | 'duplicate' | undefined
+}
+
+/** The statements on the table with the framework's events. None of them reads more rows than it is asked for. */
+export class EventTable {
+  /** Identifies the table in messages. */
+  readonly name: string
+  readonly frameworkVersion: 4 | 5
+  /** The quoted names of the columns. */
+  readonly #sql: Readonly<Record<Role, string>>
+
+  private constructor(
+    readonly database: Database,
+    readonly table: Table<Role>,
+    private readonly traits: { readonly hasUniqueSequences: boolean; readonly throughCatalog: boolean }
+  ) {
+    const { columns } = table
+    this.name = `table ${table.name} of ${database.name}`
+    this.frameworkVersion =
+      columns['payload-type'].name === 'type' || columns.revision.name === 'version' ? 5 : 4
+    const quoted = Object.entries(columns).map(([role, { name }]) => [role, quote(name)])
+    this.#sql = Object.fromEntries(quoted)
+  }
+
+  /** Throws unless there is exactly one event table, or one with this name. */
+  static async find(database: Database, catalog: Catalog, name: string | undefined): Promise<EventTable> {
+    const tables = catalog.find(EVENT_COLUMNS).filter(table => name === undefined || isNamed(table, name))
+    const [table] = tables
+    if (table === undefined)
+      throw new Error(
+        [
+          `Found no event table of Axon Framework${name === undefined ? '' : ` named ${name}`} in ${database.name}.`,
+          ...catalog.describeNearMisses(EVENT_COLUMNS),
+          'Check the URL'
+        ].join(' ')
+      )
+    if (tables.length > 1)
+      throw new Error(
+        `There are several event tables in ${database.name}: ${tables.map(({ name }) => name).join(', ')}. Choose one with --table`
+      )
+    const hasUniqueSequences = await checkIndexes(database, table)
+    return new EventTable(database, table, {
+      hasUniqueSequences,
+      throughCatalog: await canReadLargeObjectCatalog(database)
+    })
+  }
+
+  /** Returns the first `limit` rows in these ascending ranges, in the order of their indexes. */
+  async keysIn(ranges: readonly IndexRange[], limit: number): Promise<RowKey[]> {
+    const { 'global-index': index, 'aggregate-id': id, 'sequence-number': sequence } = this.#sql
+    const indexAt = (offset: string) =>
+      `(SELECT min(o.${index} + 0) FROM ${this.table.sql} o WHERE o.${id} = e.${id} AND o.${sequence} = e.${sequence} ${offset})`
+    const isSuccessor = `coalesce(e.${this.#sql['aggregate-type']}::text, '') <> '' AND e.${sequence} IS DISTINCT FROM 0`
+    const rows = await this.database.read<[number, boolean, number | null, boolean]>(
+      `SELECT e.${index}, ${isSuccessor}, CASE WHEN ${isSuccessor} AND e.${sequence} > 0 THEN ${indexAt('- 1')} END,
+              ${this.traits.hasUniqueSequences ? 'false' : `${indexAt('')} < e.${index}`}
+       FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY h (first, last, position),
+            LATERAL (SELECT * FROM ${this.table.sql} WHERE ${index} BETWEEN h.first AND h.last ORDER BY ${index} LIMIT $3) e
+       ORDER BY h.position, e.${index} LIMIT $3`,
+      [arrayOf(ranges.map(([first]) => first)), arrayOf(ranges.map(([, last]) => last)), limit]
+    )
+    return rows.map(([index, isSuccessor, predecessor, isDuplicate]) => ({
+      index,
+      predecessor: predecessor ?? undefined,
+      fault: isDuplicate ? 'duplicate' : isSuccessor && predecessor === null ? 'hole' : undefined
+    }))
+  }
+
+  /** Returns the indexes and event identifiers of the first `limit` rows above `after`. */
+  idsAfter(after: number, limit: number): Promise<[index: number, eventId: string][]> {
+    const { 'global-index': index, 'event-id': id } = this.#sql
+    return this.database.read(
+      `SELECT ${index}, ${id}::text FROM ${this.table.sql} WHERE ${index} > $1::bigint ORDER BY ${index} LIMIT $2`,
+      [after, limit]
+    )
+  }
+
+  /** Returns the highest `limit` indexes, in descending order. */
+  async lastIndexes(limit: number): Promise<number[]> {
+    const index = this.#sql['global-index']
+    const sql = `SELECT ${index} FROM ${this.table.sql} ORDER BY ${index} DESC LIMIT $1`
+    return (await this.database.read<[number]>(sql, [limit])).flat()
+  }
+
+  /**
+   * Returns the rows with these indexes, or at least the first, and no further ones once they have `bytesMax`. An error stands for a row
+   * that cannot be read. Throws if one is gone.
+   */
+  async rows(indexes: readonly number[], bytesMax: number): Promise<(EventRow | Error)[]> {
+    try {
+      return await this.#readRows(indexes, bytesMax)
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error
+      if (error.state === INSUFFICIENT_PRIVILEGE)
+        throw new Error(
+          `${error.message}. Connect as the application's user, or as one with the role pg_read_all_data`
+        )
+      if (error.state !== UNDEFINED_OBJECT) throw error
+      return indexes.length > 1
+        ? this.rows(indexes.slice(0, indexes.length / 2), bytesMax)
+        : [new Error('its large object has been deleted')]
+    }
+  }
+
+  async #readRows(indexes: readonly number[], bytesMax: number): Promise<EventRow[]> {
+    type Values = [number, ...(string | null)[]]
+    const { table, traits } = this
+    const text = (role: Role) => `e.${this.#sql[role]}::text`
+    const bytes = (role: Role) => readBytes(table.columns[role], traits.throughCatalog)
+    const columns = [
+      `e.${this.#sql['global-index']}`,
+      ...(['event-id', 'aggregate-type', 'aggregate-id', 'payload-type', 'revision'] as const).map(text),
+      // JSON has ISO 8601, whatever the server's DateStyle.
+      /^timestamp/.test(table.columns.timestamp.type)
+        ? `to_json(e.${this.#sql.timestamp}) #>> '{}'`
+        : text('timestamp'),
+      `e.${this.#sql['sequence-number']}::bigint`,
+      bytes('payload'),
+      bytes('metadata')
+    ]
+    const newKeep = () => {
+      let total = 0
+      return (row: Values) => {
+        const fits = total < bytesMax
+        total += (row[8]?.length ?? 0) + (row[9]?.length ?? 0)
+        return fits
+      }
+    }
+    // The limit keeps the planner from joining the whole table, or sorting its content.
+    const rows = await this.database.read(
+      `SELECT ${columns.join(', ')}
+         FROM unnest($1::bigint[]) WITH ORDINALITY i (index, position)
+         LEFT JOIN LATERAL (SELECT * FROM ${table.sql} WHERE ${this.#sql['global-index']} = i.index LIMIT 1) e ON true
+         ORDER BY i.position`,
+      [arrayOf(indexes)],
+      newKeep
+    )
+    return rows.map(
+      (
+        [
+          index,
+          eventId,
+          aggregateType,
+          aggregateId,
+          payloadType,
+          revision,
+          timestamp,
+          sequenceNumber,
+          payload,
+          metadata
+        ],
+        i
+      ) => {
+        if (index !== indexes[i])
+          throw new Error(
+            `Row ${indexes[i]} has disappeared from ${this.name}. Nothing may delete events during a migration. Run the command again`
+          )
+        return {
+          eventId,
+          aggregateType,
+          aggregateId,
+          payloadType,
+          revision,
+          timestamp,
+          sequenceNumber,
+          payload,
+          metadata
+        } as EventRow
+      }
+    )
+  }
+
+  /** Returns whether a transaction that may have inserted rows is still open, or has been prepared. */
+  async hasWriters(): Promise<boolean> {
+    const locks = await this.database.read(
+      `SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+       WHERE d.datname = current_database() AND l.relation = $1 AND l.mode = 'RowExclusiveLock' LIMIT 1`,
+      [this.table.oid]
+    )
+    return locks.length > 0
+  }
+
+  async isStandby(): Promise<boolean> {
+    return (await this.database.read<[boolean]>('SELECT pg_is_in_recovery()'))[0]![0]
+  }
+
+  /**
+   * Returns the sequences that may supply the indexes, as names for statements: that of the column, or else those with the names that
+   * Hibernate and the framework choose. One that lags behind the table is no longer in use.
+   */
+  async findSequences(): Promise<string[]> {
+    const { table } = this
+    const names = [
+      `${table.name.slice(table.schema.length + 1)}_seq`,
+      'hibernate_sequence',
+      'aggregate-event-global-index-sequence'
+    ]
+    const [highest = 0] = await this.lastIndexes(1)
+    const rows = await this.database.read<[string, boolean]>(
+      `WITH own AS (
+         SELECT pg_get_serial_sequence($1, $2)::regclass::oid AS oid
+         UNION SELECT d.refobjid FROM pg_attrdef f
+           JOIN pg_attribute a ON a.attrelid = f.adrelid AND a.attnum = f.adnum
+           JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid
+           WHERE f.adrelid = $1::regclass AND a.attname = $2)
+       SELECT name, name::regclass::oid IN (SELECT oid FROM own WHERE oid IS NOT NULL)
+       FROM pg_sequences, format('%I.%I', schemaname, sequencename) name
+       WHERE CASE WHEN has_schema_privilege(schemaname, 'USAGE') THEN
+         name::regclass::oid IN (SELECT oid FROM own)
+         OR schemaname = $3 AND translate(lower(sequencename), '_-', '') = ANY ($4)
+            AND coalesce(last_value, start_value) + increment_by >= $5::bigint END`,
+      [table.sql, table.columns['global-index'].name, table.schema, names.map(normalize), highest]
+    )
+    return rows.map(([name]) => name)
+  }
+
+  /**
+   * Appends rows with the indexes from `firstIndex` on, and advances the sequences beyond them, in one transaction. Returns false, and
+   * changes nothing, if the table has such an index or a higher one.
+   */
+  append(rows: readonly EventRow[], firstIndex: number, sequences: readonly string[]): Promise<boolean> {
+    const { table } = this
+    const index = this.#sql['global-index']
+    const fields: [Role, (row: EventRow, i: number) => unknown][] = [
+      ['global-index', (_, i) => firstIndex + i],
+      ['event-id', row => row.eventId],
+      ['aggregate-type', row => row.aggregateType],
+      ['aggregate-id', row => row.aggregateId],
+      ['sequence-number', row => row.sequenceNumber],
+      ['payload-type', row => row.payloadType],
+      ['revision', row => row.revision],
+      ['timestamp', row => row.timestamp],
+      ['payload', row => row.payload],
+      ['metadata', row => row.metadata]
+    ]
+    const isBinary = (role: Role) => role === 'payload' || role === 'metadata'
+    const stored = fields.map(([role], i) =>
+      isBinary(role) ? writeBytes(table.columns[role], `v${i}`) : `v${i}::${table.columns[role].type}`
+    )
+    return this.database.write(async query => {
+      // Readers go on, and writers wait.
+      await query(`LOCK TABLE ${table.sql} IN SHARE ROW EXCLUSIVE MODE`)
+      const [last] = await query<[number, string | null]>(
+        `SELECT ${index}, ${ownerOf(table.columns.payload)} FROM ${table.sql} e ORDER BY ${index} DESC LIMIT 1`
+      )
+      if (last !== undefined && last[0] >= firstIndex) return false
+      // Hibernate 6 uses the values up to the next one that it draws, and these then start after the last row.
+      for (const sequence of sequences)
+        await query(
+          `SELECT setval($1::regclass, $2::bigint) WHERE coalesce(pg_sequence_last_value($1::regclass), 0) < $2::bigint`,
+          [sequence, firstIndex + rows.length - 1]
+        )
+      await asOwner(query, last?.[1] ?? null, () =>
+        query(
+          `INSERT INTO ${table.sql} (${fields.map(([role]) => this.#sql[role])}) OVERRIDING SYSTEM VALUE
+           SELECT ${stored}
+           FROM unnest(${fields.map(([role], i) => `$${i + 1}::${isBinary(role) ? 'bytea' : 'text'}[]`)}) r (${fields.map((_, i) => `v${i}`)})`,
+          fields.map(([, read]) => rows.map(read))
+        )
+      )
+      return true
+    })
+  }
+}
+
+/** Throws if a statement would have to read the whole table. Returns whether an aggregate's sequence numbers are unique. */
+async function checkIndexes(database: Database, { oid, sql, name, columns }: Table<Role>): Promise<boolean> {
+  const indexes = await database.read<[string[], boolean]>(
+    `SELECT ARRAY(SELECT coalesce(a.attname::text, '') FROM unnest(i.indkey) WITH ORDINALITY k (number, position)
+                  LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number ORDER BY k.position),
+            i.indisunique
+     FROM pg_index i WHERE i.indrelid = $1 AND i.indisvalid AND i.indpred IS NULL`,
+    [oid]
+  )
+  const aggregate = [columns['aggregate-id'].name, columns['sequence-number'].name]
+  for (const wanted of [[columns['global-index'].name], aggregate])
+    if (!indexes.some(([[first]]) => first === wanted[0]))
+      throw new Error(
+        `The table ${name} of ${database.name} lacks an index. Create it with: CREATE INDEX CONCURRENTLY ON ${sql} (${wanted.map(quote).join(', ')})`
+      )
+  return indexes.some(([names, isUnique]) => isUnique && names.every(other => aggregate.includes(other)))
+}
+
+/** The driver would quote and escape each number. */
+function arrayOf(numbers: readonly number[]): string {
+  return `{${numbers.join()}}`
+}
