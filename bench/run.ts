@@ -10,6 +10,7 @@ import { contexts, contextsStartup } from './limits/contexts.js'
 import { decisions } from './limits/decisions.js'
 import { encryption } from './limits/encryption.js'
 import { dcbTransferRatio, importRate } from './limits/import.js'
+import { postgresImport } from './limits/import-postgres.js'
 import { javaClients } from './limits/java-clients.js'
 import { protection } from './limits/protection.js'
 import { receipts } from './limits/receipts.js'
@@ -46,6 +47,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   joining,
   import: importRate,
   'import-dcb': dcbTransferRatio,
+  'import-postgres': postgresImport,
   'leader-shutdown': leaderShutdown,
   'java-clients': javaClients,
   contexts,

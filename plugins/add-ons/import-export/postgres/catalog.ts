@@ -77,7 +77,13 @@ export class Catalog {
     for (const role of Object.keys(overrides))
       if (!roles.includes(role))
         throw new UsageError(`--column has no role "${role}". It has ${roles.join(', ')}`)
-    const wanted = ['payload', 'aggregateidentifier', 'token', 'processorname', ...Object.values(overrides)].map(normalize)
+    const wanted = [
+      'payload',
+      'aggregateidentifier',
+      'token',
+      'processorname',
+      ...Object.values(overrides)
+    ].map(normalize)
     const rows = await database.read<[number, string, string, Column[]]>(COLUMNS, [database.schema, wanted])
     const tables = rows.map(([oid, schema, name, allColumns]) => ({
       oid,

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Progress } from '../../../../src/cli/progress.js'
 import { isSameEvent, type Pair, readPairs } from '../compare.js'
 import {
@@ -120,10 +121,14 @@ export class TableLog implements EventLog {
   /** A row can lack what its event had, such as the type of a UUID in the metadata of plain Jackson. */
   #wasCopiedBack({ source, target }: Pair, format: RowFormat): boolean {
     try {
-      return isSameEvent({
-        source,
-        target: { ...source, bytes: toEvent(toRow(target, format), this.serializer) }
-      })
+      const row = toRow(target, format)
+      const { payload } = toRow(source, format)
+      // A column of the type `jsonb` keeps neither white space nor the order of members.
+      const isRewritten =
+        this.table.table.columns.payload.type === 'jsonb' &&
+        isDeepStrictEqual(JSON.parse(String(payload)), JSON.parse(String(row.payload)))
+      const bytes = toEvent(isRewritten ? { ...row, payload } : row, this.serializer)
+      return isSameEvent({ source, target: { ...source, bytes } })
     } catch {
       return false
     }

@@ -113,9 +113,12 @@ function selectParts({ token }: TokenEntry, { destination, multiSources }: Token
   const candidates = parts.filter(({ position }) => 'gaps' in position === (destination === 'myelin'))
   // Nothing in a token tells which store a source is, and a guess would convert another one when the command is repeated.
   const sources = [...new Set(candidates.flatMap(({ source }) => source ?? []))]
-  if (sources.length > 0 && multiSources.length === 0)
+  if (
+    sources.length > 0 &&
+    !parts.some(({ source }) => source !== undefined && multiSources.includes(source))
+  )
     throw new Obstacle(
-      `reads several sources. Name the one that moves with --multi-source, such as ${formatList(sources, 'or')}`
+      `reads several sources. Name the one that moves with --multi-source, such as ${formatList(sources, 'or')}. If none does, or it has no position yet, add --except`
     )
   return candidates.filter(({ source }) => source === undefined || multiSources.includes(source))
 }

@@ -1,6 +1,6 @@
 import pg from 'pg'
 import type { Test } from 'tap'
-import { rpcs } from '../../../../../src/client/entry.js'
+import type { rpcs } from '../../../../../src/client/entry.js'
 import type { Event } from '../../../../../src/wire/generated/event.js'
 import { startDatabase } from '../../../../client/projections/postgres-server.js'
 import { type Outcome, runMyelin } from '../../../../support/command-line.js'
@@ -86,19 +86,40 @@ export class Shop {
   async begin(...rows: Row[]): Promise<(end: 'COMMIT' | 'ROLLBACK') => Promise<void>> {
     const client = await this.pool.connect()
     await client.query('BEGIN')
-    for (const [index, aggregate, sequence, { metadata = '{}', payload = `{"n":${index}}`, time = TIME } = {}] of rows) {
+    for (const [
+      index,
+      aggregate,
+      sequence,
+      { metadata = '{}', payload = `{"n":${index}}`, time = TIME } = {}
+    ] of rows) {
       const id = aggregate === '' ? `e-${index}` : `${aggregate}-${sequence}`
       await client.query(
         `INSERT INTO domain_event_entry VALUES ($1, $2, lo_from_bytea(0, $3), lo_from_bytea(0, $4), NULL, 'Happened', $5, $6, $7, $8)`,
-        [index, id, Buffer.from(metadata), Buffer.from(payload), time, aggregate || id, sequence, aggregate ? 'Order' : null]
+        [
+          index,
+          id,
+          Buffer.from(metadata),
+          Buffer.from(payload),
+          time,
+          aggregate || id,
+          sequence,
+          aggregate ? 'Order' : null
+        ]
       )
-      await client.query(`SELECT setval('domain_event_entry_seq', greatest($1, last_value)) FROM domain_event_entry_seq`, [index])
+      await client.query(
+        `SELECT setval('domain_event_entry_seq', greatest($1, last_value)) FROM domain_event_entry_seq`,
+        [index]
+      )
     }
     return end => client.query(end).then(() => client.release())
   }
 
   /** Gives a processor's segment 0 a token, whose class follows from its members unless it is given. */
-  async setToken(processor: string, token: object | null, { owner = null as string | null, ageMs = 0, type = '' } = {}) {
+  async setToken(
+    processor: string,
+    token: object | null,
+    { owner = null as string | null, ageMs = 0, type = '' } = {}
+  ) {
     await this.query('DELETE FROM token_entry WHERE processor_name = $1', processor)
     await this.query(
       'INSERT INTO token_entry VALUES ($1, 0, $2, $3, lo_from_bytea(0, $4), $5)',
@@ -112,7 +133,9 @@ export class Shop {
 
   /** Returns the tokens by their processors. */
   async tokens(): Promise<Record<string, unknown>> {
-    const rows = await this.query(`SELECT processor_name, convert_from(lo_get(token), 'UTF8')::json FROM token_entry`)
+    const rows = await this.query(
+      `SELECT processor_name, convert_from(lo_get(token), 'UTF8')::json FROM token_entry`
+    )
     return Object.fromEntries(rows)
   }
 
@@ -126,7 +149,16 @@ export class Shop {
 
   /** Starts an import with `--follow`, which ends with the test. */
   follow(...args: string[]): RunningCommand {
-    const command = new RunningCommand(this.node.directory, 'import', '--from', this.url, '-c', this.name, '--follow', ...args)
+    const command = new RunningCommand(
+      this.node.directory,
+      'import',
+      '--from',
+      this.url,
+      '-c',
+      this.name,
+      '--follow',
+      ...args
+    )
     this.t.teardown(() => command.signal('SIGKILL'))
     return command
   }
@@ -143,7 +175,9 @@ export class Shop {
 
   async events(): Promise<Event[]> {
     const { classic } = await (await this.context()).views({ isExact: false })
-    return (classic as ReturnType<typeof rpcs.EventStore.ListEvents.response.decode>[]).map(({ event }) => event!)
+    return (classic as ReturnType<typeof rpcs.EventStore.ListEvents.response.decode>[]).map(
+      ({ event }) => event!
+    )
   }
 
   async ids(): Promise<string[]> {
@@ -151,7 +185,9 @@ export class Shop {
   }
 
   async hasContext(): Promise<boolean> {
-    const contexts = (await (await fetch(`${this.node.url}/v1/public/context`)).json()) as { context: string }[]
+    const contexts = (await (await fetch(`${this.node.url}/v1/public/context`)).json()) as {
+      context: string
+    }[]
     return contexts.some(({ context }) => context === this.name)
   }
 }

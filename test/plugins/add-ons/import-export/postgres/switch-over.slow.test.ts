@@ -16,12 +16,23 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
   const servers = await Servers.start(t)
 
   t.test('converts the tokens of every database, keeps the old ones, and can be repeated', async t => {
-    const [shop, billing, overlooked] = [await servers.create(t), await servers.create(t, TOKEN_TABLES), await servers.create(t, TOKEN_TABLES)]
+    const [shop, billing, overlooked] = [
+      await servers.create(t),
+      await servers.create(t, TOKEN_TABLES),
+      await servers.create(t, TOKEN_TABLES)
+    ]
     await fill(shop)
     await shop.setToken('orders', CAUGHT_UP, { owner: 'killed', ageMs: 60_000 })
     await shop.setToken('new', null)
-    await shop.setToken('kafka', { positions: {} }, { type: 'org.axonframework.extensions.kafka.KafkaTrackingToken', owner: 'running' })
-    await shop.query(`INSERT INTO dead_letter_entry VALUES ('d', 'orders', lo_from_bytea(0, '{"index":4,"gaps":[]}'), $1)`, GAP_AWARE)
+    await shop.setToken(
+      'kafka',
+      { positions: {} },
+      { type: 'org.axonframework.extensions.kafka.KafkaTrackingToken', owner: 'running' }
+    )
+    await shop.query(
+      `INSERT INTO dead_letter_entry VALUES ('d', 'orders', lo_from_bytea(0, '{"index":4,"gaps":[]}'), $1)`,
+      GAP_AWARE
+    )
     await shop.query('CREATE TABLE token_entry_backup AS TABLE token_entry')
     await billing.setToken('invoices', { index: 52, gaps: [] })
     await billing.setToken('slow', { index: 2, gaps: [] })
@@ -45,9 +56,15 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     const converted = { orders: { globalIndex: 4 }, new: null, kafka: { positions: {} } }
     t.strictSame(await shop.tokens(), converted)
     t.strictSame(await billing.tokens(), { invoices: { globalIndex: 4 }, slow: { globalIndex: 1 } })
-    t.strictSame(await shop.query(`SELECT token_type, owner FROM token_entry WHERE processor_name = 'orders'`), [[GLOBAL, null]])
+    t.strictSame(
+      await shop.query(`SELECT token_type, owner FROM token_entry WHERE processor_name = 'orders'`),
+      [[GLOBAL, null]]
+    )
     t.strictSame(await shop.query('SELECT token_type FROM dead_letter_entry'), [[GLOBAL]])
-    const kept = () => shop.query(`SELECT table_name, row_key, token_type, convert_from(token, 'UTF8')::json FROM myelin_replaced_tokens ORDER BY id`)
+    const kept = () =>
+      shop.query(
+        `SELECT table_name, row_key, token_type, convert_from(token, 'UTF8')::json FROM myelin_replaced_tokens ORDER BY id`
+      )
     const expected = [
       ['public.token_entry', '0', GAP_AWARE, CAUGHT_UP],
       ['public.dead_letter_entry', 'd', GAP_AWARE, { index: 4, gaps: [] }]
@@ -59,7 +76,10 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     await billing.setToken('invoices', { globalIndex: 5 }, { owner: 'running' })
     const again = await shop.import(...options, overlooked.url, '-o', 'json')
     t.has(JSON.parse(again.output), { convertedTokens: 1, contexts: [{ nextToken: 6, newEvents: 0 }] })
-    t.strictSame([await shop.tokens(), await kept(), await overlooked.tokens()], [converted, expected, { mails: { globalIndex: 0 } }])
+    t.strictSame(
+      [await shop.tokens(), await kept(), await overlooked.tokens()],
+      [converted, expected, { mails: { globalIndex: 0 } }]
+    )
   })
 
   t.test('names everything that is in the way, changes nothing, and goes on following', async t => {
@@ -71,7 +91,10 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     await shop.setToken('foreign', { index: 999, gaps: [] })
     const before = await shop.tokens()
     const dryRun = await shop.import('--dry-run', '--switch-over')
-    t.match(dryRun, { exitCode: 1, output: /running is claimed by 7@host.*behind has to catch up.*foreign is at index 999/s })
+    t.match(dryRun, {
+      exitCode: 1,
+      output: /running is claimed by 7@host.*behind has to catch up.*foreign is at index 999/s
+    })
     t.match((await shop.import('--dry-run', '--except', 'typo')).output, '--except names typo')
 
     const command = shop.follow(...SWITCH_OVER, '--except', 'foreign')
@@ -112,33 +135,70 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     await fill(shop)
     await shop.setToken('orders', { index: 2, gaps: [] })
     const args = ['import', '--from', shop.url, '-c', shop.name, '-S', servers.node.url, '--switch-over']
-    t.match(await runAtTerminal(args, () => 'no'), { exitCode: 1, output: /becomes token 1.*Nothing was changed/s })
-    const meanwhile = (change: () => Promise<void>) => runAtTerminal(args, () => change().then(() => shop.name))
-    t.match(await meanwhile(() => shop.setToken('orders', CAUGHT_UP)), { exitCode: 1, output: /tokens have changed/ })
-    t.match(await meanwhile(() => shop.insert([5, 'c', 0])), { exitCode: 1, output: /still receiving events/ })
+    t.match(await runAtTerminal(args, () => 'no'), {
+      exitCode: 1,
+      output: /becomes token 1.*Nothing was changed/s
+    })
+    const meanwhile = (change: () => Promise<void>) =>
+      runAtTerminal(args, () => change().then(() => shop.name))
+    t.match(await meanwhile(() => shop.setToken('orders', CAUGHT_UP)), {
+      exitCode: 1,
+      output: /tokens have changed/
+    })
+    t.match(await meanwhile(() => shop.insert([5, 'c', 0])), {
+      exitCode: 1,
+      output: /still receiving events/
+    })
     t.strictSame(await shop.tokens(), { orders: CAUGHT_UP })
     t.match(await meanwhile(async () => {}), { exitCode: 0 })
     t.strictSame(await shop.tokens(), { orders: { globalIndex: 5 } })
   })
 
-  t.test("changes a database completely or not at all, and leaves large objects to the application's user", async t => {
-    await servers.postgres.pool.query('CREATE USER app; CREATE USER viewer IN ROLE pg_read_all_data')
-    const shop = await servers.create(t, `GRANT CREATE ON SCHEMA public TO app; SET ROLE app; ${EVENT_TABLE}${TOKEN_TABLES} RESET ROLE`)
-    await fill(shop)
-    await shop.setToken('orders', CAUGHT_UP)
-    await shop.query(`INSERT INTO dead_letter_entry VALUES ('d', 'orders', lo_from_bytea(0, '{"index":4,"gaps":[]}'), $1)`, GAP_AWARE)
-    for (const [oid] of await shop.query('SELECT oid FROM pg_largeobject_metadata')) await shop.query(`ALTER LARGE OBJECT ${oid} OWNER TO app`)
-    const asViewer = (...args: string[]) =>
-      runMyelin(['import', '--from', shop.url.replace('bench@', 'viewer@'), '-c', shop.name, ...SWITCH_OVER, ...args], servers.node.directory)
-    t.match(await asViewer(), { exitCode: 1, errors: /needs UPDATE on public.token_entry, CREATE on the schema public, .* the role app/ })
+  t.test(
+    "changes a database completely or not at all, and leaves large objects to the application's user",
+    async t => {
+      await servers.postgres.pool.query('CREATE USER app; CREATE USER viewer IN ROLE pg_read_all_data')
+      const shop = await servers.create(
+        t,
+        `GRANT CREATE ON SCHEMA public TO app; SET ROLE app; ${EVENT_TABLE}${TOKEN_TABLES} RESET ROLE`
+      )
+      await fill(shop)
+      await shop.setToken('orders', CAUGHT_UP)
+      await shop.query(
+        `INSERT INTO dead_letter_entry VALUES ('d', 'orders', lo_from_bytea(0, '{"index":4,"gaps":[]}'), $1)`,
+        GAP_AWARE
+      )
+      for (const [oid] of await shop.query('SELECT oid FROM pg_largeobject_metadata'))
+        await shop.query(`ALTER LARGE OBJECT ${oid} OWNER TO app`)
+      const asViewer = (...args: string[]) =>
+        runMyelin(
+          [
+            'import',
+            '--from',
+            shop.url.replace('bench@', 'viewer@'),
+            '-c',
+            shop.name,
+            ...SWITCH_OVER,
+            ...args
+          ],
+          servers.node.directory
+        )
+      t.match(await asViewer(), {
+        exitCode: 1,
+        errors: /needs UPDATE on public.token_entry, CREATE on the schema public, .* the role app/
+      })
 
-    await shop.query(`ALTER TABLE dead_letter_entry ADD CONSTRAINT fails CHECK (token_type <> '${GLOBAL}')`)
-    t.match(await asViewer('--token-store', shop.url), { exitCode: 1, errors: /violates check constraint/ })
-    t.strictSame(await shop.tokens(), { orders: CAUGHT_UP })
-    await shop.query('ALTER TABLE dead_letter_entry DROP CONSTRAINT fails')
-    t.match(await asViewer('--token-store', shop.url), { exitCode: 0 })
-    await (await shop.context()).append(classicEvent('a', 3))
-    t.match(await shop.export(...SWITCH_OVER), { exitCode: 0 })
-    t.strictSame(await shop.query('SELECT DISTINCT pg_get_userbyid(lomowner)::text FROM pg_largeobject_metadata'), [['app']])
-  })
+      await shop.query(`ALTER TABLE dead_letter_entry ADD CONSTRAINT fails CHECK (token_type <> '${GLOBAL}')`)
+      t.match(await asViewer('--token-store', shop.url), { exitCode: 1, errors: /violates check constraint/ })
+      t.strictSame(await shop.tokens(), { orders: CAUGHT_UP })
+      await shop.query('ALTER TABLE dead_letter_entry DROP CONSTRAINT fails')
+      t.match(await asViewer('--token-store', shop.url), { exitCode: 0 })
+      await (await shop.context()).append(classicEvent('a', 3))
+      t.match(await shop.export(...SWITCH_OVER), { exitCode: 0 })
+      t.strictSame(
+        await shop.query('SELECT DISTINCT pg_get_userbyid(lomowner)::text FROM pg_largeobject_metadata'),
+        [['app']]
+      )
+    }
+  )
 })

@@ -1,0 +1,146 @@
+import t from 'tap'
+import { needsPostgres } from '../../../../client/projections/postgres-server.js'
+import { runMyelin } from '../../../../support/command-line.js'
+import { filesWith } from '../../../../support/files-with.js'
+import { testDirectory } from '../../../../support/test-directory.js'
+import { Context, classicEvent, RunningCommand } from '../fixture.js'
+import { Servers, type Shop } from './fixture.js'
+
+const SWITCH_OVER = ['--switch-over', '--yes']
+
+/** Returns the rows from an index on, in short. */
+function rowsFrom(shop: Shop, index: number) {
+  return shop.query(
+    `SELECT global_index::int, type, aggregate_identifier, sequence_number::int, payload_revision, time_stamp,
+            convert_from(lo_get(payload), 'UTF8'), convert_from(lo_get(meta_data), 'UTF8')
+     FROM domain_event_entry WHERE global_index >= $1 ORDER BY 1`,
+    index
+  )
+}
+
+t.test('the way back to PostgreSQL', needsPostgres, async t => {
+  const directory = testDirectory(t, { secrets: { master: 'the master secret of this test file' } })
+  const servers = await Servers.start(t, { directory, properties: { 'myelin.plugins': '+encryption' } })
+  const myelin = async (command: string) =>
+    t.has(await runMyelin(command.split(' '), directory), { exitCode: 0 }, command)
+
+  t.test(
+    'appends the newer events, advances the sequence, converts the tokens, and allows a second attempt',
+    async t => {
+      const shop = await servers.create(t)
+      await shop.insert([1, 'a', 0], [51, 'a', 1], [4, 'a', 2], [2, 'b', 0], [52, 'b', 1])
+      await shop.setToken('orders', { index: 52, gaps: [] })
+      await shop.setToken('stopped', { index: 51, gaps: [3, 4] })
+      await shop.setToken('first', { index: 0, gaps: [] })
+      t.has(await shop.import(...SWITCH_OVER), { exitCode: 0 })
+      const uuid = { type: 'java.util.UUID', revision: '', data: Buffer.from('"03"') }
+      const context = await shop.context()
+      await context.append(
+        classicEvent('a', 3, { metaData: { u: { data: { $case: 'bytesValue', value: uuid } } } })
+      )
+      await shop.setToken('orders', { globalIndex: 5 }, { owner: 'running' })
+      t.match(await shop.export('--dry-run'), {
+        exitCode: 0,
+        output: /1 event that the table lacks.*token 5 becomes index 53.*orders is claimed/s
+      })
+      t.strictSame(await rowsFrom(shop, 53), [])
+
+      const command = new RunningCommand(
+        directory,
+        'export',
+        '--to',
+        shop.url,
+        '-c',
+        shop.name,
+        '--follow',
+        ...SWITCH_OVER
+      )
+      t.teardown(() => command.signal('SIGKILL'))
+      await command.following()
+      await context.append(classicEvent('', 0, { messageIdentifier: 'plain' }))
+      await context.client.events.schedule({ type: 'Overdue', data: {} }, { after: '1d' })
+      await shop.setToken('orders', { globalIndex: 6 })
+      t.match(await command.signal('SIGINT'), { exitCode: 0, output: /has 1 scheduled event/ })
+      t.strictSame(await rowsFrom(shop, 53), [
+        [53, 'Order', 'a', 3, null, '2026-03-01T12:00:00.000Z', '{"n":3}', '{"u":"03"}'],
+        [54, null, 'plain', 0, null, '2026-03-01T12:00:00.000Z', '{"n":0}', '{"count":7}']
+      ])
+      const tokens = {
+        orders: { index: 54, gaps: [] },
+        stopped: { index: 51, gaps: [4] },
+        first: { index: -1, gaps: [] }
+      }
+      t.strictSame(await shop.tokens(), tokens)
+      t.strictSame(
+        await shop.query(`SELECT nextval('domain_event_entry_seq')::int`),
+        [[104]],
+        'Hibernate 6 continues with 55'
+      )
+
+      await shop.insert([55, 'a', 4])
+      t.match(await shop.export(...SWITCH_OVER), { exitCode: 0, output: /nothing to convert/ })
+      t.strictSame(await shop.tokens(), tokens)
+      t.match(await shop.import(...SWITCH_OVER), { exitCode: 0, output: /already has 7 of them/ })
+      t.strictSame(await shop.tokens(), {
+        orders: { globalIndex: 6 },
+        stopped: { globalIndex: 2 },
+        first: { globalIndex: -1 }
+      })
+    }
+  )
+
+  t.test('works after encryption and erasure, and warns of what it writes in clear', async t => {
+    const shop = await servers.create(t)
+    const joined = (id: string) => JSON.stringify({ id, email: `${id}@example.com` })
+    await shop.insert([1, 'ada', 0, { payload: joined('ada') }], [2, 'bob', 0, { payload: joined('bob') }])
+    await Context.create(t, servers.node, shop.name)
+    await myelin(
+      `configure-plugin -p encryption -c ${shop.name} -prop key=secret:master fields=Happened:$.id:$.email`
+    )
+    await myelin(`activate-plugin -p encryption -c ${shop.name}`)
+    t.match(await shop.import(...SWITCH_OVER), { exitCode: 0, output: /the plugin encryption is active/ })
+    t.same(filesWith(directory, 'ada@example.com'), [])
+
+    const event = (id: string) =>
+      classicEvent(id, 0, { payload: { type: 'Happened', revision: '', data: Buffer.from(joined(id)) } })
+    await (await shop.context()).append(event('eve'), event('max'))
+    await myelin(`erase -c ${shop.name} --aggregate bob --yes`)
+    await myelin(`shred -c ${shop.name} max --yes`)
+    t.match(await shop.export(...SWITCH_OVER), {
+      exitCode: 0,
+      output: /in clear.*\$\.email.*Repeat there any erasure/s
+    })
+    t.strictSame(
+      (await rowsFrom(shop, 2)).map(row => row.slice(-2)),
+      [
+        [joined('bob'), '{}'],
+        [joined('eve'), '{"count":7}'],
+        ['{"id":"max","email":null}', '{"count":7}']
+      ]
+    )
+  })
+
+  t.test('refuses tagged events before it writes any, and needs a sequence that is in use', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0], [200, 'a', 1])
+    t.has(await shop.import(), { exitCode: 0 })
+    await (await shop.context()).append(classicEvent('a', 2))
+    await shop.pool.query(
+      'ALTER SEQUENCE domain_event_entry_seq RENAME TO own; CREATE SEQUENCE hibernate_sequence'
+    )
+    t.match(await shop.export(), { exitCode: 1, errors: /Found no sequence.*--sequence/ })
+    t.has(await shop.export('--sequence', 'own'), { exitCode: 0 })
+
+    await myelin(`convert-context -c ${shop.name} --yes`)
+    const context = await Context.open(t, servers.node, shop.name, true)
+    await context.append(classicEvent('a', 3))
+    t.has(await shop.export('--sequence', 'own'), { exitCode: 0 }, "an aggregate's event has no other tag")
+    await context.append(classicEvent('b', 0))
+    await context.appendTagged({ id: 'x', name: 'Enrolled', tags: ['student=ada', 'course=logic'] })
+    t.match(await shop.export('--sequence', 'own'), {
+      exitCode: 1,
+      errors: /it is a tagged event.*\n.*Enrolled +course=logic/
+    })
+    t.equal((await rowsFrom(shop, 0)).length, 4)
+  })
+})
