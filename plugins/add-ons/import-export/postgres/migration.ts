@@ -4,7 +4,7 @@ import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js
 import { counted, formatCount, Progress } from '../../../../src/cli/progress.js'
 import { type CommandContext, Connections } from '../connections.js'
 import { Database } from './database.js'
-import { openSides, type Sides } from './sides.js'
+import { type Invocation, openSides, type Sides } from './sides.js'
 import { TokenConversion } from './token-conversion.js'
 import type { Destination } from './token-plan.js'
 
@@ -26,7 +26,7 @@ export interface Transfer {
 }
 
 /** Runs a migration in either direction: opens both sides, follows the source, and switches over. */
-export class Migration {
+export class Migration implements Invocation {
   readonly signal: AbortSignal
   readonly connections: Connections
   /** The number of tokens that this run has converted. */

@@ -1,7 +1,9 @@
 import type { ContextJson } from '../../../../src/api/index.js'
 import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js'
+import type { Progress } from '../../../../src/cli/progress.js'
 import { formatList } from '../../../../src/kernel/index.js'
 import { listEvents } from '../compare.js'
+import type { CommandContext, Connections } from '../connections.js'
 import { ServerLog } from '../server-log.js'
 import { Catalog } from './catalog.js'
 import type { Database } from './database.js'
@@ -9,7 +11,6 @@ import type { RowFormat } from './event-row.js'
 import { EventTable } from './event-table.js'
 import { findTokenStores, type SearchedDatabase } from './find-token-stores.js'
 import { detectSerializer, SERIALIZERS, type Serializer } from './metadata.js'
-import type { Migration } from './migration.js'
 import { ReadRate } from './read-rate.js'
 import { RowSorter } from './row-sorter.js'
 import { TableLog } from './table-log.js'
@@ -17,6 +18,16 @@ import type { TokenStore } from './token-store.js'
 
 const SAMPLED_ROWS = 1000
 const SAMPLED_BYTES_MAX = 4 * 1024 * 1024
+
+/** The running command. */
+export interface Invocation {
+  readonly args: ParsedArguments
+  readonly command: CommandContext
+  readonly connections: Connections
+  readonly signal: AbortSignal
+  say(...lines: readonly string[]): void
+  progress(label: string): Progress | undefined
+}
 
 /** A table and a context, and what connects them. */
 export interface Sides {
@@ -38,7 +49,7 @@ export interface Sides {
 
 /** @param databases That of the events, and then those of `--token-store`. */
 export async function openSides(
-  migration: Migration,
+  migration: Invocation,
   databases: readonly Database[],
   context: string
 ): Promise<Sides> {
