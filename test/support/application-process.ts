@@ -60,6 +60,12 @@ export class ApplicationProcess {
     this.#child.kill(signal)
   }
 
+  /** Asks the application to shut down, and waits until it has exited. */
+  terminate(): Promise<void> {
+    this.kill('SIGTERM')
+    return until('the application has exited', () => this.#hasExited)
+  }
+
   protected checkRunning(): void {
     if (this.#hasExited) throw new Error(`the application has exited:\n${this.#log}`)
   }
