@@ -12,6 +12,9 @@ const COPY_TO_DRY_RUN_RATIO = 1.5
 /** The default of `axoniq.axonserver.max-message-size`, less the envelope. */
 const EVENT_BYTES_MAX = 4 * 1024 * 1024 - 32
 
+const RENUMBERED =
+  'Some aggregates start with the sequence number 1, as they do with Axon Framework 5.0.0 to 5.0.4. In the context, they count from 0.'
+
 /** Implements `myelin import --from postgres://…`. */
 export function copyIn(args: ParsedArguments, command: CommandContext): Promise<undefined> {
   return Migration.run(args, command, 'myelin', async migration => {
@@ -36,6 +39,7 @@ export function copyIn(args: ParsedArguments, command: CommandContext): Promise<
       )
     migration.say(
       `${context}: ${counted(sorter.order.length, 'event')} in the table. The target ${describeTarget(sides, shared)}.`,
+      ...(sorter.hasRenumbered ? [RENUMBERED] : []),
       ...(log === undefined || isAhead ? [] : await describePlugins(command.server, context))
     )
     // Once the applications have moved, the context may have changed old events on purpose.
@@ -139,7 +143,7 @@ function nextSteps({ context, table }: Sides): string {
     table.frameworkVersion === 4
       ? `add axon-server-connector to them, remove their own event store, and set axon.axonserver.servers and axon.axonserver.context=${context}`
       : `give them Myelin's connector in place of their storage engine, with axon.myelin.event-storage=aggregates and the context ${context}`
-  return `The applications can start on Myelin. To do so, ${connector}.
+  return `The applications can start on Myelin. To do so, ${connector}. Start one instance of each first, because it initializes the token store.
 
 What remains for you:
   * Deadlines and scheduled events that lived in memory are gone. Schedule them again. Those of Quartz, JobRunr or db-scheduler stay in their tables.

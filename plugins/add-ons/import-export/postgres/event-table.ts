@@ -16,7 +16,22 @@ export interface RowKey {
   readonly predecessor: number | undefined
   /** Whether the previous event is missing, or another row has the same sequence number. */
   readonly fault: 'hole' | 'duplicate' | undefined
+  /** Whether it is the first event of an aggregate whose sequence numbers the table counts from 1. */
+  readonly startsAtOne?: boolean
 }
+
+type RowValues = [
+  index: number | null,
+  eventId: string,
+  aggregateType: string | null,
+  aggregateId: string | null,
+  payloadType: string,
+  revision: string | null,
+  timestamp: string,
+  sequenceNumber: number | null,
+  payload: Buffer | null,
+  metadata: Buffer | null
+]
 
 /** The statements on the table with the framework's events. None of them reads more rows than it is asked for. */
 export class EventTable {
@@ -65,22 +80,25 @@ export class EventTable {
   /** Returns the first `limit` rows in these ascending ranges, in the order of their indexes. */
   async keysIn(ranges: readonly IndexRange[], limit: number): Promise<RowKey[]> {
     const { 'global-index': index, 'aggregate-id': id, 'sequence-number': sequence } = this.#sql
-    const indexAt = (offset: string) =>
-      `(SELECT min(o.${index} + 0) FROM ${this.table.sql} o WHERE o.${id} = e.${id} AND o.${sequence} = e.${sequence} ${offset})`
+    // Without the addition, the planner may look for the minimum by scanning the primary key.
+    const indexOf = (wanted: string) =>
+      `(SELECT min(o.${index} + 0) FROM ${this.table.sql} o WHERE o.${id} = e.${id} AND o.${sequence} = ${wanted})`
     const isSuccessor = `coalesce(e.${this.#sql['aggregate-type']}::text, '') <> '' AND e.${sequence} IS DISTINCT FROM 0`
-    const rows = await this.database.read<[number, boolean, number | null, boolean]>(
-      `SELECT e.${index}, ${isSuccessor}, CASE WHEN ${isSuccessor} AND e.${sequence} > 0 THEN ${indexAt('- 1')} END,
-              ${this.traits.hasUniqueSequences ? 'false' : `${indexAt('')} < e.${index}`}
+    const rows = await this.database.read<[number, boolean, boolean, number | null, boolean]>(
+      `SELECT e.${index}, ${isSuccessor}, e.${sequence} = 1,
+              CASE WHEN ${isSuccessor} AND e.${sequence} > 0 THEN ${indexOf(`e.${sequence} - 1`)} END,
+              ${this.traits.hasUniqueSequences ? 'false' : `${indexOf(`e.${sequence}`)} < e.${index}`}
        FROM unnest($1::bigint[], $2::bigint[]) WITH ORDINALITY h (first, last, position),
             LATERAL (SELECT * FROM ${this.table.sql} WHERE ${index} BETWEEN h.first AND h.last ORDER BY ${index} LIMIT $3) e
        ORDER BY h.position, e.${index} LIMIT $3`,
       [arrayOf(ranges.map(([first]) => first)), arrayOf(ranges.map(([, last]) => last)), limit]
     )
-    return rows.map(([index, isSuccessor, predecessor, isDuplicate]) => ({
-      index,
-      predecessor: predecessor ?? undefined,
-      fault: isDuplicate ? 'duplicate' : isSuccessor && predecessor === null ? 'hole' : undefined
-    }))
+    return rows.map(([index, isSuccessor, isOne, predecessor, isDuplicate]) => {
+      const lacksPredecessor = isSuccessor && predecessor === null
+      const startsAtOne = lacksPredecessor && isOne && this.frameworkVersion === 5
+      const fault = isDuplicate ? 'duplicate' : lacksPredecessor && !startsAtOne ? 'hole' : undefined
+      return { index, predecessor: predecessor ?? undefined, fault, startsAtOne }
+    })
   }
 
   /** Returns the indexes and event identifiers of the first `limit` rows above `after`. */
@@ -120,7 +138,6 @@ export class EventTable {
   }
 
   async #readRows(indexes: readonly number[], bytesMax: number): Promise<EventRow[]> {
-    type Values = [number, ...(string | null)[]]
     const { table, traits } = this
     const text = (role: Role) => `e.${this.#sql[role]}::text`
     const bytes = (role: Role) => readBytes(table.columns[role], traits.throughCatalog)
@@ -131,13 +148,13 @@ export class EventTable {
       /^timestamp/.test(table.columns.timestamp.type)
         ? `to_json(e.${this.#sql.timestamp}) #>> '{}'`
         : text('timestamp'),
-      `e.${this.#sql['sequence-number']}::bigint`,
+      `(e.${this.#sql['sequence-number']} - ${this.#firstSequenceNumber(`e.${this.#sql['aggregate-id']}`)})::bigint`,
       bytes('payload'),
       bytes('metadata')
     ]
     const newKeep = () => {
       let total = 0
-      return (row: Values) => {
+      return (row: RowValues) => {
         const fits = total < bytesMax
         total += (row[8]?.length ?? 0) + (row[9]?.length ?? 0)
         return fits
@@ -152,39 +169,22 @@ export class EventTable {
       [arrayOf(indexes)],
       newKeep
     )
-    return rows.map(
-      (
-        [
-          index,
-          eventId,
-          aggregateType,
-          aggregateId,
-          payloadType,
-          revision,
-          timestamp,
-          sequenceNumber,
-          payload,
-          metadata
-        ],
-        i
-      ) => {
-        if (index !== indexes[i])
-          throw new Error(
-            `Row ${indexes[i]} has disappeared from ${this.name}. Nothing may delete events during a migration. Run the command again`
-          )
-        return {
-          eventId,
-          aggregateType,
-          aggregateId,
-          payloadType,
-          revision,
-          timestamp,
-          sequenceNumber,
-          payload,
-          metadata
-        } as EventRow
-      }
-    )
+    const gone = rows.findIndex(([index], i) => index !== indexes[i])
+    if (gone >= 0)
+      throw new Error(
+        `Row ${indexes[gone]} has disappeared from ${this.name}. Nothing may delete events during a migration. Run the command again`
+      )
+    return rows.map(toEventRow)
+  }
+
+  /**
+   * Returns an expression for the sequence number with which the table starts an aggregate. Axon Framework 5.0.0 to 5.0.4 start at 1 if
+   * the first command loads the entity. Version 5 keeps these numbers nowhere else, so the context can count from 0, as it must.
+   */
+  #firstSequenceNumber(aggregateId: string): string {
+    if (this.frameworkVersion === 4) return '0'
+    const { 'aggregate-id': id, 'sequence-number': sequence } = this.#sql
+    return `coalesce((SELECT o.${sequence} FROM ${this.table.sql} o WHERE o.${id} = ${aggregateId} AND o.${sequence} IN (0, 1) ORDER BY 1 LIMIT 1), 0)`
   }
 
   /** Returns whether a transaction that may have inserted rows is still open, or has been prepared. */
@@ -202,7 +202,7 @@ export class EventTable {
   }
 
   /**
-   * Returns the sequences that may supply the indexes, as names for statements: that of the column, or else those with the names that
+   * Returns the sequences that may supply the indexes, as names for statements: that of the column, and those with the names that
    * Hibernate and the framework choose. One that lags behind the table is no longer in use.
    */
   async findSequences(): Promise<string[]> {
@@ -213,14 +213,14 @@ export class EventTable {
       'aggregate-event-global-index-sequence'
     ]
     const [highest = 0] = await this.lastIndexes(1)
-    const rows = await this.database.read<[string, boolean]>(
+    const rows = await this.database.read<[string]>(
       `WITH own AS (
          SELECT pg_get_serial_sequence($1, $2)::regclass::oid AS oid
          UNION SELECT d.refobjid FROM pg_attrdef f
            JOIN pg_attribute a ON a.attrelid = f.adrelid AND a.attnum = f.adnum
            JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid
            WHERE f.adrelid = $1::regclass AND a.attname = $2)
-       SELECT name, name::regclass::oid IN (SELECT oid FROM own WHERE oid IS NOT NULL)
+       SELECT name
        FROM pg_sequences, format('%I.%I', schemaname, sequencename) name
        WHERE CASE WHEN has_schema_privilege(schemaname, 'USAGE') THEN
          name::regclass::oid IN (SELECT oid FROM own)
@@ -228,7 +228,7 @@ export class EventTable {
             AND coalesce(last_value, start_value) + increment_by >= $5::bigint END`,
       [table.sql, table.columns['global-index'].name, table.schema, names.map(normalize), highest]
     )
-    return rows.map(([name]) => name)
+    return rows.flat()
   }
 
   /**
@@ -251,9 +251,13 @@ export class EventTable {
       ['metadata', row => row.metadata]
     ]
     const isBinary = (role: Role) => role === 'payload' || role === 'metadata'
-    const stored = fields.map(([role], i) =>
-      isBinary(role) ? writeBytes(table.columns[role], `v${i}`) : `v${i}::${table.columns[role].type}`
-    )
+    const given = (role: Role) => `r.${quote(role)}`
+    const cast = (role: Role) => `${given(role)}::${table.columns[role].type}`
+    const stored = fields.map(([role]) => {
+      if (role === 'sequence-number')
+        return `${cast(role)} + ${this.#firstSequenceNumber(cast('aggregate-id'))}`
+      return isBinary(role) ? writeBytes(table.columns[role], given(role)) : cast(role)
+    })
     return this.database.write(async query => {
       // Readers go on, and writers wait.
       await query(`LOCK TABLE ${table.sql} IN SHARE ROW EXCLUSIVE MODE`)
@@ -271,12 +275,38 @@ export class EventTable {
         query(
           `INSERT INTO ${table.sql} (${fields.map(([role]) => this.#sql[role])}) OVERRIDING SYSTEM VALUE
            SELECT ${stored}
-           FROM unnest(${fields.map(([role], i) => `$${i + 1}::${isBinary(role) ? 'bytea' : 'text'}[]`)}) r (${fields.map((_, i) => `v${i}`)})`,
+           FROM unnest(${fields.map(([role], i) => `$${i + 1}::${isBinary(role) ? 'bytea' : 'text'}[]`)}) r (${fields.map(([role]) => quote(role))})`,
           fields.map(([, read]) => rows.map(read))
         )
       )
       return true
     })
+  }
+}
+
+function toEventRow(values: RowValues): EventRow {
+  const [
+    ,
+    eventId,
+    aggregateType,
+    aggregateId,
+    payloadType,
+    revision,
+    timestamp,
+    sequenceNumber,
+    payload,
+    metadata
+  ] = values
+  return {
+    eventId,
+    aggregateType,
+    aggregateId,
+    payloadType,
+    revision,
+    timestamp,
+    sequenceNumber,
+    payload,
+    metadata
   }
 }
 

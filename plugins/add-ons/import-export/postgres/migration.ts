@@ -169,7 +169,6 @@ export class Migration implements Invocation {
   async #conclude(transfer: Transfer): Promise<string[]> {
     const { table, context } = this.#sides!
     await transfer.catchUp(false)
-    await delay(IDLE_MS)
     if (!this.args.has('switch-over')) {
       const growth = await this.#findGrowth(transfer)
       if (growth.length === 0)
@@ -227,7 +226,7 @@ export class Migration implements Invocation {
     })
     const advice =
       conversion.claims.length > 0
-        ? ['Stop these applications. The claims of one that was killed expire after 30 s.']
+        ? ['Stop these applications. A claim that one has left behind expires after 30 s.']
         : []
     return { conversion, obstacles: [...growth, ...conversion.claims, ...advice, ...obstacles] }
   }
@@ -254,11 +253,17 @@ export class Migration implements Invocation {
     return { conversion, obstacles: [...standby, ...conversion.obstacles] }
   }
 
-  /** Open transactions are checked first, so that one which commits meanwhile is found as a new row. */
+  /**
+   * Watches the source for a moment, and searches all holes meanwhile. Open transactions are checked first, so that one which commits is
+   * found as a new row.
+   */
   async #findGrowth(transfer: Transfer): Promise<string[]> {
     const { table, context, sorter } = this.#sides!
+    const idleAtMs = performance.now() + IDLE_MS
     const hasWriters = await table.hasWriters()
-    const count = (await transfer.catchUp(true)) + sorter.waitingRows
+    let count = await transfer.catchUp(true)
+    await delay(Math.max(0, idleAtMs - performance.now()))
+    count += (await transfer.catchUp(false)) + sorter.waitingRows
     const source = this.destination === 'myelin' ? `The ${table.name}` : `Context ${context}`
     if (count > 0) return [`${source} is still receiving events. Stop the applications that write to it.`]
     return hasWriters ? [`A transaction that writes to ${table.name} is still open. Let it end.`] : []

@@ -30,6 +30,8 @@ export class RowSorter {
   readonly order = new RowOrder()
   /** The number of rows that `--skip` has left out. */
   skippedRows = 0
+  /** Whether a search has seen an aggregate whose sequence numbers the table counts from 1. */
+  hasRenumbered = false
   /** The number of rows that the last search has seen, but could not give a token yet. */
   waitingRows = 0
   readonly #skipped = new IndexSet()
@@ -106,7 +108,8 @@ export class RowSorter {
     const successors = new Map<number, number>()
     let unremembered = 0
     for await (const keys of this.#unknownRows(start)) {
-      for (const { index, predecessor, fault } of keys) {
+      for (const { index, predecessor, fault, startsAtOne } of keys) {
+        this.hasRenumbered ||= startsAtOne === true
         const isSkipped =
           this.skip.has(index) || (predecessor !== undefined && this.#skipped.has(predecessor))
         if (fault !== undefined && !isSkipped) {

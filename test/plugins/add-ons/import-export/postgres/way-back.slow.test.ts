@@ -4,7 +4,7 @@ import { runMyelin } from '../../../../support/command-line.js'
 import { filesWith } from '../../../../support/files-with.js'
 import { testDirectory } from '../../../../support/test-directory.js'
 import { Context, classicEvent, RunningCommand } from '../fixture.js'
-import { Servers, type Shop } from './fixture.js'
+import { Servers, type Shop, TIME } from './fixture.js'
 
 const SWITCH_OVER = ['--switch-over', '--yes']
 
@@ -88,6 +88,47 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
       })
     }
   )
+
+  t.test('restores the numbers of aggregates that version 5 has counted from 1', async t => {
+    const shop = await servers.create(
+      t,
+      `CREATE SEQUENCE "aggregate-event-global-index-sequence" START 5;
+       CREATE TABLE aggregate_event_entry (
+         global_index bigint PRIMARY KEY, aggregate_identifier text, aggregate_sequence_number bigint, aggregate_type text, identifier text,
+         type text DEFAULT 'T', version text DEFAULT '1', timestamp text DEFAULT '${TIME}', payload bytea, metadata bytea DEFAULT '{}',
+         UNIQUE (aggregate_identifier, aggregate_sequence_number));
+       INSERT INTO aggregate_event_entry VALUES
+         (1, 'one', 1, 'Order', 'a'), (2, 'one', 2, 'Order', 'b'), (3, 'zero', 0, 'Order', 'c'), (4, NULL, NULL, NULL, 'd'), (5, 'two', 2, 'Order', 'e')`
+    )
+    t.match(await shop.import(), { exitCode: 1, errors: /index 5 .*previous event/ })
+    await shop.query('DELETE FROM aggregate_event_entry WHERE global_index = 5')
+    t.match(await shop.import(), { exitCode: 0, output: /start with the sequence number 1/ })
+    t.strictSame(
+      (await shop.events()).map(event => event.aggregateSequenceNumber),
+      [0, 1, 0, 0]
+    )
+    const context = await shop.context()
+    await context.append(
+      classicEvent('one', 2),
+      classicEvent('zero', 1),
+      classicEvent('new', 0),
+      classicEvent('new', 1),
+      classicEvent('', 0)
+    )
+    t.has(await shop.export(), { exitCode: 0 })
+    t.strictSame(
+      await shop.query(
+        'SELECT aggregate_identifier, aggregate_sequence_number::int, version FROM aggregate_event_entry WHERE global_index > 4 ORDER BY global_index'
+      ),
+      [
+        ['one', 3],
+        ['zero', 1],
+        ['new', 0],
+        ['new', 1],
+        [null, null]
+      ].map(row => [...row, '0.0.1'])
+    )
+  })
 
   t.test('works after encryption and erasure, and warns of what it writes in clear', async t => {
     const shop = await servers.create(t)

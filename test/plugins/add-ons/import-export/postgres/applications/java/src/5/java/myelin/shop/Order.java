@@ -29,9 +29,9 @@ public class Order {
     public record Noted(String key) {}
 
     public static class Handlers {
-        /** Does not load the order. The JPA store of version 5.0.1 would then number its events from 1, which the import refuses. */
+        /** Loads the empty order, so the JPA store of version 5.0.1 numbers its events from 1. */
         @CommandHandler
-        public String handle(Place command, EventAppender events) {
+        public String handle(Place command, @InjectEntity(idProperty = "order") Order order, EventAppender events) {
             return append(command.order(), "placed", events);
         }
 
