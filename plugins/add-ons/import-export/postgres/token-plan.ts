@@ -20,6 +20,7 @@ const GAPS_MAX = 1000
 const NEUTRAL_CLASS = /\.(ConfigToken|FirstTrackingToken|LatestTrackingToken)$/
 const VERSION_5_CLASS = /^org\.axonframework\.messaging\./
 const LEAVE_ALONE = 'If it no longer exists, or reads another event store, leave it alone with --except'
+const CATCH_UP = 'Start it, let it catch up, and stop it again'
 
 /** Where the applications move to. */
 export type Destination = 'myelin' | 'postgres'
@@ -56,7 +57,6 @@ export function planTokens(entries: readonly TokenEntry[], options: TokenOptions
   for (const entry of entries) {
     const { processor, token, claim } = entry
     const subject = entry.table.claim ? `Processor ${processor}` : `A dead letter of ${processor}`
-    const isClaimed = claim !== undefined && claim.ageMs < CLAIM_TIMEOUT_MS
     if (options.except.includes(processor)) outcomes.push({ entry, text: 'left alone, because of --except' })
     else if (token !== undefined && !mayHavePositions(token.type)) {
       if (!NEUTRAL_CLASS.test(token.type))
@@ -73,12 +73,42 @@ export function planTokens(entries: readonly TokenEntry[], options: TokenOptions
       } catch (error) {
         if (!(error instanceof Obstacle)) throw error
         // The position of a running processor says nothing about where it will stop.
-        if (!(isClaimed && error.cause === 'position')) obstacles.add(`${subject} ${error.message}.`)
+        if (!(isClaimed(entry) && error.cause === 'position')) obstacles.add(`${subject} ${error.message}.`)
       }
-      if (isClaimed) claims.add(`${subject} is claimed by ${claim.owner}.`)
+      if (isClaimed(entry)) claims.add(`${subject} is claimed by ${claim!.owner}.`)
     }
   }
+  for (const processor of findUnevenProcessors(entries, changes))
+    obstacles.add(
+      `Processor ${processor} has to catch up, because its segments are at different positions. ${CATCH_UP}. ${LEAVE_ALONE}.`
+    )
   return { changes, lines: describe(outcomes), claims: [...claims], obstacles: [...obstacles] }
+}
+
+function isClaimed({ claim }: TokenEntry): boolean {
+  return claim !== undefined && claim.ageMs < CLAIM_TIMEOUT_MS
+}
+
+/**
+ * Returns the stopped processors of version 5 whose segments have passed different events. That version's JPA store spreads the events
+ * without an aggregate over all segments, whereas on a server they go to one, so some would be handled twice and others never.
+ */
+function findUnevenProcessors(entries: readonly TokenEntry[], changes: readonly TokenChange[]): string[] {
+  const converted = new Map(
+    changes.filter(({ token }) => VERSION_5_CLASS.test(token.type)).map(({ entry, token }) => [entry, token])
+  )
+  const processors = groupBy(
+    entries.filter(({ table }) => table.claim !== undefined),
+    ({ table, processor }) => JSON.stringify([table.oid, processor])
+  )
+  return [...processors.values()]
+    .filter(segments => segments.some(entry => converted.has(entry)) && !segments.some(isClaimed))
+    .filter(segments => {
+      const texts = new Set(segments.map(entry => converted.get(entry)?.text ?? ''))
+      // A merged token stands for two segments.
+      return texts.size > 1 || [...texts][0]!.includes('"lowerSegmentToken"')
+    })
+    .map(([entry]) => entry!.processor)
 }
 
 /** Returns undefined if the token has no position in the store that the applications leave. */
@@ -130,8 +160,7 @@ function translate(
   isDeadLetter: boolean
 ): { position: Position; behind: number } {
   const refuse = (reason: string) => new Obstacle(`${reason}. ${LEAVE_ALONE}`, { cause: 'position' })
-  const mustCatchUp =
-    'has to catch up, because no position on the other side stands for exactly the events that it has handled. Start it, let it catch up, and stop it again'
+  const mustCatchUp = `has to catch up, because no position on the other side stands for exactly the events that it has handled. ${CATCH_UP}`
   if ('gaps' in from) {
     if (from.index > Math.max(0, order.known.max))
       throw refuse(`is at index ${from.index}, beyond the last row`)

@@ -20,20 +20,27 @@ import { GAP_AWARE, GLOBAL } from './fixture.js'
 const REPLAY = 'org.axonframework.eventhandling.ReplayToken'
 const MULTI = 'org.axonframework.eventhandling.MultiSourceTrackingToken'
 
-/** Returns a converted token as `TYPE TEXT`, or its obstacle. The rows have the indexes 1, 3 and 5. */
-function convert(type: string, text: string, options: Partial<TokenOptions> = {}): string | undefined {
+/** The rows have the indexes 1, 3 and 5. */
+function plan(entries: TokenEntry[], options: Partial<TokenOptions> = {}) {
   const order = new RowOrder()
   for (const index of [1, 3, 5]) order.push(index)
-  const entry = { table: { claim: {} }, processor: 'p', key: '0', token: { type, text } } as TokenEntry
-  const defaults = {
+  return planTokens(entries, {
     destination: 'myelin',
     order,
     isDcb: false,
     except: [],
     multiSources: [],
-    gapsForms: new Map()
-  } as const
-  const { changes, obstacles } = planTokens([entry], { ...defaults, ...options })
+    gapsForms: new Map(),
+    ...options
+  })
+}
+
+/** Returns a converted token as `TYPE TEXT`, or its obstacle. */
+function convert(type: string, text: string, options?: Partial<TokenOptions>): string | undefined {
+  const { changes, obstacles } = plan(
+    [{ table: { claim: {} }, processor: 'p', key: '0', token: { type, text } } as TokenEntry],
+    options
+  )
   return obstacles[0] ?? (changes[0] && `${changes[0].token.type} ${changes[0].token.text}`)
 }
 
@@ -169,4 +176,19 @@ t.test('a token that cannot be translated with certainty is an obstacle', async 
   const version5 =
     'org.axonframework.messaging.eventhandling.processing.streaming.token.GlobalSequenceTrackingToken'
   t.match(convert(version5, '{"globalIndex":1}', { ...back, isDcb: true }), 'depends on the storage engine')
+})
+
+t.test('the segments of a processor of version 5 must be at the same position', async t => {
+  const table = { claim: {} }
+  const obstaclesOf = (prefix: string, ...indexes: number[]) => {
+    const tokens = indexes.map(index => ({
+      type: `${prefix}.GapAwareTrackingToken`,
+      text: `{"index":${index},"gaps":[]}`
+    }))
+    return plan(tokens.map((token, i) => ({ table, processor: 'p', key: `${i}`, token }) as TokenEntry))
+      .obstacles
+  }
+  t.match(obstaclesOf('org.axonframework.messaging.token', 1, 3), [/p has to catch up, because its segments/])
+  t.strictSame(obstaclesOf('org.axonframework.messaging.token', 3, 4), [])
+  t.strictSame(obstaclesOf('org.axonframework.eventhandling', 1, 3), [])
 })
