@@ -5,7 +5,7 @@ import { type Database, type Query, quote } from './database.js'
 import { type GapsForm, gapsFormOf, type SerializedToken } from './serialized-token.js'
 
 /** Keeps every token that a switch-over has replaced, in the schema of its table. */
-export const KEPT_TOKENS_TABLE = 'myelin_replaced_tokens'
+export const KEPT_TOKENS_TABLE = 'tokens_replaced_by_myelin'
 /** For all rows of one table, which must be in memory to be changed in one transaction. */
 const TOKEN_BYTES_MAX = 64 * 1024 * 1024
 const ROW_OVERHEAD_BYTES = 500

@@ -63,7 +63,7 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     t.strictSame(await shop.query('SELECT token_type FROM dead_letter_entry'), [[GLOBAL]])
     const kept = () =>
       shop.query(
-        `SELECT table_name, row_key, token_type, convert_from(token, 'UTF8')::json FROM myelin_replaced_tokens ORDER BY id`
+        `SELECT table_name, row_key, token_type, convert_from(token, 'UTF8')::json FROM tokens_replaced_by_myelin ORDER BY id`
       )
     const expected = [
       ['public.token_entry', '0', GAP_AWARE, CAUGHT_UP],
