@@ -80,6 +80,8 @@ const importCommand: NamedCommand = {
   example: 'import --from axonserver:8124 --all --follow',
   failureCode: 1,
   async run(args, server, warn, terminal) {
+    if (isDatabaseUrl(args.text('file') ?? ''))
+      throw new UsageError('Name a database with --from, not with -f')
     if (args.values('from').some(isDatabaseUrl)) {
       checkDatabaseImport(args)
       return (await import('./postgres/copy-in.js')).copyIn(args, { server, warn, terminal })
@@ -140,6 +142,8 @@ const exportCommand: NamedCommand = {
   example: 'export -c orders -f orders.jsonl',
   failureCode: 1,
   async run(args, server, warn, terminal) {
+    if ([args.text('file') ?? '', ...args.values('from')].some(isDatabaseUrl))
+      throw new UsageError('Name a database with --to')
     if (args.isGiven('to')) {
       refuseOptions(args, FILE_EXPORT_OPTIONS, NOT_FOR_DATABASE)
       return (await import('./postgres/copy-back.js')).copyBack(args, { server, warn, terminal })

@@ -37,9 +37,9 @@ export const DATABASE_OPTIONS: readonly OptionDefinition[] = [
   YES_OPTION
 ]
 
-/** Any URL counts, so that one of another database gets a clear refusal which does not repeat its password. */
+/** Any URL or connection string counts, so that one that is not supported gets a clear refusal which does not repeat its password. */
 export function isDatabaseUrl(address: string): boolean {
-  return /^(?!https?:|grpcs?:)[\w:+-]+:\/\//.test(address)
+  return /^(?!https?:|grpcs?:)[\w:+-]+:\/\/|\b(host|password)=/i.test(address)
 }
 
 /** Throws if one of these options was given. */

@@ -6,11 +6,13 @@ import { describeEvent, printable } from '../cut.js'
 import type { LogEvent, TokenRange } from '../event-log.js'
 import { schedulerStatus } from '../schedules.js'
 import type { ServerLog } from '../server-log.js'
+import { DatabaseError } from './database.js'
 import { type EventRow, type RowFormat, toRow } from './event-row.js'
 import { Migration, type Transfer } from './migration.js'
 import { divergedError, type Sides } from './sides.js'
 
 const LISTED_FIELDS_MAX = 20
+const UNIQUE_VIOLATION = '23505'
 
 /** Implements `myelin export --to postgres://…`, the way back. */
 export function copyBack(args: ParsedArguments, command: CommandContext): Promise<undefined> {
@@ -18,37 +20,48 @@ export function copyBack(args: ParsedArguments, command: CommandContext): Promis
     const context = args.nonEmpty('context', 'default')
     const sides = await migration.open(args.required('to'), context)
     const { log, sorter, head, table } = sides
-    if (log === undefined) throw new Error(`Context ${context} does not exist. Choose another with -c`)
+    if (log === undefined)
+      throw new Error(`Context ${context} does not exist, or this token may not see it. Check -c`)
     const shared = sorter.order.length
-    const sequences = args.isGiven('sequence') ? [args.required('sequence')] : await table.findSequences()
+    const sequences = await table.findSequences(args.text('sequence'))
     const transfer = new WayBack(migration, sides, log, sequences)
     await transfer.checkTable(true)
+    if (shared === 0 && sorter.order.length > 0)
+      throw new Error(
+        `Context ${context} has none of the table's events. Name the one that was imported with -c`
+      )
     migration.say(
       `${context}: ${counted(head - shared, 'event')} that the table lacks, after ${counted(shared, 'event')} that it has.`
     )
-    if (head > shared) await transfer.check({ from: shared, to: head })
-    if (args.has('dry-run')) await migration.finishDryRun(() => transfer.rehearse())
+    if (head > shared || args.has('follow')) await transfer.check({ from: shared, to: head })
+    if (args.has('dry-run'))
+      await migration.finishDryRun({ shared: () => transfer.shared(), catchUp: () => transfer.rehearse() })
     else {
       await transfer.catchUp(false)
       await migration.finish(transfer)
     }
-    return { context, events: transfer.shared - shared }
+    return { context, events: transfer.shared() - shared }
   })
 }
 
 /** Appends the events that only the context has to the table, with indexes above all others. */
 class WayBack implements Transfer {
-  /** The number of the context's events that the table has. */
-  shared: number
+  #shared: number
+  /** The aggregates whose later events `--skip` has left in the table. */
+  readonly #cutAggregates = new Set<string | null>()
   readonly #encryptedFields = new Set<string>()
 
   constructor(
     private readonly migration: Migration,
     private readonly sides: Sides,
-    private readonly log: ServerLog,
+    readonly log: ServerLog,
     private readonly sequences: readonly string[]
   ) {
-    this.shared = sides.sorter.order.length
+    this.#shared = sides.sorter.order.length
+  }
+
+  shared(): number {
+    return this.#shared
   }
 
   /** Throws if both sides have events of their own. Returns the context's next token. */
@@ -56,17 +69,29 @@ class WayBack implements Transfer {
     const { sorter } = this.sides
     await sorter.findNewRows({ isThorough, ignoresProblems: true })
     const { to: head } = await this.log.range()
-    if (head < this.shared)
+    if (head < this.#shared)
       throw new Error(
         `Events have disappeared from ${this.log.name}. Run the command again, which compares both sides`
       )
-    if (head > this.shared && sorter.order.length > this.shared)
-      throw await divergedError(this.sides, this.shared)
+    if (head > this.#shared && sorter.order.length > this.#shared)
+      throw await divergedError(this.sides, this.#shared)
     return head
   }
 
   /** Throws unless all events in the range can be written, before any is. */
   async check(range: TokenRange): Promise<void> {
+    const { table } = this.sides
+    this.#checkWritable()
+    if (!(await table.mayAppend(this.sequences)))
+      throw new Error(
+        `The user of ${table.database.name} needs the primary, and all privileges on ${table.table.name} and ${formatList(this.sequences)}`
+      )
+    for (const index of this.migration.args
+      .list('skip')
+      .map(Number)
+      .filter(index => this.sides.sorter.order.known.has(index)))
+      for (const row of await table.rows([index], 1))
+        if (!(row instanceof Error)) this.#cutAggregates.add(row.aggregateId)
     const progress = this.migration.progress(`Checking ${this.sides.context}`)
     for await (const events of this.log.read(range)) {
       this.#toRows(events)
@@ -78,25 +103,26 @@ class WayBack implements Transfer {
   }
 
   /** Gives the new events the indexes that they would get. */
-  async rehearse(): Promise<void> {
-    for (const { to } = await this.log.range(); this.shared < to; this.shared++)
+  async rehearse(): Promise<number> {
+    for (const { to } = await this.log.range(); this.#shared < to; this.#shared++)
       this.sides.sorter.order.push(this.#nextIndex())
+    return 0
   }
 
   async catchUp(isThorough: boolean): Promise<number> {
     const { table, sorter, rows, rate, format, context } = this.sides
-    const range = { from: this.shared, to: await this.checkTable(isThorough) }
+    const range = { from: this.#shared, to: await this.checkTable(isThorough) }
     if (range.to === range.from) return 0
     const progress = this.migration.progress(`Copying ${context}`)
     for await (const events of this.log.read(range)) {
       const firstIndex = this.#nextIndex()
-      if (!(await table.append(this.#toRows(events), firstIndex, this.sequences)))
+      if (!(await this.#append(events, firstIndex)))
         throw new Error(
           `Somebody else has written to ${table.name}. Stop it, and run the command again, which compares both sides`
         )
       for (let i = 0; i < events.length; i++) sorter.order.push(firstIndex + i)
-      this.shared += events.length
-      progress?.update(this.shared - range.from, range.to - range.from)
+      this.#shared += events.length
+      progress?.update(this.#shared - range.from, range.to - range.from)
       await rate.afterRows(events.length)
     }
     await rows.verify(this.log, range, format, this.migration.progress(`Verifying ${context}`))
@@ -105,12 +131,28 @@ class WayBack implements Transfer {
 
   async nextSteps(): Promise<string> {
     const pending = (await schedulerStatus(this.log.connection))?.pending ?? 0
-    return `The applications can start on PostgreSQL, with their former configuration.
+    const steps = [
+      'Deadlines that lived in memory are gone. Schedule them again.',
+      pending > 0 &&
+        `The context has ${counted(pending, 'scheduled event')}, which the table has no place for. Schedule them in the applications, and run "myelin schedules disarm -c ${this.sides.context}".`,
+      'Rows that the table already had are unchanged. Repeat there any erasure or transformation that you have made in Myelin.'
+    ]
+    return [
+      'The applications can start on PostgreSQL, with their former configuration.\n\nWhat remains for you:',
+      ...steps.filter(Boolean).map(step => `  * ${step}`)
+    ].join('\n')
+  }
 
-What remains for you:
-  * The context has ${counted(pending, 'scheduled event')}, which the table has no place for. Schedule any again in the applications, and run "myelin schedules disarm -c ${this.sides.context}", so that Myelin does not publish them.
-  * Processors that read persistent streams have no tokens, and need a starting point.
-  * Rows that the table already had are unchanged. Repeat there any erasure or transformation that you have made in Myelin.`
+  /** Like `EventTable.append`. */
+  async #append(events: readonly LogEvent[], firstIndex: number): Promise<boolean> {
+    try {
+      return await this.sides.table.append(this.#toRows(events), firstIndex, this.sequences)
+    } catch (error) {
+      if (!(error instanceof DatabaseError && error.state === UNIQUE_VIOLATION)) throw error
+      throw new Error(
+        `${error.message}. One of the events ${events[0]!.token} to ${events.at(-1)!.token} has the identifier or the sequence number of another. "myelin export --since ${events[0]!.token}" shows them. The events before them are stored`
+      )
+    }
   }
 
   #nextIndex(): number {
@@ -121,13 +163,21 @@ What remains for you:
     const format = this.#checkWritable()
     this.#warnOfEncryptedFields(events)
     return events.map(event => {
-      try {
-        return toRow(event, format)
-      } catch (error) {
-        throw new Error(
-          `An event of ${this.log.name} cannot go back, because ${printable((error as Error).message)}:\n${describeEvent(event)}\nThe applications have to stay on Myelin`
+      const refusal = (reason: string, advice: string) =>
+        new Error(
+          `An event of ${this.log.name} cannot go back, because ${printable(reason)}:\n${describeEvent(event)}\n${advice}`
         )
+      let row: EventRow
+      try {
+        row = toRow(event, format)
+      } catch (error) {
+        throw refusal((error as Error).message, 'The applications have to stay on Myelin')
       }
+      if (row.aggregateType === null || !this.#cutAggregates.has(row.aggregateId)) return row
+      throw refusal(
+        'the table has other events of its aggregate, which --skip has left out',
+        'Save those rows, and delete them'
+      )
     })
   }
 

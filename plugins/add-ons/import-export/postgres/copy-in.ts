@@ -72,6 +72,8 @@ async function copy(migration: Migration, sides: Sides): Promise<Transfer> {
   await store()
   migration.say(`${context}: verified ${counted(sorter.order.length, 'event')} against the table.`)
   return {
+    log: target,
+    shared: () => sorter.order.length,
     async catchUp(isThorough) {
       const count = await findNewRows(sides, isThorough)
       await store()
@@ -85,11 +87,11 @@ async function copy(migration: Migration, sides: Sides): Promise<Transfer> {
 function watch(sides: Sides): Transfer {
   const shared = sides.sorter.order.length
   return {
+    shared: () => shared,
     async catchUp(isThorough) {
       if ((await findNewRows(sides, isThorough)) > 0) throw await divergedError(sides, shared)
       return 0
-    },
-    nextSteps: async () => nextSteps(sides)
+    }
   }
 }
 
@@ -128,9 +130,12 @@ async function rehearse(
     migration.say(
       `Warning: the largest event has ${megabytes(largestBytes)}. Raise axoniq.axonserver.max-message-size above that, and the applications' limit too.`
     )
-  const catchUp = () => sorter.findNewRows({ isThorough: true, ignoresProblems: true })
-  if (problems.count === 0) return migration.finishDryRun(catchUp)
-  await migration.previewSwitchOver(catchUp)
+  const transfer: Transfer = {
+    shared: () => sorter.order.length,
+    catchUp: () => sorter.findNewRows({ isThorough: true, ignoresProblems: true }).then(() => 0)
+  }
+  if (problems.count === 0) return migration.finishDryRun(transfer)
+  await migration.previewSwitchOver(transfer)
   throw new Error(`${await problems.describe(table)}\nNothing was written`)
 }
 
@@ -139,11 +144,11 @@ function megabytes(bytes: number): string {
 }
 
 function nextSteps({ context, table }: Sides): string {
-  const connector =
+  const settings =
     table.frameworkVersion === 4
-      ? `add axon-server-connector to them, remove their own event store, and set axon.axonserver.servers and axon.axonserver.context=${context}`
-      : `give them Myelin's connector in place of their storage engine, with axon.myelin.event-storage=aggregates and the context ${context}`
-  return `The applications can start on Myelin. To do so, ${connector}. Start one instance of each first, because it initializes the token store.
+      ? `axon-server-connector, axon.axonserver.context=${context}, and no event store of their own`
+      : `Myelin's connector, axon.myelin.event-storage=aggregates, and the context ${context}`
+  return `The applications can start on Myelin, with ${settings}. Start one instance of each first, because it initializes the token store.
 
 What remains for you:
   * Deadlines and scheduled events that lived in memory are gone. Schedule them again. Those of Quartz, JobRunr or db-scheduler stay in their tables.

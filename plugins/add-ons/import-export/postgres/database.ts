@@ -8,8 +8,8 @@ import { escapeLine } from '../../../../src/kernel/index.js'
 
 const CONNECT_MS_MAX = 10_000
 const RETRY_INTERVAL_MS = 500
-/** Connection failures, shutdowns, too many connections, and a standby's conflict with its recovery. */
-const TRANSIENT_STATES = /^(08|57P0[123]|53300|40001)/
+/** Connection failures, shutdowns, too many connections, a standby's conflict with its recovery, and a lock that is held for long. */
+const TRANSIENT_STATES = /^(08|57P0[123]|53300|40001|55P03)/
 
 /** Each transaction makes its own settings, because a connection pooler may give every one another session. */
 const SETTINGS = [
@@ -74,6 +74,8 @@ export class Database {
   readonly schema: string | undefined
   readonly #pool: pg.Pool
   readonly #closed = new AbortController()
+  /** `sslmode=prefer` is the default of libpq and JDBC, but the driver does not implement it. */
+  readonly #mayUsePlaintext: boolean
   #hasConnected = false
 
   /** Throws a `UsageError` if the URL is invalid or has a password. No message repeats it. */
@@ -81,13 +83,16 @@ export class Database {
     url: string,
     private readonly options: DatabaseOptions
   ) {
-    const { currentSchema, ...config } = parseUrl(url)
+    const { currentSchema, sslmode = process.env.PGSSLMODE, ...config } = parseUrl(url)
+    this.#mayUsePlaintext = sslmode === 'prefer' || (sslmode === undefined && config.ssl === undefined)
     this.schema = currentSchema
-    const { host, port, database } = new pg.Client(config)
+    const { host, port, database, user } = new pg.Client(config)
+    if (!user) throw new UsageError("Name the database's user, as in postgres://USER@HOST:5432/NAME")
     this.name = `database ${database} at ${host}:${port}`
     this.#pool = new pg.Pool({
       application_name: 'myelin',
       ...config,
+      ...(this.#mayUsePlaintext && { ssl: config.ssl ?? { rejectUnauthorized: false } }),
       password: findPassword as () => Promise<string>,
       types: TYPES,
       // The driver leaves a socket open if it cannot answer the request for a password.
@@ -124,6 +129,17 @@ export class Database {
     return this.#transaction('READ WRITE', work)
   }
 
+  /** Returns a text that is the same for two URLs of one database, and changes when another server takes over or this one restarts. */
+  async identify(): Promise<string> {
+    return String(
+      await this.read('SELECT extract(epoch FROM pg_postmaster_start_time()), current_database()')
+    )
+  }
+
+  async isStandby(): Promise<boolean> {
+    return (await this.read<[boolean]>('SELECT pg_is_in_recovery()'))[0]![0]
+  }
+
   async close(): Promise<void> {
     await this.#pool.end()
     this.#closed.abort()
@@ -131,7 +147,7 @@ export class Database {
 
   async #transaction<T>(mode: string, work: (query: Query) => Promise<T>): Promise<T> {
     this.options.signal.throwIfAborted()
-    const client = await this.#pool.connect().catch(error => {
+    const client = await this.#connect().catch(error => {
       throw new DatabaseError(this.name, error)
     })
     this.#hasConnected = true
@@ -146,6 +162,16 @@ export class Database {
     } finally {
       // Closing the connection rolls back.
       client.release(hasFailed)
+    }
+  }
+
+  async #connect(): Promise<pg.PoolClient> {
+    try {
+      return await this.#pool.connect()
+    } catch (error) {
+      if (!this.#mayUsePlaintext || !/does not support SSL/.test((error as Error).message)) throw error
+      this.#pool.options.ssl = false
+      return this.#pool.connect()
     }
   }
 
@@ -182,7 +208,7 @@ export class Database {
 }
 
 /** Accepts the URLs of libpq and of JDBC. */
-function parseUrl(url: string): pg.ClientConfig & { currentSchema?: string } {
+function parseUrl(url: string): pg.ClientConfig & { currentSchema?: string; sslmode?: string } {
   if (!/^(jdbc:)?postgres(ql)?:\/\//.test(url))
     throw new UsageError(
       'A database needs a URL such as postgres://USER@HOST:5432/NAME. Only PostgreSQL is supported'
@@ -194,7 +220,7 @@ function parseUrl(url: string): pg.ClientConfig & { currentSchema?: string } {
     throw new UsageError(`The URL of a database cannot be used: ${(error as Error).message}`)
   }
   // An unescaped "/", "?" or "#" would make part of a password look like something else.
-  if (config.password || /\/\/[^@/]*:.*@|[?&]sslpassword=/.test(url.replace(/[?&]user=[^&]*/, '')))
+  if (config.password || /password=/i.test(url) || /\/\/[^@/]*:.*@/.test(url.replace(/\?\w+=.*/, '')))
     throw new UsageError(
       'Remove the password from the URL, because every user of this machine can see the arguments of a command. Set PGPASSWORD, or use ~/.pgpass'
     )

@@ -1,7 +1,7 @@
 /** Converts between a row of the framework's event table and an event of the protocol. */
 import { isUtf8 } from 'node:buffer'
 import { parseTime } from '../../../../src/kernel/index.js'
-import { FieldReader } from '../../../../src/wire/index.js'
+import { ClassicTag, DcbTag, FieldReader, LastFields } from '../../../../src/wire/index.js'
 import { withoutShreddedFlag } from '../compare.js'
 import { aggregateTags, encodeTags, type LogEvent } from '../event-log.js'
 import { readAggregateEvent } from '../format-line.js'
@@ -27,6 +27,10 @@ export interface EventRow {
 export interface RowFormat {
   readonly frameworkVersion: 4 | 5
   readonly serializer: Serializer
+}
+
+export function idOf({ api, bytes }: LogEvent): string {
+  return new LastFields(bytes).text(api === 'aggregate' ? ClassicTag.id : DcbTag.id)
 }
 
 /** Returns an encoded `Event`. Throws an error that says what is wrong with the row. See `parseMetadata` for `serializer`. */

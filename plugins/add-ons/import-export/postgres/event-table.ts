@@ -101,6 +101,16 @@ export class EventTable {
     })
   }
 
+  /** Returns the number of rows in a range, and the sum of their distances from its start. */
+  async summarize([first, last]: IndexRange): Promise<[count: number, sum: number]> {
+    const index = this.#sql['global-index']
+    const [row] = await this.database.read<[number, number]>(
+      `SELECT count(*), coalesce(sum(${index} - $1::bigint), 0)::float8 FROM ${this.table.sql} WHERE ${index} BETWEEN $1::bigint AND $2::bigint`,
+      [first, last]
+    )
+    return row!
+  }
+
   /** Returns the indexes and event identifiers of the first `limit` rows above `after`. */
   idsAfter(after: number, limit: number): Promise<[index: number, eventId: string][]> {
     const { 'global-index': index, 'event-id': id } = this.#sql
@@ -191,22 +201,23 @@ export class EventTable {
   async hasWriters(): Promise<boolean> {
     const locks = await this.database.read(
       `SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database
-       WHERE d.datname = current_database() AND l.relation = $1 AND l.mode = 'RowExclusiveLock' LIMIT 1`,
+       WHERE d.datname = current_database() AND l.mode = 'RowExclusiveLock'
+         AND (l.relation = $1::oid OR l.relation IN (SELECT relid FROM pg_partition_tree($1::oid))) LIMIT 1`,
       [this.table.oid]
     )
     return locks.length > 0
   }
 
-  async isStandby(): Promise<boolean> {
-    return (await this.database.read<[boolean]>('SELECT pg_is_in_recovery()'))[0]![0]
-  }
-
   /**
    * Returns the sequences that may supply the indexes, as names for statements: that of the column, and those with the names that
    * Hibernate and the framework choose. One that lags behind the table is no longer in use.
+   *
+   * @param name The one that the user has named, if any.
    */
-  async findSequences(): Promise<string[]> {
+  async findSequences(name: string | undefined): Promise<string[]> {
     const { table } = this
+    if (name !== undefined)
+      return (await this.database.read<[string]>('SELECT $1::regclass::text', [name])).flat()
     const names = [
       `${table.name.slice(table.schema.length + 1)}_seq`,
       'hibernate_sequence',
@@ -229,6 +240,16 @@ export class EventTable {
       [table.sql, table.columns['global-index'].name, table.schema, names.map(normalize), highest]
     )
     return rows.flat()
+  }
+
+  /** Returns whether the user may call `append`. */
+  async mayAppend(sequences: readonly string[]): Promise<boolean> {
+    const [row] = await this.database.read<[boolean]>(
+      `SELECT has_table_privilege($1, 'INSERT') AND has_table_privilege($1, 'UPDATE, DELETE, TRUNCATE') AND NOT pg_is_in_recovery()
+          AND bool_and(has_sequence_privilege(name, 'UPDATE') AND has_sequence_privilege(name, 'SELECT')) FROM unnest($2::text[]) name`,
+      [this.table.sql, sequences]
+    )
+    return row![0]
   }
 
   /**
@@ -268,7 +289,8 @@ export class EventTable {
       // Hibernate 6 uses the values up to the next one that it draws, and these then start after the last row.
       for (const sequence of sequences)
         await query(
-          `SELECT setval($1::regclass, $2::bigint) WHERE coalesce(pg_sequence_last_value($1::regclass), 0) < $2::bigint`,
+          `SELECT setval(seqrelid, $2::bigint) FROM ${sequence}, pg_sequence
+           WHERE seqrelid = $1::regclass AND last_value - CASE WHEN is_called THEN 0 ELSE seqincrement END < $2::bigint`,
           [sequence, firstIndex + rows.length - 1]
         )
       await asOwner(query, last?.[1] ?? null, () =>
@@ -310,7 +332,7 @@ function toEventRow(values: RowValues): EventRow {
   }
 }
 
-/** Throws if a statement would have to read the whole table. Returns whether an aggregate's sequence numbers are unique. */
+/** Throws if a statement would have to read the whole table, or could miss a row. Returns whether an aggregate's sequence numbers are unique. */
 async function checkIndexes(database: Database, { oid, sql, name, columns }: Table<Role>): Promise<boolean> {
   const indexes = await database.read<[string[], boolean]>(
     `SELECT ARRAY(SELECT coalesce(a.attname::text, '') FROM unnest(i.indkey) WITH ORDINALITY k (number, position)
@@ -323,8 +345,13 @@ async function checkIndexes(database: Database, { oid, sql, name, columns }: Tab
   for (const wanted of [[columns['global-index'].name], aggregate])
     if (!indexes.some(([[first]]) => first === wanted[0]))
       throw new Error(
-        `The table ${name} of ${database.name} lacks an index. Create it with: CREATE INDEX CONCURRENTLY ON ${sql} (${wanted.map(quote).join(', ')})`
+        `The table ${name} of ${database.name} lacks an index. Create one on (${wanted.map(quote).join(', ')})`
       )
+  const index = quote(columns['global-index'].name)
+  if ((await database.read(`SELECT FROM ${sql} WHERE ${index} IS NULL LIMIT 1`)).length > 0)
+    throw new Error(
+      `The table ${name} of ${database.name} has rows whose ${index} is null. Give them one, or delete them`
+    )
   return indexes.some(([names, isUnique]) => isUnique && names.every(other => aggregate.includes(other)))
 }
 

@@ -21,15 +21,16 @@ export interface SearchedDatabase {
  * URLs lead to the same table, the later one is used, so that it can have a user who may write. Returns notes on the tables that it leaves
  * alone.
  *
- * @param names The tables that `--token-table` has chosen, if any.
+ * @param options.names The tables that `--token-table` has chosen, if any.
  */
 export async function findTokenStores(
   databases: readonly SearchedDatabase[],
   events: EventTable,
-  names: readonly string[]
+  { names, except }: { readonly names: readonly string[]; readonly except: readonly string[] }
 ): Promise<{ stores: TokenStore[]; notes: string[] }> {
   const chosen = new Map<string, { database: Database; table: TokenTable }>()
   const others = new Map<string, string>()
+  const warnings: string[] = []
   for (const { database, catalog } of databases) {
     const tables = tokenTablesOf(catalog)
     if (tables.length === 0 && database !== events.database)
@@ -40,12 +41,16 @@ export async function findTokenStores(
           'Check --token-store'
         ].join(' ')
       )
-    // Copies of a server share its system identifier, but not the moment of its start.
-    const [identity] = await database.read(
-      `SELECT extract(epoch FROM pg_postmaster_start_time()), current_database()`
-    )
-    const foreignSchemas =
-      database === events.database ? catalog.find(EVENT_COLUMNS).map(({ schema }) => schema) : []
+    const identity = await database.identify()
+    const eventTables = catalog.find(EVENT_COLUMNS)
+    const foreignSchemas = database === events.database ? eventTables.map(({ schema }) => schema) : []
+    for (const other of database === events.database ? [] : eventTables) {
+      const isOwn = other.oid === events.table.oid && identity === (await events.database.identify())
+      if (!isOwn && (await hasRows(database, other)))
+        warnings.push(
+          `Warning: ${database.name} has events of its own, in ${other.name}. Leave the processors that read those alone with --except.`
+        )
+    }
     for (const table of tables) {
       const key = JSON.stringify([identity, table.oid])
       const isCopy =
@@ -69,7 +74,8 @@ export async function findTokenStores(
       ({ database }) =>
         new TokenStore(
           database,
-          found.filter(other => other.database === database).map(({ table }) => table)
+          found.filter(other => other.database === database).map(({ table }) => table),
+          except
         )
     )
     .filter(({ tables }) => tables.length > 0)
@@ -79,7 +85,15 @@ export async function findTokenStores(
       'Warning: found no table of tokens. If the applications have streaming processors, name their databases with --token-store.',
       ...databases[0]!.catalog.describeNearMisses(TOKEN_COLUMNS)
     )
-  return { stores, notes }
+  return { stores, notes: [...notes, ...warnings] }
+}
+
+/** A table that the user may not read counts as having some. */
+function hasRows(database: Database, { sql }: Table): Promise<boolean> {
+  return database.read(`SELECT FROM ${sql} LIMIT 1`).then(
+    rows => rows.length > 0,
+    () => true
+  )
 }
 
 function tokenTablesOf(catalog: Catalog): TokenTable[] {

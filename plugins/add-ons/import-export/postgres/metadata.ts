@@ -14,8 +14,9 @@ export type Metadata = NonNullable<AggregateEventJson['metadata']>
 
 const METADATA_CLASS = 'org.axonframework.messaging.MetaData'
 const TYPED_MAP = /^\s*(\[|\{\s*"@class"\s*:)\s*"[\w.]+\.MetaData"/
-const TYPED_VALUE = /(\[|"@class"\s*:)\s*"(java|kotlin)\.[\w.$]+"\s*,/
-const FINAL_CLASS = /^java\.(util\.UUID|time\.\w+)$/
+const TYPED_VALUE = /\[\s*"([a-z_]\w*\.)+[A-Z][\w$]*"\s*,|"@class"\s*:\s*"(java|kotlin)\./
+const FINAL_CLASS = /^java\.(util\.(UUID|Locale|Currency)|time\.\w+|net\.UR[IL]|lang\.Character)$/
+const NON_FINAL_CLASS = /^java\.(math\.\w+|util\.(Date|ArrayList|Linked\w+|Hash(Map|Set)|Tree(Map|Set)))$/
 
 /** Returns the serializer that has written these samples of metadata and payloads, the newest first, or undefined if they do not tell. */
 export function detectSerializer(
@@ -38,7 +39,7 @@ export function detectSerializer(
 export function parseMetadata(text: string, serializer?: Serializer): Metadata {
   if (text === '') return {}
   const isXml = serializer === undefined ? /^\s*</.test(text) : serializer === 'xstream'
-  return isXml ? parseXStream(text) : parseJackson(text, serializer !== 'jackson')
+  return isXml ? parseXStream(text) : parseJackson(text, serializer)
 }
 
 /** Throws if a serialized value is in the format of another serializer. */
@@ -55,7 +56,7 @@ export function formatMetadata(metadata: Metadata, serializer: Serializer): stri
   return serializer === 'jackson-non-final' ? `["${METADATA_CLASS}",{${members}}]` : `{${members}}`
 }
 
-function parseJackson(json: string, mayBeTyped: boolean): Metadata {
+function parseJackson(json: string, serializer: Serializer | undefined): Metadata {
   const isNonFinal = TYPED_MAP.test(json)
   const strings = isNonFinal ? undefined : parseStrings(json)
   if (strings !== undefined) return strings
@@ -66,8 +67,16 @@ function parseJackson(json: string, mayBeTyped: boolean): Metadata {
     membersOf(map)
       .filter(([key]) => !(isNonFinal && key === '@class'))
       .map(([key, node]) => {
-        const typed = mayBeTyped ? splitTyped(json, node) : undefined
-        return [key, typed ? readTypedValue(key, typed, isNonFinal) : readPlainValue(json, node)]
+        const typed = serializer === 'jackson' ? undefined : splitTyped(json, node)
+        if (typed === undefined) return [key, readPlainValue(json, node)]
+        const { type } = typed
+        const number = readTypedNumber(typed)
+        if (number !== undefined) return [key, number]
+        if (!isNonFinal || FINAL_CLASS.test(type)) return [key, { bytes: typed }]
+        // On its own, such a value keeps its class name only if the class is not final, which nothing in the row tells.
+        if (NON_FINAL_CLASS.test(type) || serializer === 'jackson-non-final')
+          return [key, { bytes: { type, data: sourceOf(json, node) } }]
+        throw new Error(`${type} may be final. If no such class is, add --serializer jackson-non-final`)
       })
   )
 }
@@ -103,18 +112,10 @@ function splitTyped(json: string, node: JsonNode): { type: string; data: string 
   return { type: marker.value, data: `{${members}}` }
 }
 
-function readTypedValue(
-  key: string,
-  { type, data }: { type: string; data: string },
-  isNonFinal: boolean
-): MetadataValueJson {
+function readTypedNumber({ type, data }: { type: string; data: string }): MetadataValueJson | undefined {
   if (/^java\.lang\.(Long|Integer|Short|Byte)$/.test(type)) return { integer: data }
-  if (/^java\.lang\.(Double|Float)$/.test(type))
-    return readDouble(data.replaceAll('"', ''), type.endsWith('Float'))
-  // On its own, such a value has its class name only if the class is not final, which nothing in the row tells.
-  if (isNonFinal && !FINAL_CLASS.test(type))
-    throw new Error(`the form that Jackson expects for the ${type} under "${key}" is not known`)
-  return { bytes: { type, data } }
+  const isFloat = type === 'java.lang.Float'
+  return isFloat || type === 'java.lang.Double' ? readDouble(data.replaceAll('"', ''), isFloat) : undefined
 }
 
 function readDouble(text: string, isFloat = false): MetadataValueJson {
@@ -162,9 +163,10 @@ function formatJsonValue(key: string, value: MetadataValueJson, serializer: Seri
     return Number.isFinite(Number(text)) ? text : withClass('java.lang.Double', `"${text}"`)
   }
   const json = serializedText(key, value.bytes, parseJson)
-  const hasClass =
-    serializer === 'jackson-non-final' && unwrap(parseJson(json))?.className === value.bytes.type
-  return hasClass ? json : withClass(value.bytes.type ?? '', json)
+  // A value may have its class name already, and must not get it twice.
+  const typed = serializer === 'jackson' ? undefined : splitTyped(json, parseJson(json))
+  const { type = '' } = value.bytes
+  return withClass(type, typed?.type === type ? typed.data : json)
 }
 
 function formatXmlValue(key: string, value: MetadataValueJson): string {

@@ -1,4 +1,5 @@
 import assert from 'node:assert'
+import { createHash } from 'node:crypto'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import type { TokenRange } from '../event-log.js'
 import { IndexSet } from './index-set.js'
@@ -27,6 +28,8 @@ export class RowOrder {
   /** The indexes that have a token, and those of the rows that the operator leaves out. */
   readonly known = new IndexSet()
   readonly #full: Block[] = []
+  /** For each full block, the digest of the order up to its end. */
+  readonly #digests: string[] = []
   readonly #newest: number[] = []
 
   /** The number of rows, which is also the next token. */
@@ -38,7 +41,15 @@ export class RowOrder {
   push(index: number): void {
     assert(!this.known.has(index), `row ${index} has only one token`)
     this.known.add(index)
-    if (this.#newest.push(index) === BLOCK_ROWS) this.#full.push(pack(this.#newest.splice(0)))
+    if (this.#newest.push(index) < BLOCK_ROWS) return
+    this.#digests.push(chain(this.#digests.at(-1), this.#newest))
+    this.#full.push(pack(this.#newest.splice(0)))
+  }
+
+  /** Returns a digest of the order of the first `count` rows. Databases store it, so it must not change between releases. */
+  digest(count: number): string {
+    const blocks = Math.floor(count / BLOCK_ROWS)
+    return chain(this.#digests[blocks - 1], this.indexesOf({ from: blocks * BLOCK_ROWS, to: count }))
   }
 
   indexesOf({ from, to }: TokenRange): number[] {
@@ -97,6 +108,12 @@ export class RowOrder {
     const newest = this.#newest
     if (newest.length > 0) yield { ...boundsOf(newest), indexes: () => newest }
   }
+}
+
+function chain(previous: string | undefined, indexes: readonly number[]): string {
+  return createHash('sha256')
+    .update(`${previous ?? ''} ${indexes.join()}`)
+    .digest('hex')
 }
 
 function boundsOf(indexes: readonly number[]): Omit<Block, 'indexes'> {

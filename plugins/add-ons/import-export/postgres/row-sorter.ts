@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Progress } from '../../../../src/cli/progress.js'
-import { ClassicTag, DcbTag, LastFields } from '../../../../src/wire/index.js'
 import type { EventLog } from '../event-log.js'
+import { idOf } from './event-row.js'
 import type { EventTable, RowKey } from './event-table.js'
-import { IndexSet } from './index-set.js'
+import { type IndexRange, IndexSet } from './index-set.js'
 import type { ReadRate } from './read-rate.js'
 import { RowOrder } from './row-order.js'
 import { RowProblems } from './row-problems.js'
@@ -11,6 +11,8 @@ import { RowProblems } from './row-problems.js'
 /** Rows that commit late are almost always this close to the highest index. The framework's processors look no further back. */
 const RECENT_INDEXES = 10_000
 const FAULT_INTERVAL_MS = 200
+/** Looking into a hole takes the database about as long as counting this many rows. */
+const ROWS_PER_PROBE = 30
 
 export const SORTER_LIMITS = {
   pageRowsMax: 5000,
@@ -20,7 +22,7 @@ export const SORTER_LIMITS = {
   commitMsMax: 10_000
 }
 
-type Table = Pick<EventTable, 'keysIn' | 'idsAfter' | 'hasWriters'>
+type Table = Pick<EventTable, 'keysIn' | 'summarize' | 'idsAfter' | 'hasWriters'>
 
 /**
  * Gives the rows of a table their tokens. Rows are taken in the order of their indexes, as they become visible, except that a row waits
@@ -51,8 +53,8 @@ export class RowSorter {
     const unmatched = new Map<string, number[]>()
     let after: number | undefined = Number.MIN_SAFE_INTEGER
     for await (const events of context.skim({ from: 0, to: count })) {
-      for (const { api, bytes } of events) {
-        const id = new LastFields(bytes).text(api === 'aggregate' ? ClassicTag.id : DcbTag.id)
+      for (const event of events) {
+        const id = idOf(event)
         while (!unmatched.has(id) && after !== undefined && unmatched.size < waitingRowsMax) {
           const rows: [number, string][] = await this.table.idsAfter(after, pageRowsMax)
           for (const [index, eventId] of rows)
@@ -141,11 +143,26 @@ export class RowSorter {
     }
   }
 
+  /** Where holes are dense, as with a shared sequence, counting the rows between them is faster. The sum exposes a row that replaces one. */
+  async #areEmptyByCount(holes: readonly IndexRange[]): Promise<boolean> {
+    const [first, last] = [holes[0]![0], holes.at(-1)![1]]
+    if (!Number.isSafeInteger((last - first) ** 2)) return false
+    let [count, sum] = [0, 0]
+    for (let i = 1; i < holes.length; i++) {
+      const [from, to] = [holes[i - 1]![1] + 1 - first, holes[i]![0] - 1 - first]
+      count += to - from + 1
+      sum += ((from + to) * (to - from + 1)) / 2
+    }
+    if (count > ROWS_PER_PROBE * holes.length) return false
+    const [actualCount, actualSum] = await this.table.summarize([first, last])
+    return actualCount === count && actualSum === sum
+  }
+
   async *#unknownRows(start: number): AsyncGenerator<RowKey[]> {
     const { pageRowsMax } = this.limits
     for (let next = start; next <= Number.MAX_SAFE_INTEGER; ) {
       const holes = this.order.known.holes(next, pageRowsMax)
-      const keys = await this.table.keysIn(holes, pageRowsMax)
+      const keys = (await this.#areEmptyByCount(holes)) ? [] : await this.table.keysIn(holes, pageRowsMax)
       next = 1 + (keys.length === pageRowsMax ? keys.at(-1)!.index : holes.at(-1)![1])
       yield keys
       await this.rate.afterKeys(keys.length)

@@ -1,9 +1,11 @@
 import type { ContextJson } from '../../../../src/api/index.js'
 import { type ParsedArguments, UsageError } from '../../../../src/cli/options.js'
-import type { Progress } from '../../../../src/cli/progress.js'
+import { counted, formatCount, type Progress } from '../../../../src/cli/progress.js'
 import { formatList } from '../../../../src/kernel/index.js'
 import { listEvents } from '../compare.js'
 import type { CommandContext, Connections } from '../connections.js'
+import { describeEvent } from '../cut.js'
+import { readAll } from '../event-log.js'
 import { ServerLog } from '../server-log.js'
 import { Catalog } from './catalog.js'
 import type { Database } from './database.js'
@@ -16,6 +18,8 @@ import { RowSorter } from './row-sorter.js'
 import { TableLog } from './table-log.js'
 import type { TokenStore } from './token-store.js'
 
+const LISTED_ROWS_MAX = 20
+const SELECTED_ROWS_MAX = 1000
 const SAMPLED_ROWS = 1000
 const SAMPLED_BYTES_MAX = 4 * 1024 * 1024
 
@@ -65,7 +69,10 @@ export async function openSides(
     searched.push({ database, catalog: await Catalog.read(database, args.map('column')) })
   const table = await EventTable.find(databases[0]!, searched[0]!.catalog, args.text('table'))
   const serializer = named ?? (await sampleSerializer(table))
-  const { stores, notes } = await findTokenStores(searched, table, args.list('token-table'))
+  const { stores, notes } = await findTokenStores(searched, table, {
+    names: args.list('token-table'),
+    except: args.list('except')
+  })
   migration.say(...describeTable(table, serializer), ...notes)
 
   const { from, to: head } = (await log?.range()) ?? { from: 0, to: 0 }
@@ -82,10 +89,12 @@ export async function openSides(
     throw new Error(
       `--skip names the row ${copied}, which ${log!.name} already has. To make a new copy, choose a new context with -c`
     )
+  // The way back reads only what it has written itself.
+  const expected = args.isGiven('to') ? serializer : named
   const format = serializer && { serializer, frameworkVersion: table.frameworkVersion }
   return {
     table,
-    rows: new TableLog(table, sorter.order, rate, named),
+    rows: new TableLog(table, sorter.order, rate, expected),
     format,
     stores,
     context,
@@ -97,13 +106,19 @@ export async function openSides(
 }
 
 /** Returns the refusal of sides that both have events after the first `shared` ones. */
-export async function divergedError({ rows, log }: Sides, shared: number): Promise<Error> {
+export async function divergedError({ table, rows, sorter, log }: Sides, shared: number): Promise<Error> {
+  const count = sorter.order.length - shared
+  const indexes = sorter.order.indexesOf({ from: shared, to: shared + Math.min(count, SELECTED_ROWS_MAX) })
+  const listed = await readAll(rows, { from: shared, to: shared + Math.min(count, LISTED_ROWS_MAX) })
+  const column = table.table.columns['global-index'].name
   return new Error(
     [
-      `The two sides have diverged at token ${shared}, and cannot be merged.`,
-      ...(await listEvents(rows, { from: shared, to: (await rows.range()).to })),
+      `The two sides have diverged after ${counted(shared, 'event')}, and cannot be merged.`,
+      `Only in ${table.name} (${counted(count, 'row')}, by ${column}):`,
+      ...listed.map((event, i) => describeEvent({ ...event, token: indexes[i]! })),
+      `  This selects ${count > indexes.length ? `the first ${formatCount(indexes.length)}` : 'them'}: WHERE ${column} IN (${indexes.join(', ')})`,
       ...(await listEvents(log!, { from: shared, to: (await log!.range()).to })),
-      'Keep both sides, because these events may exist nowhere else. To make a new copy, import into a new context with -c. See "If the two sides have diverged" in docs/how-to/migrate-from-postgresql.md'
+      'Keep both sides, because these events may exist nowhere else. Check that -c names the right context, and see "If the two sides have diverged" in docs/how-to/migrate-from-postgresql.md'
     ].join('\n')
   )
 }

@@ -8,7 +8,7 @@ import {
   type LogEvent,
   type TokenRange
 } from '../event-log.js'
-import { type EventRow, type RowFormat, toEvent, toRow } from './event-row.js'
+import { type EventRow, idOf, type RowFormat, toEvent, toRow } from './event-row.js'
 import type { EventTable } from './event-table.js'
 import type { Serializer } from './metadata.js'
 import type { ReadRate } from './read-rate.js'
@@ -116,6 +116,15 @@ export class TableLog implements EventLog {
       }
       progress?.update(pairs.at(-1)!.source.token + 1 - range.from, range.to - range.from)
     }
+  }
+
+  /** Throws unless the rows of these tokens still have the identifiers that the context has. */
+  async checkUnchanged(context: EventLog, range: TokenRange): Promise<void> {
+    for await (const pairs of readPairs(this, context, range))
+      if (pairs.some(({ source, target }) => idOf(source) !== idOf(target)))
+        throw new Error(
+          `Rows have been replaced in ${this.name}, perhaps by a failover. Run the command again, which compares both sides`
+        )
   }
 
   /** A row can lack what its event had, such as the type of a UUID in the metadata of plain Jackson. */

@@ -1,8 +1,28 @@
-import { counted } from '../../../../src/cli/progress.js'
+import { counted, formatCount } from '../../../../src/cli/progress.js'
 import { formatList } from '../../../../src/kernel/index.js'
 import { printable } from '../cut.js'
-import { planTokens, type TokenOptions, type TokenPlan } from './token-plan.js'
-import { fingerprintOf, KEPT_TOKENS_TABLE, type TokenEntry, type TokenStore } from './token-store.js'
+import { type History, KEPT_TOKENS_TABLE, type SwitchOver } from './kept-tokens.js'
+import { findLags, planTokens, type TokenOptions, type TokenPlan } from './token-plan.js'
+import { fingerprintOf, type TokenEntry, type TokenStore, type TokenTable } from './token-store.js'
+
+const LISTED_LAGS_MAX = 2
+
+/** Returns a few words on whether the processors have caught up, for the status line. */
+export async function describeLags(stores: readonly TokenStore[], options: TokenOptions): Promise<string> {
+  const lags: [string, number][] = []
+  for (const store of stores) {
+    const entries = await store
+      .read(store.tables.filter(({ claim }) => claim !== undefined))
+      .catch(() => undefined)
+    if (entries === undefined) return 'the tokens cannot be read'
+    lags.push(...findLags(entries, options))
+  }
+  const listed = lags
+    .slice(0, LISTED_LAGS_MAX)
+    .map(([processor, lag]) => `${printable(processor)} by ${formatCount(lag)}`)
+  const others = lags.length > LISTED_LAGS_MAX ? [`${lags.length - LISTED_LAGS_MAX} more`] : []
+  return lags.length === 0 ? 'all processors have caught up' : `behind: ${formatList([...listed, ...others])}`
+}
 
 /** The tokens of all applications' databases at one moment, and their conversion. */
 export class TokenConversion {
@@ -26,26 +46,33 @@ export class TokenConversion {
   }
 
   /** Call it once the order has every event that existed when the tokens were read. */
-  async plan(options: Omit<TokenOptions, 'gapsForms'>): Promise<void> {
+  async plan(options: TokenOptions): Promise<void> {
     const processors = new Set([...this.entries.values()].flat().map(({ processor }) => processor))
-    for (const name of options.except)
-      if (!processors.has(name))
-        this.obstacles.push(`--except names ${name}, but no such processor has a token.`)
+    const unknown = this.obstacles.length > 0 ? [] : options.except.filter(name => !processors.has(name))
+    for (const name of unknown)
+      this.obstacles.push(`--except names ${name}, but no such processor has a token.`)
     for (const [store, entries] of this.entries) {
-      const gapsForms = new Map()
-      if (options.destination === 'postgres')
-        for (const table of store.tables) gapsForms.set(table, await store.readGapsForm(table))
-      const plan = planTokens(entries, { ...options, gapsForms })
+      const histories = new Map<TokenTable, History>()
+      for (const table of store.tables) histories.set(table, await store.readHistory(table))
+      const plan = planTokens(entries, histories, options)
       const inStore = (text: string) => (this.entries.size > 1 ? `In ${store.database.name}: ${text}` : text)
       this.#plans.set(store, plan)
       this.claims.push(...plan.claims.map(inStore))
       this.obstacles.push(...plan.obstacles.map(inStore))
+      if (plan.changes.length > 0 && (await store.database.isStandby()))
+        this.obstacles.push(
+          `The ${store.database.name} is a standby. Its tokens can be changed only on the primary.`
+        )
       const missing = await store.findMissingPrivileges(plan.changes)
       if (missing.length > 0)
         this.obstacles.push(
           `The user of ${store.database.name} needs ${formatList(missing)}. Name that database with --token-store, and a user who has this.`
         )
     }
+    if ([...this.#plans.values()].some(({ obstacles }) => obstacles.length > 0))
+      this.obstacles.push(
+        'A processor that no longer exists, or reads another event store, can be left alone with --except.'
+      )
   }
 
   get changeCount(): number {
@@ -60,15 +87,15 @@ export class TokenConversion {
   describe(): string[] {
     return [...this.#plans].flatMap(([{ database, tables }, { lines }]) => [
       `Tokens in ${formatList(tables.map(({ name }) => name))} of ${database.name}:`,
-      ...(lines.length > 0 ? lines : ['nothing to convert']).map(line => `  ${printable(line)}`)
+      ...(lines.length > 0 ? lines : ['none']).map(line => `  ${printable(line)}`)
     ])
   }
 
   /** Changes each database in a transaction of its own, and reports on each. */
-  async *apply(): AsyncGenerator<{ count: number; line: string }> {
+  async *apply(switchOver: SwitchOver): AsyncGenerator<{ count: number; line: string }> {
     for (const [store, { changes }] of this.#plans) {
       if (changes.length === 0) continue
-      await store.apply(changes)
+      await store.apply(changes, switchOver)
       const count = changes.length
       yield {
         count,

@@ -1,10 +1,10 @@
 /** Decides how the tokens of event processors change in a switch-over, and what prevents that. It reads and writes nothing. */
 import { counted } from '../../../../src/cli/progress.js'
 import { formatList, groupBy } from '../../../../src/kernel/index.js'
+import type { Destination, History } from './kept-tokens.js'
 import type { RowOrder } from './row-order.js'
 import {
   findParts,
-  type GapsForm,
   mayHavePositions,
   type Position,
   replaceParts,
@@ -19,26 +19,26 @@ const GAPS_MAX = 1000
 /** These tokens mean the same in every event store. */
 const NEUTRAL_CLASS = /\.(ConfigToken|FirstTrackingToken|LatestTrackingToken)$/
 const VERSION_5_CLASS = /^org\.axonframework\.messaging\./
-const LEAVE_ALONE = 'If it no longer exists, or reads another event store, leave it alone with --except'
-const CATCH_UP = 'Start it, let it catch up, and stop it again'
-
-/** Where the applications move to. */
-export type Destination = 'myelin' | 'postgres'
+const MUST_CATCH_UP = 'has to catch up: start it without traffic, wait, and stop it again'
 
 export interface TokenOptions {
   readonly destination: Destination
+  readonly context: string
   readonly order: RowOrder
+  /** The number of events that both sides have. */
+  readonly shared: number
+  /** Whether the context has further events, so that applications use it. */
+  readonly isContextAhead: boolean
   readonly isDcb: boolean
   /** The processors and processing groups to leave alone. */
   readonly except: readonly string[]
   /** The sources of a `MultiSourceTrackingToken` that move. */
   readonly multiSources: readonly string[]
-  readonly gapsForms: ReadonlyMap<TokenTable, GapsForm>
 }
 
 export interface TokenPlan {
   readonly changes: readonly TokenChange[]
-  /** Describes the changes, and the tokens that stay for a reason that the user should check. */
+  /** Says what happens to each token. */
   readonly lines: readonly string[]
   /** Processors that still run. */
   readonly claims: readonly string[]
@@ -49,40 +49,68 @@ export interface TokenPlan {
 /** Says why a token cannot be converted, in a sentence whose subject is its processor. */
 class Obstacle extends Error {}
 
-export function planTokens(entries: readonly TokenEntry[], options: TokenOptions): TokenPlan {
+/** An obstacle that says nothing while the processor runs, because it will stop elsewhere. */
+class PositionObstacle extends Obstacle {}
+
+export function planTokens(
+  entries: readonly TokenEntry[],
+  histories: ReadonlyMap<TokenTable, History>,
+  options: TokenOptions
+): TokenPlan {
   const changes: TokenChange[] = []
   const outcomes: { entry: TokenEntry; text: string }[] = []
   const claims = new Set<string>()
   const obstacles = new Set<string>()
   for (const entry of entries) {
-    const { processor, token, claim } = entry
-    const subject = entry.table.claim ? `Processor ${processor}` : `A dead letter of ${processor}`
+    const { processor, token, claim, table } = entry
+    const subject = table.claim ? `Processor ${processor}` : `A dead letter of ${processor}`
     if (options.except.includes(processor)) outcomes.push({ entry, text: 'left alone, because of --except' })
     else if (token !== undefined && !mayHavePositions(token.type)) {
       if (!NEUTRAL_CLASS.test(token.type))
         outcomes.push({ entry, text: `left alone, because it is a ${token.type}` })
     } else {
+      let text = 'has no position yet'
       try {
-        const change = token && convert(entry, options)
-        // A processor whose token needs no change already runs on the new side.
-        if (token !== undefined && change === undefined) continue
-        if (change !== undefined) {
-          changes.push({ entry, token: change.token })
-          outcomes.push({ entry, text: change.description })
+        const change = token && convert(entry, histories.get(table), options)
+        if (token !== undefined && change === undefined) {
+          // Its processor may well run on the new side.
+          outcomes.push({ entry, text: 'already converted' })
+          continue
         }
+        if (change !== undefined) changes.push({ entry, token: change.token })
+        text = change?.description ?? text
       } catch (error) {
         if (!(error instanceof Obstacle)) throw error
-        // The position of a running processor says nothing about where it will stop.
-        if (!(isClaimed(entry) && error.cause === 'position')) obstacles.add(`${subject} ${error.message}.`)
+        if (!(isClaimed(entry) && error instanceof PositionObstacle))
+          obstacles.add(`${subject} ${error.message}.`)
+        text = 'cannot be converted yet'
       }
       if (isClaimed(entry)) claims.add(`${subject} is claimed by ${claim!.owner}.`)
+      outcomes.push({ entry, text: isClaimed(entry) ? 'running' : text })
     }
   }
   for (const processor of findUnevenProcessors(entries, changes))
-    obstacles.add(
-      `Processor ${processor} has to catch up, because its segments are at different positions. ${CATCH_UP}. ${LEAVE_ALONE}.`
-    )
+    obstacles.add(`Processor ${processor} has segments at different positions, and ${MUST_CATCH_UP}.`)
   return { changes, lines: describe(outcomes), claims: [...claims], obstacles: [...obstacles] }
+}
+
+/** Returns by how many events the slowest segment of each processor is behind, unless that has caught up. */
+export function findLags(entries: readonly TokenEntry[], options: TokenOptions): Map<string, number> {
+  const lags = new Map<string, number>()
+  for (const entry of entries) {
+    const { processor, token } = entry
+    if (token === undefined || !mayHavePositions(token.type)) continue
+    try {
+      for (const { position } of selectParts(entry, options).filter(part => mustChange(part, options))) {
+        const passed =
+          'gaps' in position ? options.order.countPassed(position).count : position.globalIndex + 1
+        if (options.shared - passed > (lags.get(processor) ?? 0)) lags.set(processor, options.shared - passed)
+      }
+    } catch (error) {
+      if (!(error instanceof Obstacle)) throw error
+    }
+  }
+  return lags
 }
 
 function isClaimed({ claim }: TokenEntry): boolean {
@@ -112,70 +140,94 @@ function findUnevenProcessors(entries: readonly TokenEntry[], changes: readonly 
 }
 
 /** Returns undefined if the token has no position in the store that the applications leave. */
-function convert(entry: TokenEntry, options: TokenOptions) {
+function convert(entry: TokenEntry, history: History | undefined, options: TokenOptions) {
   const token = entry.token!
   const isDeadLetter = entry.table.claim === undefined
-  const parts = selectParts(entry, options)
+  const all = selectParts(entry, options)
+  for (const { position } of all)
+    if ('globalIndex' in position && !isDeadLetter) checkOrigin(position.globalIndex, history, options)
+  const parts = all.filter(part => mustChange(part, options))
   if (parts.length === 0) return undefined
   if (options.isDcb && VERSION_5_CLASS.test(token.type))
     throw new Obstacle(
-      'has a token of version 5, whose meaning in a DCB context depends on the storage engine. Leave it alone with --except, and set it by hand'
+      'has a token of version 5, whose meaning in a DCB context depends on the storage engine. It has to be set by hand'
     )
-  const replacements = parts.map(part => ({ part, ...translate(part.position, options.order, isDeadLetter) }))
-  const moves = replacements.map(({ part, position, behind }) => {
-    const lag = behind === 0 ? 'caught up' : `${counted(behind, 'event')} behind`
+  const replacements = parts.map(part => ({ part, ...translate(part.position, options, isDeadLetter) }))
+  const moves = replacements.map(({ part, position, passed }) => {
+    const lag = passed >= options.shared ? 'caught up' : `${counted(options.shared - passed, 'event')} behind`
     return `${nameOf(part.position)} becomes ${nameOf(position)} (${lag})`
   })
   const wrapper = /\.(Replay|Merged|MultiSource)\w+$/.exec(token.type)?.[0].slice(1)
   return {
-    token: replaceParts(token, replacements, options.gapsForms.get(entry.table)),
+    token: replaceParts(token, replacements, history?.gapsForm),
     description: isDeadLetter ? 'converted' : `${wrapper ? `in a ${wrapper}, ` : ''}${formatList(moves)}`
   }
 }
 
-function selectParts({ token }: TokenEntry, { destination, multiSources }: TokenOptions): TokenPart[] {
+function mustChange({ position }: TokenPart, { destination }: TokenOptions): boolean {
+  return 'gaps' in position === (destination === 'myelin')
+}
+
+/** Returns the parts that belong to the table or to the context. */
+function selectParts({ token }: TokenEntry, { multiSources }: TokenOptions): TokenPart[] {
   let parts: TokenPart[]
   try {
     parts = findParts(token!)
   } catch (error) {
-    throw new Obstacle(`has a token that cannot be read, because ${(error as Error).message}. ${LEAVE_ALONE}`)
+    throw new Obstacle(`has a token that cannot be read, because ${(error as Error).message}`)
   }
-  const candidates = parts.filter(({ position }) => 'gaps' in position === (destination === 'myelin'))
   // Nothing in a token tells which store a source is, and a guess would convert another one when the command is repeated.
-  const sources = [...new Set(candidates.flatMap(({ source }) => source ?? []))]
-  if (
-    sources.length > 0 &&
-    !parts.some(({ source }) => source !== undefined && multiSources.includes(source))
+  const sources = [...new Set(parts.flatMap(({ source }) => source ?? []))]
+  if (sources.length > 0 && !sources.some(source => multiSources.includes(source)))
+    throw new Obstacle(
+      `reads several sources. Name the one that moves with --multi-source, such as ${formatList(sources, 'or')}`
+    )
+  return parts.filter(({ source }) => source === undefined || multiSources.includes(source))
+}
+
+/** Throws unless a token of a server can be one of this context. In any other, the same number means other events. */
+function checkOrigin(globalIndex: number, history: History | undefined, options: TokenOptions): void {
+  const { destination, context, order, shared, isContextAhead } = options
+  const last = history?.last?.destination === 'myelin' ? history.last : undefined
+  const isUnused = destination === 'myelin' && !isContextAhead
+  if (last === undefined) {
+    if (isUnused)
+      throw new Obstacle('already has the token of an event server, which no switch-over has given it')
+  } else if (last.context !== context)
+    throw new Obstacle(
+      `was switched over to context ${last.context}, not to ${context}. Choose that one with -c`
+    )
+  else if (
+    last.events > shared ||
+    order.digest(last.events) !== last.orderDigest ||
+    (isUnused && globalIndex >= last.events)
   )
     throw new Obstacle(
-      `reads several sources. Name the one that moves with --multi-source, such as ${formatList(sources, 'or')}. If none does, or it has no position yet, add --except`
+      `was switched over to another copy of context ${context}, whose events or order differ. Use that copy`
     )
-  return candidates.filter(({ source }) => source === undefined || multiSources.includes(source))
 }
 
 /** The token of a dead letter only accompanies its event, and no processor continues from it. So it need not be exact. */
 function translate(
   from: Position,
-  order: RowOrder,
+  { order, shared }: TokenOptions,
   isDeadLetter: boolean
-): { position: Position; behind: number } {
-  const refuse = (reason: string) => new Obstacle(`${reason}. ${LEAVE_ALONE}`, { cause: 'position' })
-  const mustCatchUp = `has to catch up, because no position on the other side stands for exactly the events that it has handled. ${CATCH_UP}`
+): { position: Position; passed: number } {
   if ('gaps' in from) {
     if (from.index > Math.max(0, order.known.max))
-      throw refuse(`is at index ${from.index}, beyond the last row`)
+      throw new PositionObstacle(`is at index ${from.index}, beyond the last row`)
     const { count, isPrefix } = order.countPassed(from)
-    if (!isPrefix && !isDeadLetter) throw refuse(mustCatchUp)
-    return { position: { globalIndex: count - 1 }, behind: order.length - count }
+    if (!isPrefix && !isDeadLetter) throw new PositionObstacle(MUST_CATCH_UP)
+    return { position: { globalIndex: count - 1 }, passed: count }
   }
-  const count = Math.max(0, from.globalIndex + 1)
-  if (count > order.length) throw refuse(`is at token ${from.globalIndex}, beyond the last event`)
+  const passed = Math.max(0, from.globalIndex + 1)
+  if (passed > shared) throw new PositionObstacle(`is at token ${from.globalIndex}, beyond the last event`)
   const position =
-    isDeadLetter && count > 0
-      ? { index: order.indexesOf({ from: count - 1, to: count })[0]!, gaps: [] }
-      : order.positionAfter(count, GAPS_MAX)
-  if (position === undefined) throw refuse(mustCatchUp)
-  return { position, behind: order.length - count }
+    isDeadLetter && passed > 0
+      ? { index: order.indexesOf({ from: passed - 1, to: passed })[0]!, gaps: [] }
+      : order.positionAfter(passed, GAPS_MAX)
+  if (position === undefined) throw new PositionObstacle(MUST_CATCH_UP)
+  return { position, passed }
 }
 
 function nameOf(position: Position): string {
@@ -189,10 +241,15 @@ function describe(outcomes: readonly { entry: TokenEntry; text: string }[]): str
   )
   return [...groups.values()].map(group => {
     const { entry, text } = group[0]!
-    const keys = group.map(({ entry }) => entry.key)
     const rows = entry.table.claim
-      ? `${keys.length === 1 ? 'segment' : 'segments'} ${keys.join(', ')}`
-      : counted(keys.length, 'dead letter')
+      ? describeSegments(group.map(({ entry }) => Number(entry.key)))
+      : counted(group.length, 'dead letter')
     return `${entry.processor}, ${rows}: ${text}`
   })
+}
+
+function describeSegments(segments: readonly number[]): string {
+  if (segments.length === 1) return `segment ${segments[0]}`
+  const isRange = segments.length > 2 && segments.at(-1)! - segments[0]! === segments.length - 1
+  return `segments ${isRange ? `${segments[0]} to ${segments.at(-1)}` : segments.join(', ')}`
 }

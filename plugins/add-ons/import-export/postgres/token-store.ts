@@ -1,11 +1,19 @@
+import { createHash } from 'node:crypto'
 import { parseTime } from '../../../../src/kernel/index.js'
 import { asOwner, canReadLargeObjectCatalog, ownerOf, readBytes, writeBytes } from './binary-column.js'
 import type { Column, Table } from './catalog.js'
 import { type Database, type Query, quote } from './database.js'
-import { type GapsForm, gapsFormOf, type SerializedToken } from './serialized-token.js'
+import {
+  type History,
+  hasKeptTable,
+  KEPT_TOKENS_TABLE,
+  keepTokens,
+  keptTable,
+  readHistory,
+  type SwitchOver
+} from './kept-tokens.js'
+import type { SerializedToken } from './serialized-token.js'
 
-/** Keeps every token that a switch-over has replaced, in the schema of its table. */
-export const KEPT_TOKENS_TABLE = 'tokens_replaced_by_myelin'
 /** For all rows of one table, which must be in memory to be changed in one transaction. */
 const TOKEN_BYTES_MAX = 64 * 1024 * 1024
 const ROW_OVERHEAD_BYTES = 500
@@ -21,7 +29,7 @@ export interface TokenEntry {
   readonly processor: string
   /** The segment, or the identifier of a dead letter. */
   readonly key: string
-  /** Undefined for a processor that has not handled an event yet. */
+  /** Undefined for a processor that has not handled an event yet, and for one that is left alone. */
   readonly token: SerializedToken | undefined
   /** `time` is when the owner has last renewed its claim. */
   readonly claim: { readonly owner: string; readonly time: string; readonly ageMs: number } | undefined
@@ -36,24 +44,25 @@ export interface TokenChange {
 
 /** The tables of tokens and dead letters in one database. */
 export class TokenStore {
+  readonly #query: Query = (sql, values) => this.database.read(sql, values)
+
+  /** @param except The processors and processing groups whose tokens are not read. */
   constructor(
     readonly database: Database,
     readonly tables: readonly TokenTable[],
+    private readonly except: readonly string[],
     private readonly bytesMax = TOKEN_BYTES_MAX
   ) {}
 
-  async read(): Promise<TokenEntry[]> {
+  async read(tables = this.tables): Promise<TokenEntry[]> {
     const throughCatalog = await canReadLargeObjectCatalog(this.database)
-    return this.#read(throughCatalog, (sql, newKeep) => this.database.read(sql, [], newKeep))
+    return this.#read(tables, throughCatalog, (sql, newKeep) =>
+      this.database.read(sql, [this.except], newKeep)
+    )
   }
 
-  /** Returns how the application wrote gaps before the switch-over. */
-  async readGapsForm(table: TokenTable): Promise<GapsForm> {
-    if (!(await hasKeptTable(table, (sql, values) => this.database.read(sql, values)))) return undefined
-    const [row] = await this.database.read<[Buffer]>(
-      `SELECT token FROM ${keptTable(table)} WHERE position('"gaps"' in token) > 0 ORDER BY replaced_at DESC LIMIT 1`
-    )
-    return gapsFormOf(row?.[0].toString() ?? '')
+  readHistory(table: TokenTable): Promise<History> {
+    return readHistory(this.#query, table)
   }
 
   /** Returns the privileges that the user lacks for these changes. */
@@ -64,7 +73,7 @@ export class TokenStore {
     }
     for (const table of new Set(changes.map(({ entry }) => entry.table))) {
       await need(`UPDATE on ${table.name}`, `has_table_privilege($1, 'UPDATE')`, table.sql)
-      if (await hasKeptTable(table, (sql, values) => this.database.read(sql, values)))
+      if (await hasKeptTable(this.#query, table))
         await need(`INSERT on ${KEPT_TOKENS_TABLE}`, `has_table_privilege($1, 'INSERT')`, keptTable(table))
       else
         await need(`CREATE on the schema ${table.schema}`, `has_schema_privilege($1, 'CREATE')`, table.schema)
@@ -75,12 +84,14 @@ export class TokenStore {
   }
 
   /** Replaces tokens and keeps the old ones, in one transaction. Throws, and changes nothing, if one has changed since it was read. */
-  async apply(changes: readonly TokenChange[]): Promise<void> {
+  async apply(changes: readonly TokenChange[], switchOver: SwitchOver): Promise<void> {
     const throughCatalog = await canReadLargeObjectCatalog(this.database)
     await this.database.write(async query => {
       const tables = [...new Set(changes.map(({ entry }) => entry.table))]
       await query(`LOCK TABLE ${tables.map(({ sql }) => sql)} IN EXCLUSIVE MODE`)
-      const entries = await this.#read(throughCatalog, (sql, newKeep) => query(sql, [], newKeep()))
+      const entries = await this.#read(tables, throughCatalog, (sql, newKeep) =>
+        query(sql, [this.except], newKeep())
+      )
       const current = new Set(entries.map(fingerprintOf))
       const stale = changes.find(({ entry }) => !current.has(fingerprintOf(entry)))
       if (stale !== undefined)
@@ -89,7 +100,11 @@ export class TokenStore {
         )
       for (const table of tables) {
         const own = changes.filter(({ entry }) => entry.table === table)
-        await keep(query, table, own)
+        await keepTokens(query, table, switchOver, {
+          sql: `SELECT c.*, e.${quote(table.columns['token-type'].name)}, ${readBytes(table.columns.token, throughCatalog)}
+                FROM ${table.sql} e, unnest($1::text[], $2::text[]) c (processor, key) WHERE ${isSameRow(table)}`,
+          values: keysOf(own)
+        })
         for (const owner of new Set(own.map(({ entry }) => entry.objectOwner)))
           await asOwner(query, owner, () =>
             replace(
@@ -103,17 +118,19 @@ export class TokenStore {
   }
 
   async #read(
+    tables: readonly TokenTable[],
     throughCatalog: boolean,
     select: (sql: string, newKeep: () => (row: EntryRow) => boolean) => Promise<EntryRow[]>
   ): Promise<TokenEntry[]> {
     const entries: TokenEntry[] = []
-    for (const table of this.tables) {
+    for (const table of tables) {
       const { columns, claim } = table
       const text = (column: Column | undefined) => (column ? `e.${quote(column.name)}::text` : 'NULL')
+      const isWanted = `${text(columns.processor)} <> ALL ($1::text[])`
       let bytes = 0
       const rows = await select(
         `SELECT ${[columns.processor, columns.key, columns['token-type'], claim?.owner, claim?.time].map(text)},
-                ${readBytes(columns.token, throughCatalog)}, ${ownerOf(columns.token)}, clock_timestamp()
+                CASE WHEN ${isWanted} THEN ${readBytes(columns.token, throughCatalog)} END, ${ownerOf(columns.token)}, clock_timestamp()
          FROM ${table.sql} e ORDER BY e.${quote(columns.processor.name)}, e.${quote(columns.key.name)}`,
         () => {
           bytes = 0
@@ -125,7 +142,7 @@ export class TokenStore {
       )
       if (bytes > this.bytesMax)
         throw new Error(
-          `${table.name} in ${this.database.name} has too many rows to convert. Retry or delete some of its dead letters`
+          `${table.name} in ${this.database.name} has too many rows to convert. Retry or delete some of its dead letters, or leave a processing group alone with --except`
         )
       for (const [processor, key, type, owner, time, token, objectOwner, now] of rows)
         entries.push({
@@ -157,39 +174,15 @@ type EntryRow = [
 
 /** Is the same for two readings of a row unless it has changed. */
 export function fingerprintOf({ table, processor, key, token, claim }: TokenEntry): string {
-  return JSON.stringify([table.oid, processor, key, token, claim?.owner, claim?.time])
+  const identity = JSON.stringify([table.oid, processor, key, token?.type, claim?.owner, claim?.time])
+  return createHash('sha256')
+    .update(identity)
+    .update(token?.text ?? '')
+    .digest('base64')
 }
 
-function keptTable({ schema }: TokenTable): string {
-  return `${quote(schema)}.${KEPT_TOKENS_TABLE}`
-}
-
-async function hasKeptTable(
-  table: TokenTable,
-  query: (sql: string, values: unknown[]) => Promise<unknown[][]>
-): Promise<boolean> {
-  return (await query('SELECT to_regclass($1) IS NOT NULL', [keptTable(table)]))[0]![0] === true
-}
-
-async function keep(query: Query, table: TokenTable, changes: readonly TokenChange[]): Promise<void> {
-  // "IF NOT EXISTS" would need the privilege to create tables every time.
-  if (!(await hasKeptTable(table, query)))
-    await query(
-      `CREATE TABLE ${keptTable(table)} (
-         id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, replaced_at timestamptz NOT NULL DEFAULT now(), table_name text NOT NULL,
-         processor text NOT NULL, row_key text NOT NULL, token_type text NOT NULL, token bytea NOT NULL)`
-    )
-  await query(
-    `INSERT INTO ${keptTable(table)} (processor, row_key, token_type, token, table_name) SELECT *, $5 FROM ${UNNEST}`,
-    [...columnsOf(changes, ({ entry }) => entry.token!), table.name]
-  )
-}
-
-async function replace(
-  query: Query,
-  { sql, columns, claim }: TokenTable,
-  changes: readonly TokenChange[]
-): Promise<void> {
+async function replace(query: Query, table: TokenTable, changes: readonly TokenChange[]): Promise<void> {
+  const { sql, columns, claim } = table
   const assignments = [
     `${quote(columns.token.name)} = ${writeBytes(columns.token, 'c.token')}`,
     `${quote(columns['token-type'].name)} = c.type`,
@@ -197,22 +190,21 @@ async function replace(
     ...(claim ? [`${quote(claim.owner.name)} = NULL`] : [])
   ]
   await query(
-    `UPDATE ${sql} e SET ${assignments} FROM ${UNNEST} c (processor, key, type, token)
-     WHERE e.${quote(columns.processor.name)}::text = c.processor AND e.${quote(columns.key.name)}::text = c.key`,
-    columnsOf(changes, ({ token }) => token)
+    `UPDATE ${sql} e SET ${assignments}
+     FROM unnest($1::text[], $2::text[], $3::text[], $4::bytea[]) c (processor, key, type, token) WHERE ${isSameRow(table)}`,
+    [
+      ...keysOf(changes),
+      changes.map(({ token }) => token.type),
+      changes.map(({ token }) => Buffer.from(token.text))
+    ]
   )
 }
 
-const UNNEST = 'unnest($1::text[], $2::text[], $3::text[], $4::bytea[])'
+function keysOf(changes: readonly TokenChange[]): string[][] {
+  return [changes.map(({ entry }) => entry.processor), changes.map(({ entry }) => entry.key)]
+}
 
-function columnsOf(
-  changes: readonly TokenChange[],
-  tokenOf: (change: TokenChange) => SerializedToken
-): unknown[][] {
-  return [
-    changes.map(({ entry }) => entry.processor),
-    changes.map(({ entry }) => entry.key),
-    changes.map(change => tokenOf(change).type),
-    changes.map(change => Buffer.from(tokenOf(change).text))
-  ]
+/** Returns the condition that joins the table `e` with the keys `c`. */
+function isSameRow({ columns }: TokenTable): string {
+  return `e.${quote(columns.processor.name)}::text = c.processor AND e.${quote(columns.key.name)}::text = c.key`
 }

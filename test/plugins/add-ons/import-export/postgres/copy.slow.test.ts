@@ -99,6 +99,17 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
     }
   )
 
+  t.test('notices that a failover has lost a row which was copied', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0], [2, 'lost', 0])
+    const command = shop.follow()
+    await command.following()
+    await shop.query(`UPDATE domain_event_entry SET event_identifier = 'other' WHERE global_index = 2`)
+    await servers.postgres.server.kill()
+    await servers.postgres.restart()
+    t.match(await command.finished, { exitCode: 1, errors: /Rows have been replaced/ })
+  })
+
   t.test('stops at rows that cannot be imported, and leaves them out only when told to', async t => {
     const shop = await servers.create(t)
     await shop.insert(
@@ -166,10 +177,7 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
       'If it is Sales.My Events, name its columns with --column payload=NAME'
     )
     const options = ['--column', 'payload=body']
-    t.match(
-      (await shop.import(...options)).errors,
-      /lacks an index. Create it with: CREATE INDEX .*"aggregateIdentifier"/
-    )
+    t.match((await shop.import(...options)).errors, /lacks an index. Create one on \("aggregateIdentifier"/)
     await shop.query('CREATE INDEX ON "Sales"."My Events" ("aggregateIdentifier")')
     t.match((await shop.import(...options)).errors, /index 2 .*another row has the same aggregate identifier/)
     await shop.query(`DELETE FROM "Sales"."My Events" WHERE type = 'Other'`)
@@ -214,6 +222,8 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
       url.replace('@', `:${secret}@`),
       url.replace('@', `:1/${secret}@`),
       `${url}?password=${secret}`,
+      `${url};password=${secret}`,
+      `host=localhost password=${secret}`,
       `mysql://reader:${secret}@localhost/shop`
     ]) {
       const outcome = await runMyelin(['import', '--from', withPassword], servers.node.directory)
@@ -254,7 +264,8 @@ t.test('the copy from PostgreSQL', needsPostgres, async t => {
     for (const outcome of [await shop.import(), await shop.export()])
       t.match(outcome, {
         exitCode: 1,
-        errors: /diverged at token 1.*Only in table.*Order a #1.*Only in context.*Order foreign #0/s
+        errors:
+          /diverged after 1 event.*Only in table.* {2}2 {2}.*Order a #1.*global_index IN \(2\).*Only in context.*Order foreign #0/s
       })
   })
 })

@@ -30,6 +30,11 @@ class MemoryTable {
       })
   }
 
+  async summarize([first, last]: IndexRange): Promise<[number, number]> {
+    const indexes = [...this.rows.keys()].filter(index => index >= first && index <= last)
+    return [indexes.length, indexes.reduce((sum, index) => sum + index - first, 0)]
+  }
+
   async idsAfter(after: number, limit: number): Promise<[number, string][]> {
     return (await this.keysIn([[after + 1, Number.MAX_SAFE_INTEGER]], limit)).map(({ index }) => [
       index,
@@ -154,6 +159,30 @@ t.test(
     )
   }
 )
+
+t.test('dense holes are checked by a count, which a row that replaces another does not pass', async t => {
+  const table = new MemoryTable()
+  for (const i of range(0, 20)) table.rows.set(2 * i, undefined)
+  const sorter = table.sorter({ pageRowsMax: 5 })
+  await sorter.findNewRows({ isThorough: true })
+  const probes = t.capture(table, 'keysIn', table.keysIn)
+  await sorter.findNewRows({ isThorough: true })
+  t.equal(probes().length, 2, 'only the open ends are probed')
+  table.rows.delete(14)
+  table.rows.set(15, undefined)
+  await sorter.findNewRows({ isThorough: true })
+  t.equal(orderOf(sorter).at(-1), 15)
+})
+
+t.test('the digest of an order depends on nothing after it', async t => {
+  const digestOf = (indexes: number[]) => {
+    const order = new RowOrder()
+    for (const index of indexes) order.push(index)
+    return order.digest(5000)
+  }
+  t.equal(digestOf(range(0, 5000)), digestOf(range(0, 9000)))
+  t.not(digestOf(range(0, 5000)), digestOf([1, 0, ...range(2, 5000)]))
+})
 
 t.test('a missing event gets time to commit, but only while a transaction is open', async t => {
   const table = new MemoryTable()

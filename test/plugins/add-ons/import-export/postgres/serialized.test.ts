@@ -24,15 +24,16 @@ const MULTI = 'org.axonframework.eventhandling.MultiSourceTrackingToken'
 function plan(entries: TokenEntry[], options: Partial<TokenOptions> = {}) {
   const order = new RowOrder()
   for (const index of [1, 3, 5]) order.push(index)
-  return planTokens(entries, {
+  const defaults = {
     destination: 'myelin',
-    order,
+    context: 'c',
+    shared: 3,
+    isContextAhead: true,
     isDcb: false,
     except: [],
-    multiSources: [],
-    gapsForms: new Map(),
-    ...options
-  })
+    multiSources: []
+  } as const
+  return planTokens(entries, new Map(), { ...defaults, order, ...options })
 }
 
 /** Returns a converted token as `TYPE TEXT`, or its obstacle. */
@@ -82,7 +83,16 @@ t.test(
     )
     t.strictSame(parseMetadata(`{"@class":"${map}","k":"x"}`), { k: 'x' })
     t.strictSame(parseMetadata(`["${map}",{"k":["java.util.UUID","3"]}]`), bytes('java.util.UUID', '"3"'))
-    t.throws(() => parseMetadata(`["${map}",{"k":["a.B",{}]}]`), /the a.B under "k" is not known/)
+    t.throws(() => parseMetadata(`["${map}",{"k":["a.B",{}]}]`), /a.B may be final/)
+    t.strictSame(
+      parseMetadata(`["${map}",{"k":["a.B",{}]}]`, 'jackson-non-final'),
+      bytes('a.B', '["a.B",{}]')
+    )
+    t.strictSame(
+      parseMetadata(`["${map}",{"k":["java.util.Date",1]}]`),
+      bytes('java.util.Date', '["java.util.Date",1]')
+    )
+    t.equal(formatMetadata(bytes('a.B', '{"@class":"a.B","n":1}'), 'jackson-typed'), '{"k":["a.B",{"n":1}]}')
     const detect = (metadata: string, payload = '{}') => detectSerializer([{ metadata, payload }])
     t.strictSame(
       [
@@ -188,7 +198,7 @@ t.test('the segments of a processor of version 5 must be at the same position', 
     return plan(tokens.map((token, i) => ({ table, processor: 'p', key: `${i}`, token }) as TokenEntry))
       .obstacles
   }
-  t.match(obstaclesOf('org.axonframework.messaging.token', 1, 3), [/p has to catch up, because its segments/])
+  t.match(obstaclesOf('org.axonframework.messaging.token', 1, 3), [/p has segments at different positions/])
   t.strictSame(obstaclesOf('org.axonframework.messaging.token', 3, 4), [])
   t.strictSame(obstaclesOf('org.axonframework.eventhandling', 1, 3), [])
 })

@@ -130,6 +130,16 @@ t.test('the switch-over from PostgreSQL', needsPostgres, async t => {
     t.equal(await shop.head(), 5 + count)
   })
 
+  t.test('shows which processors are behind, and does not take SIGTERM for consent', async t => {
+    const shop = await servers.create(t)
+    await fill(shop)
+    await shop.setToken('orders', { index: 2, gaps: [] })
+    const command = shop.follow(...SWITCH_OVER)
+    await command.until('it shows the lag', () => command.errors.includes('behind: orders by 3'))
+    t.match(await command.signal('SIGTERM'), { exitCode: 1, errors: /Interrupted/ })
+    t.strictSame(await shop.tokens(), { orders: { index: 2, gaps: [] } })
+  })
+
   t.test('asks, and checks again after the answer', async t => {
     const shop = await servers.create(t)
     await fill(shop)

@@ -41,7 +41,7 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
       await shop.setToken('orders', { globalIndex: 5 }, { owner: 'running' })
       t.match(await shop.export('--dry-run'), {
         exitCode: 0,
-        output: /1 event that the table lacks.*token 5 becomes index 53.*orders is claimed/s
+        output: /1 event that the table lacks.*orders, segment 0: running.*token 2 becomes index 51/s
       })
       t.strictSame(await rowsFrom(shop, 53), [])
 
@@ -78,7 +78,7 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
       )
 
       await shop.insert([55, 'a', 4])
-      t.match(await shop.export(...SWITCH_OVER), { exitCode: 0, output: /nothing to convert/ })
+      t.match(await shop.export(...SWITCH_OVER), { exitCode: 0, output: /already converted/ })
       t.strictSame(await shop.tokens(), tokens)
       t.match(await shop.import(...SWITCH_OVER), { exitCode: 0, output: /already has 7 of them/ })
       t.strictSame(await shop.tokens(), {
@@ -88,6 +88,49 @@ t.test('the way back to PostgreSQL', needsPostgres, async t => {
       })
     }
   )
+
+  t.test('accepts the tokens of a server only with the copy that they were converted for', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0], [3, 'c', 0])
+    t.has(await shop.import(), { exitCode: 0 })
+    await shop.insert([2, 'b', 0])
+    await shop.setToken('orders', { index: 3, gaps: [2] })
+    await shop.setToken('foreign', { globalIndex: 0 })
+    t.match(await shop.import(...SWITCH_OVER), {
+      exitCode: 1,
+      errors: /foreign already has the token of an event server/
+    })
+    const options = [...SWITCH_OVER, '--except', 'foreign']
+    t.has(await shop.import(...options), { exitCode: 0 })
+    const other = `${shop.name}-other`
+    t.match(await shop.import(...options, '--into', other), {
+      exitCode: 1,
+      errors: `switched over to context ${shop.name}, not`
+    })
+    const back = (context: string) =>
+      runMyelin(['export', '--to', shop.url, '-c', context, ...options], directory)
+    t.match(await back(other), { exitCode: 1, errors: `switched over to context ${shop.name}, not` })
+    t.match(await back('default'), { exitCode: 1, errors: /has none of the table's events/ })
+    await shop.query('UPDATE tokens_replaced_by_myelin SET context = $1', other)
+    t.match(await back(other), { exitCode: 1, errors: /another copy of context .* order differ/ })
+    t.strictSame(await shop.tokens(), { orders: { globalIndex: 1 }, foreign: { globalIndex: 0 } })
+  })
+
+  t.test('names the events that would collide with rows', async t => {
+    const shop = await servers.create(t)
+    await shop.insert([1, 'a', 0], [2, 'a', 2])
+    t.has(await shop.import('--skip', '2'), { exitCode: 0 })
+    await (await shop.context()).append(
+      classicEvent('a', 1),
+      classicEvent('b', 0, { messageIdentifier: 'a-0' })
+    )
+    t.match(await shop.export('--skip', '2', '--dry-run'), {
+      exitCode: 1,
+      errors: /which --skip has left out:\n.*Order a #1/
+    })
+    await shop.query('DELETE FROM domain_event_entry WHERE global_index = 2')
+    t.match(await shop.export(), { exitCode: 1, errors: /One of the events 1 to 2 has the identifier/ })
+  })
 
   t.test('restores the numbers of aggregates that version 5 has counted from 1', async t => {
     const shop = await servers.create(
