@@ -88,10 +88,10 @@ export class RowSorter {
     let deadlineMs: number | undefined
     for (let isLastTry = options.ignoresProblems === true; ; ) {
       const before = this.order.length
-      const problems = await this.#search(start, options)
+      const { problems, hasOverflowed } = await this.#search(start, options)
       if (problems.count === 0) {
         // Rows that did not fit in memory are holes, which another search finds.
-        if (this.waitingRows <= this.limits.waitingRowsMax || this.order.length === before) return problems
+        if (!hasOverflowed || this.order.length === before) return problems
       } else if (isLastTry) return problems
       else {
         deadlineMs ??= performance.now() + this.limits.commitMsMax
@@ -104,7 +104,7 @@ export class RowSorter {
   async #search(
     start: number,
     { ignoresProblems, progress }: { ignoresProblems?: boolean; progress?: Progress | undefined }
-  ): Promise<RowProblems> {
+  ): Promise<{ problems: RowProblems; hasOverflowed: boolean }> {
     const { known } = this.order
     const problems = new RowProblems()
     const successors = new Map<number, number>()
@@ -126,7 +126,7 @@ export class RowSorter {
       progress?.update(this.order.length)
     }
     this.waitingRows = successors.size + unremembered
-    return problems
+    return { problems, hasOverflowed: unremembered > 0 }
   }
 
   /** Places a row, and then the later events of its aggregate that have waited for it. */
