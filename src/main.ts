@@ -8,6 +8,7 @@ import {
   limitBufferPool,
   limitOldGeneration,
   limitYoungGeneration,
+  listenForInterruptions,
   listenForStop,
   optimizeEarly,
   PidFile,
@@ -54,24 +55,13 @@ function createEnvironment(): CliEnvironment {
       printChunks(chunks, process.stdout, () => process.stdout.isTTY && statusLine.clear()),
     printError,
     showStatus: status => statusLine.show(status),
-    interruption: nextInterruption,
+    interruption: listenForInterruptions(),
     startServer: request => runServerProcess(stop => run(request, stop), request.explain),
     runDemo: request => runServerProcess(stop => runDemo(request, stop), false),
     checkServer,
     commands: [certsCommand],
     findCommands
   }
-}
-
-let latestInterruption: AbortSignal | undefined
-
-/** Only the latest signal decides whether a SIGINT is the second one, so a command that goes on can be interrupted again. */
-function nextInterruption(): AbortSignal {
-  const { signal }: StopRequest = listenForStop(
-    exitCode => signal === latestInterruption && process.exit(exitCode)
-  )
-  latestInterruption = signal
-  return signal
 }
 
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<ConfigCheckResult> {

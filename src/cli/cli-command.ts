@@ -7,7 +7,10 @@ export interface Terminal {
   print(text: string): void
   /** Shows a line of progress on standard error, in place of the previous one. */
   showStatus(status: string): void
-  /** Returns a signal that the first SIGINT or SIGTERM aborts, instead of ending the process. A second one ends it, unless this has been called again. */
+  /**
+   * Returns a signal that the next SIGINT or SIGTERM aborts, instead of ending the process. A second one ends it. A command that goes on
+   * after an interruption calls this again, and only the newest signal counts.
+   */
   interruption(): AbortSignal
 }
 

@@ -24,6 +24,7 @@ export {
   exitOnUnexpectedErrors,
   exitOnUnhandledSignals,
   limitBufferPool,
+  listenForInterruptions,
   listenForStop,
   optimizeEarly,
   restrictFilePermissions,

@@ -26,6 +26,18 @@ export function listenForStop(onSecond: (exitCode: number) => void = process.exi
   return { signal: controller.signal, requested }
 }
 
+/** Returns an implementation of `Terminal.interruption`. It handles no signal until it is first called. */
+export function listenForInterruptions(): () => AbortSignal {
+  let latest: AbortController | undefined
+  const onSignal = (name: NodeJS.Signals) =>
+    latest!.signal.aborted ? process.exit(128 + constants.signals[name]) : latest!.abort()
+  return () => {
+    if (latest === undefined) process.on('SIGTERM', onSignal).on('SIGINT', onSignal)
+    latest = new AbortController()
+    return latest.signal
+  }
+}
+
 /** Ends the process on a SIGTERM or SIGINT that nothing else handles. Linux does so by itself, except for a container's first process. */
 export function exitOnUnhandledSignals(): void {
   for (const name of ['SIGTERM', 'SIGINT'] as const)
